@@ -140,12 +140,7 @@ export function worksOf(job: Job): Work[] {
   if (work.kind === "transaction") {
     return work.step.kind === "run" ? [workOf(database, work.step.statement)] : [];
   }
-  return work.requests.map(({ statements, caller, bundle }) => ({
-    database: database.name,
-    statements,
-    caller,
-    bundle,
-  }));
+  return work.requests.map(({ statements, caller }) => ({ database: database.name, statements, caller }));
 }
 
 export function workOf(database: Database, query: Statement & Pick<ReadJob, "pages" | "live">): Work {

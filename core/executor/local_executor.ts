@@ -250,10 +250,10 @@ export class LocalExecutor implements Executor {
   schemaOf(database: Database, requests: readonly WriteRequestData[]): number | undefined {
     let schemaCookie: number | undefined;
     let count = 0;
-    for (const { statements, idempotencyKey, isDry, bundle } of requests) {
+    for (const { statements, idempotencyKey, isDry } of requests) {
       // These requests are too slow to run inline. An idempotency key requires writing and pruning the key
-      // table, a dry run recompiles statements, and a bundle must be decoded.
-      if (idempotencyKey !== undefined || isDry === true || bundle !== undefined) return undefined;
+      // table, and a dry run recompiles statements.
+      if (idempotencyKey !== undefined || isDry === true) return undefined;
       for (const { sql } of statements) {
         const cookie = this.#statements.schemaCookie(database, sql);
         if (cookie === undefined || cookie !== (schemaCookie ??= cookie)) return undefined;

@@ -11,7 +11,6 @@ import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
 import type { PageCorruption } from "../pages/page_corruption.ts";
-import type { Bundle } from "./bundle.ts";
 import type { ChangesJob } from "./changes_job.ts";
 import type { DatabaseFile, DiffJob } from "./diff_job.ts";
 import type { LiveJob } from "./live_job.ts";
@@ -115,11 +114,6 @@ export interface WriteRequestData {
   readonly rowShape: RowShape;
   /** The time limit, measured from when the request starts running. */
   readonly runMsMax: Milliseconds;
-  /**
-   * If set, the bundled requests run instead of `statements` and share one response. `waitedMs` is the time
-   * since the bundle was serialized.
-   */
-  readonly bundle?: (Bundle & { readonly waitedMs: Milliseconds }) | undefined;
 }
 
 /** The fields common to all messages for a writer session. */
@@ -264,11 +258,8 @@ export interface InlineSql {
 
 /** A request that failed because the executor lacks a module's code. */
 export interface LackingCode {
-  /**
-   * The request's position in the batch. Omitted for a bundled request, because the bundle's sender is
-   * responsible for resending it.
-   */
-  readonly at?: number;
+  /** The request's position in the batch. */
+  readonly at: number;
   readonly error: ErrorRecord;
 }
 

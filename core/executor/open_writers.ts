@@ -9,7 +9,6 @@ import { type FeedUpdate, Field, FIELDS } from "../pages/feed.ts";
 import type { LogPageSource } from "../pages/log_page_source.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { storesUtf16 } from "../sql/page_source.ts";
-import { runOpened } from "./bundle.ts";
 import type {
   InlineSql,
   LackingCode,
@@ -156,12 +155,7 @@ export class OpenWriters {
     isResponse?: (error: ErrorRecord) => boolean,
   ): BatchResults {
     const writer = this.#writer(databaseId);
-    let opened: WriteBatch["results"] = [];
-    const batch = runOpened(requests, (jobs) => {
-      const own = writer.session.runBatch(jobs, batchNumber, isResponse);
-      opened = own.results;
-      return own;
-    });
+    const batch = writer.session.runBatch(requests, batchNumber, isResponse);
     const { results } = batch;
     const responses = packResponses(
       results.map((result) => result.ok ? { ok: true, value: result.fields } : result),
@@ -173,7 +167,7 @@ export class OpenWriters {
     }
     const bodies = this.#encode(writer, databaseId, batchNumber, batch);
     this.#options.sessions.use(writer);
-    const lackingCode = findLackingCode(results, opened);
+    const lackingCode = findLackingCode(results);
     return { results, responses, replayed, bodies, systemTables: batch.systemTables, lackingCode };
   }
 
@@ -263,15 +257,9 @@ export class OpenWriters {
   }
 }
 
-/**
- * Finds a call that failed for lack of module code. Such a call is always the last in its batch.
- * @param opened the results with bundles expanded
- */
-function findLackingCode(
-  results: WriteBatch["results"],
-  opened: WriteBatch["results"],
-): LackingCode | undefined {
-  const last = opened.at(-1);
+/** Finds a call that failed for lack of module code. Such a call is always the last in its batch. */
+function findLackingCode(results: WriteBatch["results"]): LackingCode | undefined {
+  const last = results.at(-1);
   if (last === undefined || last.ok || last.error.details.module_code === undefined) return undefined;
-  return last === results.at(-1) ? { at: results.length - 1, error: last.error } : { error: last.error };
+  return { at: results.length - 1, error: last.error };
 }

@@ -8,18 +8,13 @@ import { digestOf } from "../codec/page_digest.ts";
 import { statementsSize } from "../sql/statement_size.ts";
 import { textWithoutValues } from "../sql/text_without_values.ts";
 import type { Statement } from "../sql/values.ts";
-import { type Bundle, openRequests } from "./bundle.ts";
 
-/**
- * A unit that succeeds or fails as a whole: a query, a transaction step, or a write with all its statements.
- * It may also be a bundle of writes.
- */
+/** A unit that succeeds or fails as a whole: a query, a transaction step, or a write with all its statements. */
 export interface Work {
   readonly database: string;
   readonly statements: readonly Statement[];
   /** The caller of a write. Other work has its caller in the statement. */
   readonly caller?: Caller | undefined;
-  readonly bundle?: Bundle | undefined;
 }
 
 /** A report that a unit of work has crashed executors. Nodes send these reports to each other. */
@@ -82,7 +77,7 @@ export class Quarantine {
 
   /** Whether the work is on probation, and so must run alone in an executor. */
   has(work: Work): boolean {
-    return this.#find(work).length > 0;
+    return this.#find(work) !== undefined;
   }
 
   /**
@@ -92,32 +87,27 @@ export class Quarantine {
    * @throws NodeError `engine_failed` if the work is quarantined
    */
   admit(work: Work): boolean {
-    const quarantine = this.#find(work);
-    for (const entry of quarantine) {
-      const againInMs = this.#againInMs(entry);
-      if (againInMs > 0) throw rejection(entry, againInMs);
-    }
-    return quarantine.length > 0;
+    const entry = this.#find(work);
+    if (entry === undefined) return false;
+    const againInMs = this.#againInMs(entry);
+    if (againInMs > 0) throw rejection(entry, againInMs);
+    return true;
   }
 
   /** Called when an executor is lost. Puts all the work that it was running on probation. */
   lost(works: readonly Work[]): void {
-    for (const work of works) {
-      for (const statements of partsOf(work)) this.#add(work.database, statements, 0);
-    }
+    for (const work of works) if (work.statements.length > 0) this.#add(work, 0);
   }
 
   /** Records that the work crashed an executor while running alone. */
   recordCrash(work: Work): void {
-    const [statements, ...others] = partsOf(work);
-    // If a bundle has several requests, it is unknown which of them caused the crash.
-    if (statements === undefined || others.length > 0) return;
-    this.#deps.report(this.#reportOf(this.#add(work.database, statements, 1)));
+    if (work.statements.length > 0) this.#deps.report(this.#reportOf(this.#add(work, 1)));
   }
 
   /** Ends the probation of a unit of work after the work succeeds. */
   exonerate(work: Work): void {
-    for (const { digest } of this.#find(work)) this.#quarantine.delete(digest);
+    const entry = this.#find(work);
+    if (entry !== undefined) this.#quarantine.delete(entry.digest);
   }
 
   /** Records a report from another node. Duplicate reports are ignored. */
@@ -139,7 +129,9 @@ export class Quarantine {
     });
   }
 
-  #add(database: string, statements: readonly Statement[], ended: number): QuarantineEntry {
+  #add(work: Work, ended: number): QuarantineEntry {
+    const { database } = work;
+    const statements = identifyingStatements(work);
     const digest = digestOfWork(database, statements);
     return this.#set({
       digest,
@@ -176,15 +168,14 @@ export class Quarantine {
     return [...this.#quarantine.values()];
   }
 
-  /** Returns the entries that match the work or any request in its bundle. */
-  #find(work: Work): QuarantineEntry[] {
-    if (this.isEmpty) return [];
-    const known = this.#known();
-    return partsOf(work).flatMap((statements) => {
-      const bytes = statementsSize(statements);
-      if (!known.some((entry) => entry.bytes === bytes && entry.database === work.database)) return [];
-      return this.#quarantine.get(digestOfWork(work.database, statements)) ?? [];
-    });
+  #find(work: Work): QuarantineEntry | undefined {
+    if (this.isEmpty) return undefined;
+    const statements = identifyingStatements(work);
+    const bytes = statementsSize(statements);
+    if (!this.#known().some((entry) => entry.bytes === bytes && entry.database === work.database)) {
+      return undefined;
+    }
+    return this.#quarantine.get(digestOfWork(work.database, statements));
   }
 
   #againInMs({ count, lostMs }: QuarantineEntry): Milliseconds {
@@ -199,16 +190,13 @@ export class Quarantine {
 }
 
 /**
- * Returns the statements of each non-empty request, with only the fields that identify the work. The user is
- * one of them, because the same call reads different data for each user.
+ * Returns the statements with only the fields that identify the work. The user is one of them, because the
+ * same call reads different data for each user.
  */
-function partsOf(work: Work): (readonly Statement[])[] {
-  const requests = work.bundle === undefined ? [work] : openRequests(work.bundle);
-  return requests.filter(({ statements }) => statements.length > 0).map((request) =>
-    request.statements.map(({ sql, parameters, caller = request.caller }) => (
-      { sql, parameters, ...typeof caller?.user === "object" && { subject: caller.user.subject } }
-    ))
-  );
+function identifyingStatements(work: Work): readonly Statement[] {
+  return work.statements.map(({ sql, parameters, caller = work.caller }) => (
+    { sql, parameters, ...typeof caller?.user === "object" && { subject: caller.user.subject } }
+  ));
 }
 
 function digestOfWork(database: string, statements: readonly Statement[]): string {

@@ -3,7 +3,6 @@ import { type Caller, TRUSTED_CALLER } from "../base/caller.ts";
 import { NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { SqlParameters } from "../sql/values.ts";
-import { sealRequests } from "./bundle.ts";
 import { type EndedExecutors, Quarantine, type Work } from "./quarantine.ts";
 
 const MINUTE_MS = 60_000;
@@ -93,28 +92,6 @@ Deno.test("Quarantine sums crashes across nodes and ignores duplicate reports", 
   const late = bench();
   for (const ended of third.quarantine.ended()) late.quarantine.learn(ended);
   strictEqual(late.quarantine.rejected()[0]?.againInMs, LIMITS.statementRefusedMs - MINUTE_MS);
-});
-
-Deno.test("Quarantine recognizes a request inside a bundle, and does not blame a bundle of several requests", () => {
-  const { quarantine } = bench();
-  const bundleOf = (...values: string[]): Work => {
-    const requests = values.map((value) => ({
-      kind: "execute" as const,
-      ...work([value]),
-      format: "json",
-      rowShape: "arrays" as const,
-      timeoutMs: 1_000,
-    }));
-    return { database: "main", ...sealRequests(requests) };
-  };
-  quarantine.recordCrash(bundleOf("a", "b"));
-  strictEqual(quarantine.isEmpty, true);
-  quarantine.recordCrash(work(["a"]));
-  quarantine.recordCrash(bundleOf("a"));
-  deepStrictEqual([bundleOf("b", "a"), bundleOf("b")].map((one) => isRejected(quarantine, one)), [
-    true,
-    false,
-  ]);
 });
 
 Deno.test("Quarantine expires entries after an hour, and evicts those without a crash first", () => {

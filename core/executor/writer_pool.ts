@@ -97,7 +97,6 @@ export class WriterPool {
       : undefined;
     const texts = sqlOf(work);
     const mayJoinGroup = work.kind === "write" && !isOnProbation &&
-      work.requests.every(({ bundle }) => bundle === undefined) &&
       (schemaCookie !== undefined || this.#costs.totalMs(texts) <= GROUP.batchMsMax);
     const job: WriterJob = {
       kind: "writer",

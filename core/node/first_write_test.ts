@@ -1,6 +1,5 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
-import { sealRequests } from "../executor/bundle.ts";
 import type { Transaction } from "../service/sql.ts";
 
 const TABLE = "CREATE TABLE t (a)";
@@ -33,13 +32,11 @@ Deno.test("a first transaction leaves a database only if it commits", async () =
   await cluster.close();
 });
 
-Deno.test("a first write that kills its executor, or a bundle that fails entirely, leaves no database", async () => {
+Deno.test("a first write that kills its executor leaves no database", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, TABLE, { database: "other" }));
   cluster.isDeadly = ({ sql }) => sql === TABLE;
   await rejects(cluster.finish(cluster.write(1, TABLE)), { code: "engine_failed", message: /logged$/ });
-  const bundle = sealRequests([{ kind: "execute", statements: [{ sql: FAILING, parameters: [] }], ...RUN }]);
-  await cluster.finish(cluster.node(1).write({ database: "bundled", ...bundle }));
   deepStrictEqual(await names(cluster), ["other"]);
   await cluster.close();
 });

@@ -143,6 +143,25 @@ Deno.test("a statement that crashes SQLite causes no error in other databases (p
   deepStrictEqual(await cluster.rows(1, "SELECT v FROM t"), [[1]]);
 });
 
+Deno.test("when a write crashes SQLite, the other writes of its batch succeed exactly once (promise 7)", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (a)");
+  // The depth check does not detect nesting through views, so reading the last view overflows the stack.
+  for (let level = 0; level < 20; level++) {
+    const from = level === 0 ? "(SELECT 1 AS a)" : `v${level - 1}`;
+    await cluster.execute(`CREATE VIEW v${level} AS SELECT a${"+1".repeat(990)} AS a FROM ${from}`);
+  }
+  // The first write holds the lock, so the other three share the next batch.
+  await cluster.finish(Promise.all([
+    cluster.write(1, "INSERT INTO t VALUES (1)"),
+    cluster.write(1, "INSERT INTO t VALUES (2)"),
+    rejects(cluster.write(1, "SELECT a FROM v19"), { code: "engine_failed" }),
+    cluster.write(1, "INSERT INTO t VALUES (3)"),
+  ]));
+  deepStrictEqual(await cluster.rows(1, "SELECT a FROM t ORDER BY a"), [[1], [2], [3]]);
+  await cluster.close();
+});
+
 Deno.test("when an executor dies in a group of writes, only the deadly write fails and the others run once", async () => {
   await using tenants = await Tenants.start(12);
   const { cluster } = tenants;

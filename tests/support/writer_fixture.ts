@@ -1,7 +1,7 @@
 import { CommitQueue } from "../../core/group/writes/commit_queue.ts";
 import { DatabaseWriter } from "../../core/group/writes/database_writer.ts";
-import type { PendingWrite, WriteCommitted, WriteOrBundle } from "../../core/group/writes/pending_write.ts";
-import type { Transaction } from "../../core/service/sql.ts";
+import type { PendingWrite, WriteCommitted } from "../../core/group/writes/pending_write.ts";
+import type { Transaction, WriteRequest } from "../../core/service/sql.ts";
 import type { NodeError } from "../../core/base/errors.ts";
 import { Database } from "../../core/pages/database.ts";
 import type { TransactionResults, WriteResults } from "../../core/executor/messages.ts";
@@ -123,7 +123,7 @@ export class WriterFixture {
     await promise.catch(() => {});
   }
 
-  write(name: string, options: Partial<WriteOrBundle> = {}, runsAlone = false): Promise<WriteCommitted> {
+  write(name: string, options: Partial<WriteRequest> = {}, runsAlone = false): Promise<WriteCommitted> {
     return new Promise((resolve, reject) => {
       const request = {
         database: "main",

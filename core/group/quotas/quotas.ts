@@ -57,15 +57,15 @@ export class Quotas {
   }
 
   /**
-   * Counts a write, a transaction or all writes of a bundle against the rate limit.
+   * Counts a write or a transaction against the rate limit.
    * @throws NodeError `rate_limited`
    */
-  countWrite(database: Database, count = 1): void {
+  countWrite(database: Database): void {
     const { writesPerSecond } = this.of(database.name);
     if (writesPerSecond === undefined) return;
     const bucket = this.#buckets.get(database) ?? new TokenBucket();
     this.#buckets.set(database, bucket);
-    if (bucket.take(writesPerSecond, this.#clock.nowMs(), count)) return;
+    if (bucket.take(writesPerSecond, this.#clock.nowMs())) return;
     throw new NodeError(
       "rate_limited",
       `Cannot write to database ${database.name}: its quota is ${writesPerSecond} writes per second; try again in a second`,

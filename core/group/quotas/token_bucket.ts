@@ -10,14 +10,11 @@ export class TokenBucket {
   /** The time at which the bucket will be full again. No other state is needed, even if the rate changes. */
   #fullAtMs: Milliseconds = -Infinity;
 
-  /**
-   * Takes tokens if at least one is available.
-   * @param count the number to take; any shortfall is borrowed from the future
-   */
-  take(perSecond: number, nowMs: Milliseconds, count = 1): boolean {
+  /** Takes a token if one is available. */
+  take(perSecond: number, nowMs: Milliseconds): boolean {
     const fullAtMs = Math.max(this.#fullAtMs, nowMs);
     if (fullAtMs + 1_000 / perSecond > nowMs + BURST_MS + ROUNDING_MS) return false;
-    this.#fullAtMs = fullAtMs + count * 1_000 / perSecond;
+    this.#fullAtMs = fullAtMs + 1_000 / perSecond;
     return true;
   }
 }

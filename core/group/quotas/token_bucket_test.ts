@@ -21,10 +21,3 @@ Deno.test("TokenBucket applies a changed rate immediately", () => {
   strictEqual(bucket.take(1_000, 1), true);
   strictEqual(bucket.take(1, 2), false);
 });
-
-Deno.test("TokenBucket admits a bundle with one token and borrows the rest", () => {
-  const bucket = new TokenBucket();
-  strictEqual(bucket.take(10, 0, 30), true);
-  strictEqual(bucket.take(10, 2_000), false);
-  strictEqual(bucket.take(10, 2_100), true);
-});

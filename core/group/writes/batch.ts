@@ -14,15 +14,7 @@ import type { SlowStatements } from "../../executor/slow_statements.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
 import type { BatchTimes, Committed, CommitWaiter, EntryAt } from "./commit_queue.ts";
-import {
-  asNotLogged,
-  countOf,
-  describePending,
-  engineLost,
-  type PendingWrite,
-  textOf,
-  type WriteResult,
-} from "./pending_write.ts";
+import { asNotLogged, describePending, engineLost, type PendingWrite, textOf } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
@@ -55,7 +47,7 @@ export class Batch implements WriteLockHolder {
   }
 
   get requestCount(): number {
-    return this.#writes.reduce((sum, write) => sum + countOf(write), 0);
+    return this.#writes.length;
   }
 
   begin(): void {
@@ -99,11 +91,11 @@ export class Batch implements WriteLockHolder {
     this.#writes.forEach((write, i) => {
       const outcome = outcomes[i];
       if (!isGuilty(i)) return;
-      if (outcome?.ok === false) write.reject(fromErrorRecord(outcome.error));
-      else if (outcome === undefined || diedAt === -1) {
-        write.reject(engineLost("Write stopped: the SQLite instance"));
-      } // This write is a bundle. Resolve it, because its per-request responses already identify the request that crashed.
-      else write.resolve({ result: this.#resultOf(write, outcome.value, false), index: 0 });
+      write.reject(
+        outcome?.ok === false
+          ? fromErrorRecord(outcome.error)
+          : engineLost("Write stopped: the SQLite instance"),
+      );
     });
     this.#leave(this.#writes.filter((_, i) => !isGuilty(i)));
   }
@@ -154,7 +146,7 @@ export class Batch implements WriteLockHolder {
     const settle = (fate: Committed | NodeError): void => {
       if (outcome.ok) {
         if (fate instanceof NodeError) write.reject(fate);
-        else write.resolve({ result: this.#resultOf(write, outcome.value, replayed), ...fate });
+        else write.resolve({ result: { fields: outcome.value, replayed }, ...fate });
         return;
       }
       // Return a statement timeout even if the state could not be confirmed. No time is left to confirm it,
@@ -165,11 +157,6 @@ export class Batch implements WriteLockHolder {
     return { deadlineMs: write.deadlineMs, write, settle };
   }
 
-  #resultOf(write: PendingWrite, fields: EncodedFields, replayed: boolean): WriteResult {
-    const isCancelled = write.request.bundle !== undefined && this.#cancelled.has(write);
-    return isCancelled ? { fields, replayed, isCancelled } : { fields, replayed };
-  }
-
   #times(
     outcomes: readonly Outcome<EncodedFields>[],
     ranMs: Milliseconds,
@@ -177,12 +164,10 @@ export class Batch implements WriteLockHolder {
   ): BatchTimes {
     const startedMs = this.#startedMs;
     const times = { writes: 0, queueMs: 0, startedMs, ranMs, executorMs };
-    this.#writes.forEach(({ request, queuedMs }, i) => {
-      const outcome = outcomes[i];
-      if (outcome?.ok !== true) return;
-      const count = request.bundle === undefined ? 1 : outcome.value.count;
-      times.writes += count;
-      times.queueMs += count * (startedMs - queuedMs);
+    this.#writes.forEach(({ queuedMs }, i) => {
+      if (outcomes[i]?.ok !== true) return;
+      times.writes++;
+      times.queueMs += startedMs - queuedMs;
     });
     return times;
   }
@@ -238,15 +223,13 @@ function onlyDeletes({ request }: PendingWrite): boolean {
 
 /** Converts a write to the form that is sent to an executor. */
 function toRequestData(
-  write: PendingWrite,
+  { request, deadlineMs }: PendingWrite,
   nowMs: Milliseconds,
   keyTable: KeyTableName | undefined,
 ): WriteRequestData {
-  const { request, deadlineMs, queuedMs } = write;
-  const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape, bundle } = request;
-  const runMsMax = countOf(write) * Math.min(LIMITS.statementMsMax, deadlineMs - nowMs);
+  const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape } = request;
+  const runMsMax = Math.min(LIMITS.statementMsMax, deadlineMs - nowMs);
   const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };
-  if (bundle !== undefined) return { ...data, keyTable, bundle: { ...bundle, waitedMs: nowMs - queuedMs } };
   return idempotencyKey === undefined ? data : { ...data, idempotencyKey, keyTable };
 }
 

@@ -8,14 +8,7 @@ import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { MountedWriter } from "./mounted_writer.ts";
 import { OpenTransaction } from "./open_transaction.ts";
-import {
-  countOf,
-  describePending,
-  isReservation,
-  isWrite,
-  type Pending,
-  type PendingWrite,
-} from "./pending_write.ts";
+import { describePending, isReservation, isWrite, type Pending, type PendingWrite } from "./pending_write.ts";
 import { Reservation } from "./reservation.ts";
 import type { HeldWriter, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 
@@ -235,7 +228,7 @@ export class DatabaseWriter implements HeldWriter {
       const { at, error } = lackingCode;
       // If the code cannot be read now, the call is retried until it times out.
       const isThere = await this.deps.pool.code.bring(this.database.groupId, error).catch(() => true);
-      return isThere && at !== undefined ? { ...results, unfinished: [at, ...unfinished] } : results;
+      return isThere ? { ...results, unfinished: [at, ...unfinished] } : results;
     } catch (error) {
       // The session is now ahead of the log, so discard it.
       this.deps.pool.closeWriter(this.database);
@@ -355,12 +348,11 @@ class WaitingWrites implements Iterable<Pending> {
     const countMax = this.#aloneCount > 0 ? 1 : limit;
     this.#aloneCount = Math.max(0, this.#aloneCount - 1);
     const batch: PendingWrite[] = [];
-    let [bytes, count] = [0, 0];
+    let bytes = 0;
     for (const write of this.#waiting) {
       if (!isWrite(write)) break;
-      count += countOf(write);
       bytes += write.bytes;
-      const isFull = count > countMax || bytes > LIMITS.entryBytesMax || write.runsAlone ||
+      const isFull = batch.length >= countMax || bytes > LIMITS.entryBytesMax || write.runsAlone ||
         batch[0]?.runsAlone;
       if (batch.length > 0 && isFull) break;
       batch.push(write);

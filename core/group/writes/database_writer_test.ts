@@ -290,26 +290,18 @@ Deno.test("DatabaseWriter retries writes one by one if their batch did not fit o
   await Promise.all([first, small, ...later]);
 });
 
-Deno.test("DatabaseWriter counts each write of a bundle toward the batch limit and reports its cancellation", async () => {
+Deno.test("DatabaseWriter limits the number of writes in a batch", async () => {
   const bench = new Bench();
   const first = bench.write("first");
-  const bundle = { count: LIMITS.writesPerBatchMax - 1, sealed: new Uint8Array(1) };
-  const bundled = bench.write("bundle", { bundle });
-  const rest = [bench.write("b"), bench.write("c")];
-  strictEqual(bench.writer.pendingCount, 4);
+  const names = Array.from({ length: LIMITS.writesPerBatchMax }, (_, i) => `write ${i}`);
+  const rest = [...names, "last"].map((name) => bench.write(name));
   await bench.answer();
-  deepStrictEqual(bench.names(1), ["bundle", "b"]);
+  deepStrictEqual(bench.names(1), names);
   strictEqual(bench.writer.pendingCount, LIMITS.writesPerBatchMax + 1);
-  strictEqual(bench.writer.active()[0]?.cancel(), "stopping");
-  const ok = { ok: true, value: { format: "json", count: 5, bytes: new Uint8Array(0) } } as const;
-  await bench.answer({ responses: packResponses([ok, ok]) });
+  await bench.answer();
+  deepStrictEqual(bench.names(2), ["last"]);
   await bench.answer();
   bench.commit();
-  deepStrictEqual((await bundled).result.isCancelled, true);
-  deepStrictEqual((await Promise.all([first, ...rest])).map(({ result }) => result.isCancelled), [
-    undefined,
-    undefined,
-    undefined,
-  ]);
-  strictEqual(bench.commits.totals.writes, 1 + 5 + 1 + 1);
+  await Promise.all([first, ...rest]);
+  strictEqual(bench.commits.totals.writes, LIMITS.writesPerBatchMax + 2);
 });

@@ -1,6 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import type { Bundle } from "../../executor/bundle.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/active_statement.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest } from "../../service/sql.ts";
@@ -12,8 +11,6 @@ export interface WriteResult {
   readonly fields: EncodedFields;
   /** Whether the idempotency key was already known. If so, this is the original result and nothing was written. */
   readonly replayed: boolean;
-  /** Whether the bundle was cancelled. If so, requests in the bundle that got no response must not be resent. */
-  readonly isCancelled?: boolean;
 }
 
 export interface WriteCommitted extends Committed {
@@ -29,14 +26,9 @@ export interface Turn<T> {
   readonly reject: (error: NodeError) => void;
 }
 
-/** One client's write, or a bundle of writes that get a single combined response. */
-export interface WriteOrBundle extends WriteRequest {
-  readonly bundle?: Bundle | undefined;
-}
-
 /** A write that is waiting for the write lock. */
 export interface PendingWrite extends Turn<WriteCommitted> {
-  readonly request: WriteOrBundle;
+  readonly request: WriteRequest;
   readonly bytes: number;
   /** Whether the write must run in its own batch because it previously crashed an executor. */
   readonly runsAlone?: boolean;
@@ -99,11 +91,6 @@ export function asNotLogged(error: unknown): NodeError {
     "timeout",
     "The statement failed, and the data that it read could not be confirmed in time",
   );
-}
-
-/** Returns the number of client requests in a write. */
-export function countOf({ request }: PendingWrite): number {
-  return request.bundle?.count ?? 1;
 }
 
 /** Maximum number of statements shown per write. This many are enough to recognize the write. */

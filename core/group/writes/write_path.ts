@@ -30,15 +30,8 @@ import { RollbackEntries, type RollbackEntriesDeps } from "./rollback_entries.ts
 import { Reservation, type ReservationOptions } from "./reservation.ts";
 import { LeaderLog } from "./leader_log.ts";
 import type { PageWriter, PageWriterOptions } from "../../service/pages.ts";
-import type { Transaction, TransactionOptions, WriteResponse } from "../../service/sql.ts";
-import type {
-  Pending,
-  PendingWrite,
-  Turn,
-  WriteCommitted,
-  WriteOrBundle,
-  WriteResult,
-} from "./pending_write.ts";
+import type { Transaction, TransactionOptions, WriteRequest, WriteResponse } from "../../service/sql.ts";
+import type { Pending, PendingWrite, Turn, WriteCommitted } from "./pending_write.ts";
 
 export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate"> {
   readonly driver: Driver;
@@ -113,11 +106,11 @@ export class WritePath {
    * @param onQueued called once the write is queued
    */
   async write(
-    request: WriteOrBundle,
+    request: WriteRequest,
     deadlineMs: Milliseconds,
     isForwarded: boolean,
     onQueued: () => void = () => {},
-  ): Promise<WriteResponse & Pick<WriteResult, "isCancelled">> {
+  ): Promise<WriteResponse> {
     const { clock, quotas, quarantine } = this.#deps;
     const queuedMs = clock.nowMs();
     this.#log.requireLeadership();
@@ -127,18 +120,16 @@ export class WritePath {
     const mayCreate = request.isDry !== true && request.mustExist !== true;
     const database = this.catalog.forWrite(request.database, mayCreate) ??
       await this.catalog.notFound(request.database, deadlineMs);
-    const { bundle } = request;
     try {
-      quotas.countWrite(database, bundle?.count);
+      quotas.countWrite(database);
       const { result, index, committedMs } = await new Promise<WriteCommitted>((resolve, reject) => {
-        const bytes = statementsSize(request.statements) + (bundle?.sealed.length ?? 0);
+        const bytes = statementsSize(request.statements);
         const write: PendingWrite = { request, runsAlone, bytes, deadlineMs, queuedMs, resolve, reject };
         this.#writers.open(database).add(write);
         onQueued();
       });
       if (runsAlone) quarantine.exonerate(request);
-      const hasFailed = bundle !== undefined && result.fields.count === 0;
-      if (request.isDry === true || hasFailed) await this.catalog.dropUnused(database, deadlineMs);
+      if (request.isDry === true) await this.catalog.dropUnused(database, deadlineMs);
       else this.catalog.keep(database);
       // Apply changed quotas before responding.
       if (request.database === SETTINGS_DATABASE) await quotas.reading;

@@ -1,7 +1,7 @@
 import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { eventually } from "../tests/cluster/process_cluster.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
-import { V8_FLAGS } from "../net/cli/self_command.ts";
+import { SHARED_PORT_FLAG, V8_FLAGS } from "../net/cli/self_command.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { Inspector } from "./inspector.ts";
 
@@ -26,6 +26,7 @@ export class InspectedNode {
       "-A",
       `--inspect=127.0.0.1:${port}`,
       V8_FLAGS,
+      SHARED_PORT_FLAG,
       node.program,
       "serve",
       "--data",

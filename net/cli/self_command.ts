@@ -20,6 +20,12 @@ export const PERMISSIONS = [
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=2";
 
 /**
+ * Allows `Deno.listen({ reusePort: true })`, with which a node and its serving processes share the HTTP port.
+ * `deno.json` enables the same feature, but a bundle runs without that file.
+ */
+export const SHARED_PORT_FLAG = "--unstable-net";
+
+/**
  * Returns the executable and leading arguments that start another copy of this program. The self-extracting
  * executable passes this command as a JSON array in `WALRAFT_SELF_COMMAND`. If that variable is not set, the
  * command is the compiled binary itself, or Deno with the entry module.
@@ -33,7 +39,7 @@ export function selfCommand(
   if (given !== undefined) return given;
   if (IS_COMPILED) return [execPath];
   const entry = mainModule.startsWith("file:") ? fileURLToPath(mainModule) : mainModule;
-  return [execPath, "run", ...PERMISSIONS, V8_FLAGS, entry];
+  return [execPath, "run", ...PERMISSIONS, V8_FLAGS, SHARED_PORT_FLAG, entry];
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Runs nodes as real processes on loopback, each with its own data directory. */
 import { fail } from "node:assert/strict";
-import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
+import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { freePorts } from "../support/free_ports.ts";
 
 /** The `main.ts` of this source tree. */
@@ -114,6 +114,7 @@ export class NodeProcess {
         "run",
         ...PERMISSIONS,
         V8_FLAGS,
+        SHARED_PORT_FLAG,
         this.program,
         "serve",
         "--data",

@@ -5,7 +5,7 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { PERMISSIONS, V8_FLAGS } from "../self_command.ts";
+import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../self_command.ts";
 import { type BundledProgram, bundleProgram } from "./bundle_program.ts";
 import { runDeno } from "./run_deno.ts";
 import { compileTarget, esbuildBinary, ownTarget } from "./targets.ts";
@@ -16,6 +16,7 @@ const ENTRY = fileURLToPath(new URL("../../../main.ts", import.meta.url));
 export const RUNTIME_FLAGS: readonly string[] = [
   ...PERMISSIONS,
   V8_FLAGS,
+  SHARED_PORT_FLAG,
   ...["--no-prompt", "--no-config", "--no-lock", "--no-remote", "--no-npm", "--no-check"],
 ];
 

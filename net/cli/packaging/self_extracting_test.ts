@@ -112,6 +112,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
         "--allow-run",
         "--allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo",
         "--v8-flags=--max-semi-space-size=2",
+        "--unstable-net",
         "--no-prompt",
         "--no-config",
         "--no-lock",

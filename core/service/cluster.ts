@@ -13,6 +13,7 @@ export interface Cluster {
   httpAddresses(): readonly string[];
   /** Returns this node's weight and failure domain, from local state. */
   traits(): Required<MemberPreferences>;
+  /** Returns a promise only if the call must first pass an access check. */
   metrics(): Metric[] | Promise<Metric[]>;
   cluster(): Promise<ClusterStatus>;
   /** Returns the load on every node over the last 15 minutes. */

@@ -18,12 +18,12 @@ export interface Databases {
    * such database. It uses only local state. Data read from the database stays valid until this index
    * changes.
    */
-  changeIndex(name: string): LogIndex | Promise<LogIndex>;
+  changeIndex(name: string): LogIndex;
   /**
    * Like `changeIndex`, but most changes to rows leave this index unchanged. It changes as soon as this node
    * receives a schema change, and is null until the node knows whether that change committed.
    */
-  schemaIndex(name: string): LogIndex | null | Promise<LogIndex | null>;
+  schemaIndex(name: string): LogIndex | null;
   /**
    * Calls the listener after this node publishes a change to a watched database: a write, creation, drop,
    * restore, rollback or snapshot. One call may cover several changes, and a snapshot reports every database.

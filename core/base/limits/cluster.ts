@@ -29,16 +29,6 @@ export const CLUSTER_LIMITS = {
   /** Maximum number of calls in flight to one peer, such as forwarded writes and administrative requests. */
   peerCallsMax: 8_192,
 
-  /** Maximum number of calls in flight from another process on the same machine that uses this node. It matches the limit for peers. */
-  channelCallsMax: 8_192,
-  /** Maximum number of transactions, views, uploads and backups that another process on the same machine can have open on this node. */
-  channelObjectsMax: 8_192,
-  /**
-   * Maximum size of the responses that another process on the same machine has not yet read. Above it, its
-   * calls are rejected. The largest result fits.
-   */
-  channelBytesMax: 128 * MIB,
-
   /**
    * Maximum duration of a leader lease. After starting, a node neither votes nor campaigns for this long, to
    * honor any lease that it granted before.

@@ -54,7 +54,7 @@ export class SqlRequests {
     if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
     // Check for the database before trying to create it. A client may be allowed to open databases but not to
     // create them.
-    const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
+    const isMissing = this.#createDatabases && this.#node.changeIndex(name) === 0;
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
     const { responses, calls } = this.#memory;

@@ -63,7 +63,7 @@ export class CompatibilitySettings {
     const node = this.#node;
     // A spare has no databases, and the databases of a node that has just started may be outdated.
     const isLocal = (this.#hasCaughtUp ||= node.isReady()) && node.runsHere("read");
-    const index = isLocal ? await node.changeIndex(SETTINGS_DATABASE) : undefined;
+    const index = isLocal ? node.changeIndex(SETTINGS_DATABASE) : undefined;
     if (isLocal ? index === this.#index : this.#clock.nowMs() < this.#untilMs) return;
     await (this.#reading ??= this.#read(index).finally(() => this.#reading = undefined));
   }

@@ -3,7 +3,6 @@ import type { Caller } from "../../../core/base/caller.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
-import { NODE_KIND } from "../../../core/service/calls.ts";
 import type { LiveListener } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
@@ -105,6 +104,13 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   forward: ["member", "forward a message"],
   handleForwarded: ["member", "handle forwarded messages"],
 };
+
+type PropertyName = {
+  [K in keyof NodeService]: NodeService[K] extends (...given: never[]) => unknown ? never : K;
+}[keyof NodeService];
+
+/** The NodeService members that are not methods. A missing entry is a compile error. */
+const PROPERTIES: Readonly<Record<PropertyName, true>> = { nodeId: true, clusterId: true };
 
 /**
  * Overrides for methods that need further checks or filtered results. They run after the check in `NEEDS`
@@ -286,7 +292,7 @@ class GrantedNode {
     const names = Object.keys(NEEDS) as (keyof NodeService)[];
     for (const name of names) {
       const need = NEEDS[name];
-      const member = NODE_KIND.members[name] === "property"
+      const member = name in PROPERTIES
         ? {
           get(this: GrantedNode): unknown {
             return this.#client.node[name];
@@ -405,7 +411,7 @@ class Client {
    * @throws NodeError database_not_found
    */
   async preventImplicitCreate(database: string): Promise<void> {
-    if (may(this.principal, "schema", database) || await this.node.changeIndex(database) > 0) return;
+    if (may(this.principal, "schema", database) || this.node.changeIndex(database) > 0) return;
     await this.node.describeDatabase(database);
   }
 

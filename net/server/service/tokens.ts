@@ -185,10 +185,6 @@ export class Tokens {
   /** Returns the token with this ID unless it has expired. The result is synchronous if the token is cached. */
   find(id: string): KeptToken | undefined | Promise<KeptToken | undefined> {
     const index = this.#node.changeIndex(SETTINGS_DATABASE);
-    return index instanceof Promise ? index.then((at) => this.#findAt(id, at)) : this.#findAt(id, index);
-  }
-
-  #findAt(id: string, index: LogIndex): KeptToken | undefined | Promise<KeptToken | undefined> {
     if (index !== this.#knownIndex || this.#known.size >= KNOWN_MAX) {
       this.#known.clear();
       this.#knownIndex = index;
@@ -206,7 +202,7 @@ export class Tokens {
     if (!isTokenId(id)) return undefined;
     const found = await this.#read(id, "stale") ?? await this.#read(id, "linearizable");
     // A spare must not cache tokens. It has no databases, so it would never notice that a token changed.
-    const present = await this.#node.changeIndex(SETTINGS_DATABASE);
+    const present = this.#node.changeIndex(SETTINGS_DATABASE);
     const isCurrent = index === this.#knownIndex && index === present;
     if (isCurrent && this.#node.runsHere("read")) this.#known.set(id, found);
     return this.#unlessExpired(found);

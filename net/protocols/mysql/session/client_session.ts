@@ -446,7 +446,7 @@ export class ClientSession implements ServerFacts {
     session.format = format;
     if (kind === "write" || kind === "call") {
       const changed = database ?? this.database;
-      if (isSystemSchema(changed)) await this.#requireDatabase(changed);
+      if (isSystemSchema(changed)) this.#requireDatabase(changed);
       if (session.hasTransaction) this.transactions.noteWrite();
       else this.#writing = session;
     }
@@ -483,8 +483,8 @@ export class ClientSession implements ServerFacts {
    * Rejects writes to a system schema, because new tables there would be invisible. The write is allowed if a
    * real database has the same name.
    */
-  async #requireDatabase(database: string): Promise<void> {
-    if (await this.#deps.node.changeIndex(database) > 0) return;
+  #requireDatabase(database: string): void {
+    if (this.#deps.node.changeIndex(database) > 0) return;
     throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is a system schema`);
   }
 

@@ -39,13 +39,7 @@ export class KnownTables {
 
   get(database: string, name: string): TableFacts | undefined {
     const key = `${database}/${name}`;
-    const loaded = this.#loaded.get(key);
-    if (loaded !== undefined) return loaded;
-    const index = this.#node.schemaIndex(database);
-    if (!(index instanceof Promise)) return this.#valid(key, index);
-    // The node runs in another process. `#load` requests the index again and reports any error.
-    index.catch(() => undefined);
-    return undefined;
+    return this.#loaded.get(key) ?? this.#valid(key, this.#node.schemaIndex(database));
   }
 
   #valid(key: string, index: LogIndex | null): TableFacts | undefined {
@@ -78,7 +72,7 @@ export class KnownTables {
 
   async #load({ database, table }: TableNeeded): Promise<void> {
     const key = `${database}/${table}`;
-    const index = await this.#node.schemaIndex(database);
+    const index = this.#node.schemaIndex(database);
     const valid = this.#valid(key, index);
     const facts = valid ?? await factsOf(this.#node, database, table, this.#cache.get(key)?.facts);
     this.#loaded.set(key, facts);

@@ -40,16 +40,15 @@ export function processSeconds(processId: number): number {
 export function threadUsage(
   processId: number,
 ): Map<string, { readonly cpuMs: number; readonly wakeups: number }> {
-  const threads = family(processId).flatMap((id) =>
-    Array.from(Deno.readDirSync(`/proc/${id}/task`), ({ name }) => `/proc/${id}/task/${name}`)
+  return new Map(
+    family(processId).flatMap(threadPaths).flatMap((path) => {
+      const [nanoseconds] = textOf(`${path}/schedstat`).split(" ");
+      const wakeups = /^voluntary_ctxt_switches:\s+(\d+)/m.exec(textOf(`${path}/status`))?.[1];
+      return wakeups === undefined
+        ? []
+        : [[path, { cpuMs: Number(nanoseconds) / 1e6, wakeups: Number(wakeups) }]];
+    }),
   );
-  return new Map(threads.flatMap((path) => {
-    const [nanoseconds] = textOf(`${path}/schedstat`).split(" ");
-    const wakeups = /^voluntary_ctxt_switches:\s+(\d+)/m.exec(textOf(`${path}/status`))?.[1];
-    return wakeups === undefined
-      ? []
-      : [[path, { cpuMs: Number(nanoseconds) / 1e6, wakeups: Number(wakeups) }]];
-  }));
 }
 
 /** Returns the IDs of a process's running children. Linux only. */
@@ -58,8 +57,23 @@ export function childProcessIds(processId: number): number[] {
   return textOf(`/proc/${processId}/task/${processId}/children`).split(" ").filter(Boolean).map(Number);
 }
 
+/** Returns the IDs of a node's children that run the given internal command. Linux only. */
+export function childrenRunning(processId: number, command: "serving" | "executor"): number[] {
+  return childProcessIds(processId).filter((id) => textOf(`/proc/${id}/cmdline`).includes(`\0${command}\0{`));
+}
+
 function family(processId: number): number[] {
   return [processId, ...childProcessIds(processId).flatMap(family)];
+}
+
+/** Returns no paths if the process has exited. */
+function threadPaths(processId: number): string[] {
+  const directory = `/proc/${processId}/task`;
+  try {
+    return Array.from(Deno.readDirSync(directory), ({ name }) => `${directory}/${name}`);
+  } catch {
+    return [];
+  }
 }
 
 /** Returns an empty string if the process has exited. */

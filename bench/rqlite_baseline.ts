@@ -8,7 +8,15 @@ import { type BenchLine, NO_COSTS, toBenchLine } from "./bench_line.ts";
 import { LoadClient } from "./load_client.ts";
 import { ServerProcesses } from "./server_processes.ts";
 import { cpuMs } from "./usage.ts";
-import { type Chunk, fillIndexed, INSERT_INDEXED, KEY_BELOW, ROW_TEXT, SCHEMA } from "./workloads.ts";
+import {
+  fillIndexed,
+  INSERT_INDEXED,
+  KEY_BELOW,
+  type RequestShape,
+  ROW_TEXT,
+  SCHEMA,
+  SELECT_POINT,
+} from "./workloads.ts";
 
 export interface RqliteOptions {
   readonly program: string;
@@ -21,6 +29,27 @@ export interface RqliteOptions {
 
 export const RQLITE = "rqlite";
 const NODES = 3;
+
+export const RQLITE_INSERT: RequestShape = {
+  path: "/db/execute",
+  body: [
+    `[[${JSON.stringify(INSERT_INDEXED)},`,
+    { slot: "random", below: KEY_BELOW },
+    `,"${ROW_TEXT[0]}`,
+    { slot: "sequence" },
+    `${ROW_TEXT[1]}"]]`,
+  ],
+  weight: 1,
+};
+
+/** @param level rqlite's read consistency level; `none` corresponds to a stale read */
+export function rqlitePointRead(level: "none" | "linearizable", rows: number): RequestShape {
+  return {
+    path: `/db/query?level=${level}`,
+    body: [`[[${JSON.stringify(SELECT_POINT)},`, { slot: "random", below: rows + 1 }, "]]"],
+    weight: 1,
+  };
+}
 
 export async function measureRqlite(
   options: RqliteOptions,
@@ -81,20 +110,13 @@ async function measure(
   client: LoadClient,
   servers: ServerProcesses,
 ): Promise<BenchLine> {
-  const body: Chunk[] = [
-    `[[${JSON.stringify(INSERT_INDEXED)},`,
-    { slot: "random", below: KEY_BELOW },
-    `,"${ROW_TEXT[0]}`,
-    { slot: "sequence" },
-    `${ROW_TEXT[1]}"]]`,
-  ];
   const before = cpuMs(servers.processIds);
   const load = {
     port,
     connections,
     durationMs: options.seconds * 1_000,
     warmupMs: options.warmupMs,
-    requests: [{ path: "/db/execute", body, weight: 1 }],
+    requests: [RQLITE_INSERT],
   };
   const [outcome] = await client.run({ loads: [load] });
   if (outcome === undefined) throw new Error("The load generator returned no result");

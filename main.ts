@@ -1,5 +1,5 @@
 /**
- * The entry point for the CLI, for executors (the processes that run SQL) and for programs that import
+ * The entry point for the CLI, for the child processes of a node and for programs that import
  * `walraft/embedded`. They share one file so that one bundle serves all three. Each loads only the modules
  * that it needs.
  */
@@ -12,6 +12,9 @@ if (import.meta.main) {
     ]);
     await runExecutor(settings, SQL_ADDITIONS);
     Deno.exit(0);
+  }
+  if (command === "serving") {
+    await (await import("./net/server/serving/serving_program.ts")).runServing(settings);
   }
   const { runProgram } = command === "serve"
     ? await import("./net/cli/node_program.ts")

@@ -41,7 +41,7 @@ export interface LocalExecutorOptions extends InlineWorkOptions {
  * When the sessions have filled their memory, a new one displaces an old one at most this often. The databases
  * that do not fit then use executors, instead of reopening their sessions on this thread for every request.
  */
-const DISPLACE_EVERY_MS = 100;
+export const DISPLACE_EVERY_MS = 100;
 /** The time charged to the turn for opening a session, which happens asynchronously and cannot be measured. */
 const OPEN_MS = 1;
 /** Up to this size, a database's page cache is cheap to refill, so its reader may move from an executor. */
@@ -136,6 +136,13 @@ export class LocalExecutor implements Executor {
     this.#isStopped = true;
     this.#core?.close();
     this.#core = undefined;
+  }
+
+  /** Returns the approval to run a statement inline, if there is one. */
+  inlineSql(database: Database, sql: string): InlineSql | undefined {
+    const schemaCookie = this.#statements.schemaCookie(database, sql);
+    if (schemaCookie === undefined) return undefined;
+    return { groupId: database.groupId, databaseId: database.id, sql, schemaCookie };
   }
 
   /** Runs a query at the given index. Returns undefined if an executor must run it instead. */

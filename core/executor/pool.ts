@@ -9,6 +9,7 @@ import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { Database, View } from "../pages/database.ts";
 import { fileShapeOf } from "../pages/file_shape.ts";
 import type {
+  InlineSql,
   MessageFromExecutor,
   PageAtIndex,
   PagesJob,
@@ -99,6 +100,8 @@ export class SqlPool {
   #rejectsQueries = false;
   #stopped = false;
   replacedExecutorCount = 0;
+  /** The main thread and the serving processes, which read databases but get no jobs. */
+  readonly otherReaders = new Set<ExecutorSlot>();
 
   constructor(options: PoolOptions) {
     this.#options = options;
@@ -122,6 +125,7 @@ export class SqlPool {
         onNextTurn: () => this.#dispatch(),
       });
       this.#local = local;
+      this.otherReaders.add(local.slot);
     }
     const sessionBytesMax = memory === undefined ? SESSION_BYTES_DEFAULT : openBytesPerProcess(memory);
     const deps = { ...options, sessionBytesMax, newJobId: () => this.#newJobId(), local: this.#local };
@@ -164,9 +168,18 @@ export class SqlPool {
     query: InlineQuery,
     viewIndex = database.published,
   ): EncodedFields | undefined {
+    return this.#localFor(database, query)?.read(database, query, viewIndex);
+  }
+
+  /** Returns the approval to run a query inline, for a serving process. */
+  inlineSql(database: Database, query: InlineQuery): InlineSql | undefined {
+    return this.#localFor(database, query)?.inlineSql(database, query.sql);
+  }
+
+  #localFor(database: Database, query: InlineQuery): LocalExecutor | undefined {
     const { quarantine } = this.#options;
     const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
-    return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query, viewIndex);
+    return this.#rejectsQueries || isOnProbation ? undefined : this.#local;
   }
 
   /** Runs a query against an open view. The caller closes the view afterwards. */
@@ -332,16 +345,12 @@ export class SqlPool {
 
   /** Makes readers reopen a database whose file changed while they had it open. */
   reopen(database: Database): void {
-    for (const slot of this.#readingSlots) slot.forget(database);
+    for (const slot of [...this.#executors.all, ...this.otherReaders]) slot.forget(database);
   }
 
   /** Discards all reader state for a group whose databases were replaced. */
   forgetDatabases(groupId: GroupId): void {
-    for (const slot of this.#readingSlots) slot.forgetGroup(groupId);
-  }
-
-  get #readingSlots(): ExecutorSlot[] {
-    return [...this.#executors.all, ...(this.#local === undefined ? [] : [this.#local.slot])];
+    for (const slot of [...this.#executors.all, ...this.otherReaders]) slot.forgetGroup(groupId);
   }
 
   /** Copies page versions into a `.db` file. */

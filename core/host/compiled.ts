@@ -6,15 +6,14 @@ import { basename } from "node:path";
 
 export const IS_COMPILED: boolean = Deno.build.standalone;
 
-const REVOKED = ["net", "env", "run", "sys"] as const;
+const REVOKED = ["net", "env", "run", "sys", "write"] as const;
 
 /**
- * Revokes the permissions that an executor inherits from the binary but does not need. Deno cannot narrow a
+ * Revokes the permissions that a child process inherits from the binary but does not need. Deno cannot narrow a
  * permission to one directory at run time, so file access is either kept or revoked as a whole.
  */
-export function revokeExecutorPermissions(mayWrite: boolean): void {
-  for (const name of REVOKED) Deno.permissions.revokeSync({ name });
-  if (!mayWrite) Deno.permissions.revokeSync({ name: "write" });
+export function revokePermissions(kept: "write" | "net" | undefined): void {
+  for (const name of REVOKED) if (name !== kept) Deno.permissions.revokeSync({ name });
 }
 
 let copies: string | undefined;

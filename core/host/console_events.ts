@@ -45,6 +45,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   engine_kept: "info",
   log_restarted: "info",
   started: "info",
+  serving_process_started: "info",
+  serving_process_ended: "info",
   stopping: "info",
   stopped: "info",
   way_back_kept: "info",
@@ -94,6 +96,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   option_renamed: "warn",
   old_folder_accepted: "warn",
   executor_replaced: "warn",
+  serving_process_lost: "warn",
+  serving_processes_off: "warn",
   statement_refused: "warn",
 
   http_request_failed: "error",

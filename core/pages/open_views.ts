@@ -36,6 +36,7 @@ export class OpenViews {
     for (const view of expired) {
       view.isExpired = true;
       this.#remove(view);
+      view.onExpired?.();
     }
     return expired.length;
   }
@@ -50,6 +51,7 @@ export class OpenViews {
 
 class OpenView implements View, LogHold {
   isExpired = false;
+  onExpired?: () => void;
   readonly holdsFrom: LogPosition;
   #isOpen = true;
   readonly #onClose: (view: OpenView) => void;

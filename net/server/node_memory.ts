@@ -5,6 +5,7 @@ import { SESSION_BYTES_DEFAULT } from "../../core/executor/open_sessions.ts";
 import { EXTRA_MAX } from "../../core/executor/slots.ts";
 import { DEFAULT_SESSION_LIMITS } from "../../core/sql/session_limits.ts";
 import type { NodeTuning } from "./serve_options.ts";
+import { servingPlan } from "./serving/serving_plan.ts";
 
 /**
  * The upper limit for the default number of readers. Each reader uses about 50 MiB. Without this limit, a
@@ -13,9 +14,16 @@ import type { NodeTuning } from "./serve_options.ts";
 const READERS_DEFAULT_MAX = 16;
 const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
 
+type MemoryOptions = Pick<NodeTuning, "memory" | "readers" | "processes">;
+
+/** Returns the part of `--memory` that the serving processes leave to the main process and its executors. */
+function budgetOf(options: MemoryOptions): number | undefined {
+  return options.memory && options.memory - servingPlan(options).reservedBytes;
+}
+
 /** Returns the shares of `--memory`, or undefined if the option is not set. */
-export function memorySharesOf(options: Pick<NodeTuning, "memory" | "readers">): MemoryShares | undefined {
-  const { memory, readers = READERS_DEFAULT } = options;
+export function memorySharesOf(options: MemoryOptions): MemoryShares | undefined {
+  const [memory, readers] = [budgetOf(options), options.readers ?? READERS_DEFAULT];
   return memory === undefined ? undefined : divideMemory(memory, readers + 1 + EXTRA_MAX);
 }
 
@@ -24,10 +32,11 @@ export function memorySharesOf(options: Pick<NodeTuning, "memory" | "readers">):
  * lowers only their defaults, which can make work slower but rejects none.
  */
 export function poolSizes(
-  options: Pick<NodeTuning, "memory" | "readers" | "cacheBytes">,
+  options: MemoryOptions & Pick<NodeTuning, "cacheBytes">,
   containerBytes: number | undefined,
 ): { readonly readerCount: number; readonly cacheBytes: number } {
-  const { memory, readers, cacheBytes } = options;
+  const { readers, cacheBytes } = options;
+  const memory = budgetOf(options);
   const readerCount = readers ?? READERS_DEFAULT;
   const bytes = memory ?? containerBytes;
   if (bytes === undefined) return { readerCount, cacheBytes };
@@ -48,7 +57,7 @@ export function poolSizes(
  * @param sizes the result of `poolSizes`
  */
 export function sessionBytesOf(
-  options: Pick<NodeTuning, "memory" | "readers">,
+  options: MemoryOptions,
   { readerCount, cacheBytes }: ReturnType<typeof poolSizes>,
   containerBytes: number | undefined,
 ): number {

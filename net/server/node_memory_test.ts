@@ -4,7 +4,7 @@ import { memorySharesOf, poolSizes, sessionBytesOf } from "./node_memory.ts";
 const MIB = 1024 * 1024;
 /** The smallest budget has 56 MiB for open databases, in three processes. */
 const SMALL_CACHE = Math.floor(56 * MIB / 3 / 16);
-const DEFAULTS = { memory: undefined, readers: undefined, cacheBytes: 8 * MIB };
+const DEFAULTS = { memory: undefined, readers: undefined, processes: 0, cacheBytes: 8 * MIB };
 
 Deno.test("poolSizes() lets a container's limit lower only the defaults, and sets no budget", () => {
   const { readerCount, cacheBytes } = poolSizes(DEFAULTS, 64 * MIB);
@@ -16,7 +16,7 @@ Deno.test("poolSizes() lets a container's limit lower only the defaults, and set
 });
 
 Deno.test("poolSizes() lets --memory cap --readers and --cache-bytes", () => {
-  const options = { memory: 448 * MIB, readers: 9, cacheBytes: 32 * MIB };
+  const options = { memory: 448 * MIB, readers: 9, processes: 0, cacheBytes: 32 * MIB };
   deepStrictEqual(poolSizes(options, 2 ** 40), { readerCount: 1, cacheBytes: SMALL_CACHE });
 });
 

@@ -10,6 +10,7 @@ import { NodeRemovedError } from "../../core/group/members/removal_check.ts";
 import { ConsoleEvents } from "../../core/host/console_events.ts";
 import { DataDirLock } from "../../core/host/data_dir_lock.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
+import { ExecutorFile } from "../../core/host/executor/executor_file.ts";
 import { executorProcesses } from "../../core/host/executor/executor_process.ts";
 import { countFreeFiles } from "../../core/host/open_files.ts";
 import { containerMemoryBytes } from "../../core/host/process_memory.ts";
@@ -36,6 +37,8 @@ import {
   type ProtocolListener,
   type ServeOptions,
 } from "./serve_options.ts";
+import type { ServingPlan } from "./serving/serving_plan.ts";
+import { type ChildSettings, SharedPort } from "./shared_port.ts";
 import { formatHostPort } from "../common/host_port.ts";
 import { UsageError } from "../common/usage_error.ts";
 import { ConsolePages } from "./console_routes.ts";
@@ -44,7 +47,7 @@ import { ReplicaRoutes } from "../protocols/hrana/replica_routes.ts";
 import { HranaService } from "../protocols/hrana/service.ts";
 import { createApp } from "./http/app.ts";
 import { errorResponse } from "./http/error_response.ts";
-import type { HttpHandler, HttpResponse } from "./http/http_message.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "./http/http_message.ts";
 import { memberOrigins, type Scheme } from "./http/member_origins.ts";
 import { EventStreams } from "./http/event_streams.ts";
 import { HttpMetrics } from "./http/metrics.ts";
@@ -125,25 +128,24 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
   const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
-  const handler: HttpHandler = (request) => app(request);
-  const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls });
+  const sharedPort = new SharedPort(options, limits.connectionCountMax, events);
+  const [{ sharing, plan }, handler] = [sharedPort, (request: HttpRequest) => app(request)];
+  const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls, sharing });
   const memberTls = await openMemberTls(options.raftTls, clock, events);
   if (memberTls !== undefined) metrics.certificates.push(memberTls);
-  const addresses: NewMember = {
-    ...announce({ ...options, http: { host: hostname, port: server.port } }),
-    ...Object.fromEntries(protocols.map(({ Server, advertised }) => [Server.addressName, advertised])),
-    ...wantedOf(options),
-    ...(memberTls === undefined ? {} : { certificateName: memberTls.name }),
-  };
+  const addresses = ownMember(
+    { ...options, http: { host: hostname, port: server.port } },
+    protocols,
+    memberTls,
+  );
   // Bind the ports before joining, so that a failed start does not leave a dead member in the cluster.
   const listeners = protocols.map(({ host, port }) => listen(host, port, "--listen"));
+  const { children, ...own } = await nodeOptions(entry, options, plan, addresses, clock, events, memberTls);
   const node = await openNode({
-    ...await nodeOptions(entry, options, addresses, clock, events, memberTls),
+    ...own,
     ...archive.options,
     requestBudget: options.memory === undefined ? undefined : metrics.memory.requests,
-    onWait: (reason) => {
-      waitsFor = reason;
-    },
+    onWait: (reason) => void (waitsFor = reason),
   });
   const { createDatabases, mysqlSnapshotIsolation } = options;
   const access = new Access(node, { clock, random, token: adminToken(options, clock, events), ...verifiers });
@@ -161,22 +163,37 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       ...pages,
       extensions: [new ConsolePages({ random, origins: pages.memberOrigins }), ...libsql(client)],
     });
-  app = appFor(access);
+  const parts = { node, access, app: appFor(access), metrics, clock, onFatal: fatal(events, options) };
+  const pool = sharedPort.pool(server, children, version, parts);
   const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };
   const servers = protocols.map(({ Server, protocol }, at) =>
     new Server({ ...shared, mysqlSnapshotIsolation, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
-  const url = `${tls === undefined ? "http" : "https"}://${addresses.httpAddress}`;
-  logStarted(events, version, url, addresses.raftAddress, protocols, options);
+  await pool.start(() => app = parts.app);
+  logStarted(events, version, addresses, protocols, options);
   return {
     app: appFor(new Access(node, { clock, random, links: access.links })),
     events,
     stop: async () => {
-      await stopInOrder(waits, [server, ...servers], hrana, node).catch(fatal(events, options));
+      await stopInOrder(waits, [server, pool, ...servers], hrana, node).catch(fatal(events, options));
       archive.close();
       lock.release();
       events.event("stopped", {});
     },
+  };
+}
+
+/** Returns the addresses and settings with which this node joins its cluster. */
+function ownMember(
+  options: ServeOptions,
+  protocols: readonly (ProtocolListener & { readonly Server: ProtocolServer })[],
+  tls: MemberTls | undefined,
+): NewMember {
+  return {
+    ...announce(options),
+    ...Object.fromEntries(protocols.map(({ Server, advertised }) => [Server.addressName, advertised])),
+    ...wantedOf(options),
+    ...(tls === undefined ? {} : { certificateName: tls.name }),
   };
 }
 
@@ -267,15 +284,14 @@ async function openMemberTls(
 function logStarted(
   events: ConsoleEvents,
   version: string,
-  url: string,
-  raft: string,
+  { httpAddress, raftAddress }: NewMember,
   protocols: readonly ProtocolListener[],
-  { dataDirectory }: ServeOptions,
+  { dataDirectory, tls }: ServeOptions,
 ): void {
   events.event("started", {
     version,
-    url,
-    raft,
+    url: `${tls === undefined ? "http" : "https"}://${httpAddress}`,
+    raft: raftAddress,
     ...Object.fromEntries(protocols.map(({ protocol, advertised }) => [protocol, advertised])),
     data: dataDirectory,
   });
@@ -342,11 +358,12 @@ function fatal(events: ConsoleEvents, { removedExitCode }: ServeOptions): (error
 async function nodeOptions(
   entry: string,
   options: ServeOptions,
+  plan: ServingPlan,
   addresses: NewMember,
   clock: SystemClock,
   events: ConsoleEvents,
   tls: MemberTls | undefined,
-): Promise<OpenNodeOptions> {
+): Promise<OpenNodeOptions & { readonly children: ChildSettings }> {
   const random = new SystemRandom();
   const shown = { secrets: options.clusterSecrets, tls, allowOldMembers: options.allowOldMembers };
   const memory = memorySharesOf(options);
@@ -359,7 +376,10 @@ async function nodeOptions(
   await recognizeFirstRelease(disk, events);
   const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
   const engine = (): EngineName => options.engine ?? usualEngine(disk, speaksDqlite);
+  const file = new ExecutorFile(options.dataDirectory, 2 * executorCountMax(readerCount + 1) + plan.countMax);
+  const children = { program: entry, file, engine, cacheKib, sessionBytesMax };
   return {
+    children,
     disk,
     clock,
     endOfTurn: setImmediate,
@@ -376,7 +396,7 @@ async function nodeOptions(
       callOnce(address, method, body, { ...shown, timeoutMs, clock }),
     startExecutor: executorProcesses({
       program: entry,
-      countMax: executorCountMax(readerCount + 1),
+      file,
       dataDirectory: options.dataDirectory,
       limits: { ...budget?.limits, cacheKib },
       sessionBytesMax,

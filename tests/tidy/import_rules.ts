@@ -29,6 +29,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/common/": "core/codec/ core/archive/ core/sql/text_without_values.ts type:core/sql/",
   "net/peer/": "core/codec/ type:core/raft/ net/common/",
   "net/server/*/": SERVER,
+  "net/server/serving/": `${SERVER} core/ net/server/sql_additions.ts`,
   "net/protocols/*/": SERVER,
   "net/server/": "core/ net/common/ net/peer/ net/protocols/",
   "net/client/": "net/common/ net/protocols/dqlite/ core/sql/procedures/built_in/ type:core/sql/values.ts",

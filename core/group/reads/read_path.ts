@@ -37,6 +37,7 @@ export const NOTHING = new Database(0, "", 4_096, true);
 export class ReadPath {
   readonly #deps: ReadPathDeps;
   readonly #waiters = new IndexWaiters();
+  readonly #listeners = new Set<() => void>();
   /** The age of this node's published data. */
   readonly age: DataAge;
 
@@ -79,13 +80,18 @@ export class ReadPath {
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
   #queryInline(request: QueryRequest, hasWaited: boolean): QueryResponse | undefined {
-    const { install, store, pool } = this.#deps;
-    if (request.isDescribed || request.signal?.aborted || install.isChangingOver) return undefined;
-    const database = store.find(request.database);
-    if (database === undefined || database.origin !== undefined) return undefined;
-    if (!hasWaited && !this.#isReached(request)) return undefined;
+    const { store, pool } = this.#deps;
+    if (request.isDescribed || request.signal?.aborted) return undefined;
+    const database = this.findInline(request.database);
+    if (database === undefined || (!hasWaited && !this.#isReached(request))) return undefined;
     const fields = pool.readInline(database, request);
     return fields && { fields, index: store.publishedIndex, ageMs: this.#ageMs(request.level) };
+  }
+
+  /** Returns the named database if it can be read now, without waiting for a snapshot or a branch copy. */
+  findInline(name: string): Database | undefined {
+    const database = this.#deps.install.isChangingOver ? undefined : this.#deps.store.find(name);
+    return database?.origin === undefined ? database : undefined;
   }
 
   async #queryExecutor(
@@ -227,7 +233,14 @@ export class ReadPath {
     return database;
   }
 
+  /** Calls the listener synchronously after each publish, until the returned function is called. */
+  onEachPublish(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
   onPublished(commitIndex: LogIndex): void {
+    for (const listener of this.#listeners) listener();
     this.#waiters.published(commitIndex);
   }
 

@@ -1,7 +1,8 @@
 /**
  * The `executors` file in the data directory holds two 32-bit numbers per executor: the ID of the job to
  * cancel, and the process ID. An executor cannot read messages while it runs SQL, but it can poll this file.
- * Each executor holds a shared lock on the file for its whole lifetime.
+ * Each executor holds a shared lock on the file for its whole lifetime. A serving process has a record too, whose
+ * first number is its notice (`core/node/serving/view_messages.ts`).
  */
 import { NodeError } from "../../base/errors.ts";
 import { FILE_MODE } from "../deno_disk.ts";
@@ -36,14 +37,15 @@ export class ExecutorFile {
     for (let record = 0; record < this.recordCount; record++) {
       if (this.#taken.has(record)) continue;
       this.#taken.add(record);
-      this.stopJob(record, 0);
+      this.setWord(record, 0);
       return record;
     }
     return undefined;
   }
 
-  stopJob(record: number, jobId: number): void {
-    this.#write(record * RECORD_BYTES, jobId);
+  /** Sets the number that the process polls. */
+  setWord(record: number, word: number): void {
+    this.#write(record * RECORD_BYTES, word);
   }
 
   /** Records the process ID. This must happen before the process receives any work. */
@@ -71,6 +73,7 @@ export class StopWord {
   readonly #offset: number;
   readonly #nodeProcessId: number;
   readonly #value = new Uint32Array(1);
+  readonly #bytes = new Uint8Array(this.#value.buffer);
   #lookedMs = 0;
 
   constructor(dataDirectory: string, record: number, nodeProcessId: number) {
@@ -93,9 +96,15 @@ export class StopWord {
     if (nowMs - this.#lookedMs >= LOOK_MS) {
       this.#lookedMs = nowMs;
       if (this.isLeft) Deno.exit(1);
-      this.#file.seekSync(this.#offset, Deno.SeekMode.Start);
-      this.#file.readSync(new Uint8Array(this.#value.buffer));
+      this.read();
     }
+    return this.#value[0] as number;
+  };
+
+  /** Returns the number as it is now. */
+  readonly read = (): number => {
+    this.#file.seekSync(this.#offset, Deno.SeekMode.Start);
+    this.#file.readSync(this.#bytes);
     return this.#value[0] as number;
   };
 }

@@ -1,17 +1,15 @@
 import { type ChildProcessByStdio, execFile, spawn } from "node:child_process";
-import { existsSync } from "node:fs";
 import { setPriority } from "node:os";
-import { dirname } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers";
-import { fileURLToPath } from "node:url";
 import type { EngineName } from "../../sql/engine.ts";
 import type { ExecutorBudget } from "../../executor/executor_memory.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
 import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
-import { ExecutorFile } from "./executor_file.ts";
+import type { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
+import { allow, FIRST_TO_END, selfCommand } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { bufferCollector } from "../process_memory.ts";
 import { ProcessPipe } from "../process_pipe.ts";
@@ -50,15 +48,15 @@ export interface ExecutorOptions
    * deploy.
    */
   readonly program: string;
-  /** Maximum number of executors in the pool. */
-  readonly countMax: number;
+  /** It needs two records for each executor, because an executor can outlive the start of its replacement by seconds. */
+  readonly file: ExecutorFile;
 }
 
 /**
  * Starts executors as processes that can read the data directory and the engine files. With `mayWrite`, a
  * process can also write to the data directory.
  */
-export function executorProcesses({ program, countMax, ...settings }: ExecutorOptions): StartExecutor {
+export function executorProcesses({ program, file, ...settings }: ExecutorOptions): StartExecutor {
   // A compiled binary can only start itself. If it is another program that embeds walraft, it would start that
   // program again instead of an executor.
   if (IS_COMPILED && program !== Deno.mainModule) {
@@ -73,9 +71,6 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
     );
   }
   const dataDirectory = Deno.realPathSync(settings.dataDirectory);
-  // Allocate two records per executor. An executor keeps its record until it exits, which can be seconds
-  // after its replacement started.
-  const file = new ExecutorFile(dataDirectory, 2 * countMax);
   const collect = settings.budget && bufferCollector();
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
@@ -96,7 +91,11 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
         nodeProcessId: Deno.pid,
         mayWrite: options.mayWrite,
       };
-      const command = [...selfCommand(program, permissions, given.budget), "executor", JSON.stringify(given)];
+      const command = [
+        ...selfCommand(program, permissions, given.budget?.heapBytesMax),
+        "executor",
+        JSON.stringify(given),
+      ];
       const [starter = "", ...words] = [...FIRST_TO_END, ...(given.budget ? RETURNS_MEMORY : []), ...command];
       const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
       child.on("error", (error) => fail(error.message));
@@ -140,7 +139,7 @@ function connect(
   });
   return {
     post: (message: MessageToExecutor) => pipe.send(message),
-    stopJob: (jobId) => file.stopJob(record, jobId),
+    stopJob: (jobId) => file.setWord(record, jobId),
     lowerPriority: () => lowerPriority(child.pid),
     terminate: (isHung) => {
       if (!isHung) return void child.kill("SIGKILL");
@@ -176,15 +175,6 @@ done
 kill -9 "$0"; exit 1`;
 
 /**
- * A command prefix that raises an executor's OOM score, so that Linux kills executors before the node. Linux
- * lets any process raise its own score. The prefix uses a shell because Deno cannot write to /proc without
- * `--allow-all`.
- */
-const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
-  ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
-  : [];
-
-/**
  * A command prefix that makes glibc return large freed blocks to the operating system immediately. By default,
  * it keeps much of the peak size of the temporary files.
  */
@@ -201,41 +191,4 @@ function lowerPriority(processId: number | undefined): void {
   } catch {
     // The process has exited, or the system does not support priorities. Neither is a problem.
   }
-}
-
-/**
- * Returns a Deno permission flag for the given paths. Deno splits the list at commas, so the flag cannot
- * express a path that contains a comma. If any path contains one, the returned flag allows all paths.
- */
-function allow(what: "read" | "write", ...paths: string[]): string {
-  return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;
-}
-
-/** Returns the command that runs this program with the given permissions. A compiled binary ignores them. */
-function selfCommand(
-  program: string,
-  permissions: readonly string[],
-  budget: ExecutorBudget | undefined,
-): string[] {
-  // `spawn` rewrites the arguments after `Deno.execPath()` as if they were meant for Node.js, unless they start
-  // with a Deno subcommand. A different spelling of the path prevents this.
-  if (IS_COMPILED) return [`/.${Deno.execPath()}`];
-  const path = fileURLToPath(program);
-  const heap = budget === undefined
-    ? ""
-    : `,--max-old-space-size=${Math.ceil(budget.heapBytesMax / 2 ** 20)}`;
-  const flags = [`--v8-flags=--max-semi-space-size=2${heap}`, "--no-prompt", "--cached-only"];
-  // A bundle has no dependencies.
-  if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
-  // Make the executor use the same package versions as the node. By default, Deno would look for newer ones.
-  else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
-  return [Deno.execPath(), "run", ...flags, ...permissions, path];
-}
-
-/** Whether there is a lock file next to the nearest configuration file, which is where Deno looks for it. */
-function hasLockFile(directory: string): boolean {
-  if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${directory}/${name}`))) {
-    return existsSync(`${directory}/deno.lock`);
-  }
-  return directory !== dirname(directory) && hasLockFile(dirname(directory));
 }

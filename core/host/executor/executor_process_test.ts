@@ -6,6 +6,7 @@ import { scriptFile } from "../../sql/procedures/script_file.ts";
 import { engineFiles } from "../../sql/wasm/engine_file.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
 import { DataDirLock } from "../data_dir_lock.ts";
+import { ExecutorFile } from "./executor_file.ts";
 import { type ExecutorOptions, executorProcesses } from "./executor_process.ts";
 
 const COUNT =
@@ -82,7 +83,7 @@ class Reader {
 
 async function withDirectory(
   body: (directory: string, start: StartExecutor) => Promise<void>,
-  options: Partial<ExecutorOptions> = {},
+  { countMax = 2, ...options }: Partial<ExecutorOptions> & { countMax?: number } = {},
 ): Promise<void> {
   const dataDirectory = await Deno.makeTempDir({ prefix: "walraft-executor," });
   const program = new URL("../../../main.ts", import.meta.url).href;
@@ -97,7 +98,7 @@ async function withDirectory(
         scriptFile: scriptFile(),
         log: ["info", "text"],
         limits: {},
-        countMax: 2,
+        file: new ExecutorFile(dataDirectory, 2 * countMax),
         ...options,
       }),
     );

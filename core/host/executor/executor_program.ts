@@ -10,7 +10,7 @@ import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
 import { MemoryKeeper } from "../../executor/executor_memory.ts";
 import type { CpuCounters } from "../../executor/statement_cpu.ts";
-import { IS_COMPILED, revokeExecutorPermissions } from "../compiled.ts";
+import { IS_COMPILED, revokePermissions } from "../compiled.ts";
 import { ConsoleEvents } from "../console_events.ts";
 import { DenoDisk } from "../deno_disk.ts";
 import { processMemory } from "../process_memory.ts";
@@ -36,7 +36,7 @@ export async function runExecutor(
   // it stops.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
-  if (IS_COMPILED) revokeExecutorPermissions(given.mayWrite);
+  if (IS_COMPILED) revokePermissions(given.mayWrite ? "write" : undefined);
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
   // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign

@@ -30,13 +30,13 @@ export class BusyDatabases {
     this.#exists = exists;
   }
 
-  count(name: string, kind: keyof Counts): void {
+  count(name: string, kind: keyof Counts, count = 1): void {
     let counts = this.#now.get(name);
     if (counts === undefined) {
       if (this.#now.size >= LIMITS.busyDatabasesMax || !this.#exists(name)) return;
       this.#now.set(name, counts = { reads: 0, writes: 0 });
     }
-    counts[kind]++;
+    counts[kind] += count;
   }
 
   /** Advances the window. It must be called every few seconds. */

@@ -71,6 +71,19 @@ export class Traffic {
     this.#databases.count(database, "reads");
   }
 
+  /** Counts the queries that a serving process ran. */
+  addReads(
+    counts: readonly (readonly [database: string, count: number])[],
+    timesMs: readonly Milliseconds[],
+  ): void {
+    for (const [database, count] of counts) {
+      if (database === SETTINGS_DATABASE) continue;
+      this.#reads.count += count;
+      this.#databases.count(database, "reads", count);
+    }
+    for (const ms of timesMs) this.#reads.time(ms);
+  }
+
   countWrite(database: string, startMs: Milliseconds): void {
     if (database === SETTINGS_DATABASE) return;
     this.#writes.count++;

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { ByteStream } from "./byte_stream.ts";
-import { type Placed, Places } from "./places.ts";
+import { BorrowedPlaces, type BorrowPlaces, type Placed, Places } from "./places.ts";
 import type { TlsDemands } from "./server_tls.ts";
 import { type PortTls, TlsConnection } from "./tls_connection.ts";
 
@@ -19,6 +19,8 @@ export interface AcceptorOptions extends TlsDemands {
   readonly listener: Deno.TcpListener;
   readonly clock: Clock;
   readonly connectionCountMax: number;
+  /** If set, the connection limit is borrowed as needed, and `connectionCountMax` is ignored. */
+  readonly borrowPlaces?: BorrowPlaces | undefined;
   /** Undefined if the port is unencrypted. */
   readonly tls?: PortTls | undefined;
   /** @param from the client's address */
@@ -51,18 +53,46 @@ export class Acceptor {
   readonly #options: AcceptorOptions;
   readonly #connections = new Set<ServedConnection>();
   readonly #places: Places;
-  readonly #accepting: Promise<void>;
+  readonly #borrowed: BorrowedPlaces | undefined;
+  #listener: Deno.TcpListener | undefined;
+  #accepting: Promise<void> | undefined;
   #cancelTick: (() => void) | undefined;
   #endPause: () => void = () => {};
   #isStopping = false;
-  #onEmpty: (() => void) | undefined;
+  #onEmpty: (() => void)[] = [];
 
   /** Starts accepting immediately, but never calls `open` before the constructor returns. */
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#places = new Places(options.connectionCountMax);
+    this.#borrowed = options.borrowPlaces && new BorrowedPlaces(this.#places, options.borrowPlaces);
     this.#scheduleTick();
-    this.#accepting = this.#acceptAll();
+    this.listenOn(options.listener);
+  }
+
+  get isListening(): boolean {
+    return this.#listener !== undefined;
+  }
+
+  /** Accepts connections from a listener. Any previous listener must be closed. */
+  listenOn(listener: Deno.TcpListener): void {
+    this.#listener = listener;
+    this.#accepting = this.#acceptAll(listener);
+  }
+
+  /** Stops accepting, but keeps serving the open connections. */
+  closeListener(): void {
+    this.#listener?.close();
+    this.#listener = undefined;
+    this.#endPause();
+  }
+
+  /** Resolves when no connection is open. */
+  untilEmpty(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onEmpty.push(resolve);
+      this.#signalIfEmpty();
+    });
   }
 
   /** The number of open connections, excluding those being rejected. */
@@ -76,11 +106,10 @@ export class Acceptor {
    * its abort signal may still be running at that point.
    */
   async stop(drainMs: Milliseconds): Promise<void> {
-    const { listener, clock } = this.#options;
+    const { clock } = this.#options;
     if (!this.#isStopping) {
       this.#isStopping = true;
-      this.#endPause();
-      listener.close();
+      this.closeListener();
       for (const connection of this.#connections) connection.drain();
     }
     let cancel = () => {};
@@ -91,19 +120,21 @@ export class Acceptor {
       });
     });
     await this.#accepting;
-    await Promise.race([this.#untilEmpty(), deadline]);
+    await Promise.race([this.untilEmpty(), deadline]);
     cancel();
     this.#cancelTick?.();
   }
 
-  async #acceptAll(): Promise<void> {
-    const { listener, onAcceptFailed } = this.#options;
-    while (!this.#isStopping) {
+  async #acceptAll(listener: Deno.TcpListener): Promise<void> {
+    while (this.#listener === listener) {
       try {
-        this.#admit(await listener.accept());
+        const socket = await listener.accept();
+        if (this.#borrowed !== undefined) await this.#borrowed.reserve();
+        if (this.#isStopping) socket.close();
+        else this.#admit(socket);
       } catch (error) {
-        if (this.#isStopping) return;
-        onAcceptFailed(error);
+        if (this.#listener !== listener) return;
+        this.#options.onAcceptFailed(error);
         await this.#pause();
       }
     }
@@ -154,6 +185,7 @@ export class Acceptor {
     const nowMs = clock.nowMs();
     onTick?.(nowMs);
     for (const connection of this.#connections) connection.expire(nowMs);
+    this.#borrowed?.trim();
     this.#cancelTick = undefined;
     this.#scheduleTick();
   }
@@ -164,14 +196,7 @@ export class Acceptor {
     this.#cancelTick ??= clock.after(TICK_MS - TICK_SLACK_MS, () => this.#tick(), TICK_SLACK_MS);
   }
 
-  #untilEmpty(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#onEmpty = resolve;
-      this.#signalIfEmpty();
-    });
-  }
-
   #signalIfEmpty(): void {
-    if (this.#connections.size === 0) this.#onEmpty?.();
+    if (this.#connections.size === 0) this.#onEmpty.splice(0).forEach((resolve) => resolve());
   }
 }

@@ -13,26 +13,31 @@ const SOURCE_SHARE_MAX = 3 / 4;
 
 /** Limits a listener's connections. At the limit, the oldest evictable connection is closed to admit a new one. */
 export class Places {
-  readonly #countMax: number;
-  readonly #countOfSourceMax: number;
+  /** The limit. It changes if the listener borrows its slots. */
+  countMax: number;
   /** Maps each connection to its source address, in order of arrival. */
   readonly #taken = new Map<Placed, string>();
   readonly #countBySource = new Map<string, number>();
 
   constructor(countMax: number) {
-    this.#countMax = countMax;
-    this.#countOfSourceMax = Math.ceil(countMax * SOURCE_SHARE_MAX);
+    this.countMax = countMax;
   }
 
   get taken(): number {
     return this.#taken.size;
   }
 
+  /** The smallest limit at which one more connection from any address needs no eviction. */
+  get needed(): number {
+    return Math.ceil((this.#taken.size + 1) / SOURCE_SHARE_MAX);
+  }
+
   /** Returns whether a slot is available for this address, evicting another connection if necessary. */
   makeSpaceFor(address: string): boolean {
     const source = sourceOf(address);
-    const isShareTaken = (this.#countBySource.get(source) ?? 0) >= this.#countOfSourceMax;
-    if (!isShareTaken && this.#taken.size < this.#countMax) return true;
+    const isShareTaken =
+      (this.#countBySource.get(source) ?? 0) >= Math.ceil(this.countMax * SOURCE_SHARE_MAX);
+    if (!isShareTaken && this.#taken.size < this.countMax) return true;
     for (const [connection, other] of this.#taken) {
       if (!connection.isEvictable || isShareTaken && other !== source) continue;
       this.leave(connection);
@@ -74,4 +79,43 @@ export class Places {
 function sourceOf(address: string): string {
   if (address.includes(".")) return address;
   return address.replace(/::.*/, "").split(":", 4).join(":");
+}
+
+/** The number of slots that a listener borrows beyond its needs, so that most connections need no request. */
+export const PLACES_BLOCK = 64;
+
+/** Asks for a new limit, which replaces the previous one. Returns the limit granted. */
+export type BorrowPlaces = (wanted: number) => number | Promise<number>;
+
+/** Keeps the limit of a listener just above its needs, because it shares the node's limit with other processes. */
+export class BorrowedPlaces {
+  readonly #places: Places;
+  readonly #borrow: BorrowPlaces;
+  #borrowing: Promise<void> | undefined;
+
+  constructor(places: Places, borrow: BorrowPlaces) {
+    this.#places = places;
+    this.#borrow = borrow;
+    places.countMax = 0;
+  }
+
+  /** Borrows more slots if the next connection may need them. */
+  async reserve(): Promise<void> {
+    await this.#borrowing;
+    if (this.#places.needed > this.#places.countMax) await this.#resize();
+  }
+
+  /** Returns slots if more than two blocks are unused. */
+  trim(): void {
+    const { needed, countMax } = this.#places;
+    if (this.#borrowing === undefined && countMax > needed + 2 * PLACES_BLOCK) void this.#resize();
+  }
+
+  #resize(): Promise<void> {
+    const wanted = this.#places.needed + PLACES_BLOCK;
+    return this.#borrowing = Promise.try(this.#borrow, wanted)
+      // If the lender has exited, this process is about to exit too.
+      .then((granted) => void (this.#places.countMax = granted), () => {})
+      .finally(() => this.#borrowing = undefined);
+  }
 }

@@ -1,3 +1,4 @@
+import { Abort } from "../../../core/base/abort.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -36,6 +37,11 @@ export interface HttpConnectionDeps {
   readonly limits: ConnectionLimits;
   /** The current value of the date header. */
   readonly date: string;
+  /**
+   * Connections opened before this time are closed after their next response. The client then reconnects, usually
+   * to another of the node's processes.
+   */
+  readonly shedsBeforeMs?: Milliseconds;
   /** Reports an internal error whose details cannot be sent to the client. */
   onFailure(error: unknown): void;
 }
@@ -60,6 +66,7 @@ const NO_BODY = new Uint8Array(0);
 export class HttpConnection implements ServedConnection {
   readonly io: ConnectionIo;
   readonly #deps: HttpConnectionDeps;
+  readonly #openedMs: Milliseconds;
   #isDraining = false;
   #isUpgraded = false;
   #isAdmitted = false;
@@ -72,6 +79,7 @@ export class HttpConnection implements ServedConnection {
   constructor(io: ConnectionIo, deps: HttpConnectionDeps) {
     this.io = io;
     this.#deps = deps;
+    this.#openedMs = deps.clock.nowMs();
   }
 
   /** Resolves when the connection closes. It never rejects. */
@@ -123,7 +131,8 @@ export class HttpConnection implements ServedConnection {
     }
     const endsStream = head.version === "1.0" && isStream(response.body) &&
       response.body.length === undefined;
-    const closes = head.wantsClose || endsStream || this.#isDraining || !request.isBodyRead;
+    const isShed = this.#openedMs < (this.#deps.shedsBeforeMs ?? -Infinity);
+    const closes = head.wantsClose || endsStream || isShed || this.#isDraining || !request.isBodyRead;
     await this.#send(response, { version: head.version, isHead: head.method === "HEAD", closes });
     this.io.onEnded = undefined;
     if (!closes) return true;
@@ -245,11 +254,8 @@ export class HttpConnection implements ServedConnection {
   }
 }
 
-/**
- * An HTTP request that also acts as its own abort signal. Creating an AbortController would cost more than
- * parsing the request.
- */
-class ConnectionRequest implements HttpRequest, CancelSignal {
+/** An HTTP request that also acts as its own abort signal. */
+class ConnectionRequest extends Abort implements HttpRequest {
   readonly version: HttpVersion;
   readonly method: string;
   readonly path: string;
@@ -259,10 +265,9 @@ class ConnectionRequest implements HttpRequest, CancelSignal {
   readonly admit: () => void;
   body: Uint8Array | BodyReader = NO_BODY;
   isBodyRead = false;
-  aborted = false;
-  #listeners: (() => void)[] = [];
 
   constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void) {
+    super();
     this.arrivedMs = arrivedMs;
     this.version = head.version;
     this.admit = admit;
@@ -274,20 +279,6 @@ class ConnectionRequest implements HttpRequest, CancelSignal {
 
   get signal(): CancelSignal {
     return this;
-  }
-
-  addEventListener(_type: "abort", listener: () => void): void {
-    this.#listeners.push(listener);
-  }
-
-  removeEventListener(_type: "abort", listener: () => void): void {
-    this.#listeners = this.#listeners.filter((other) => other !== listener);
-  }
-
-  abort(): void {
-    if (this.aborted) return;
-    this.aborted = true;
-    for (const listener of this.#listeners) listener();
   }
 }
 

@@ -17,6 +17,17 @@ interface RouteCounts {
   seconds: number;
 }
 
+/** What a serving process has counted since its last report. */
+export interface HttpCounts {
+  readonly routes: readonly (readonly [RouteLabel, RouteCounts])[];
+  readonly rejections: readonly (readonly [status: number, count: number])[];
+  /** The change in each of `TOTALS`. */
+  readonly totals: Readonly<Record<typeof TOTALS[number], number>>;
+}
+
+/** The fields that are summed over the node's processes. */
+const TOTALS = ["inFlight", "connections", "connectionsRejected", "writeParseMs", "writeResponseMs"] as const;
+
 /** The HTTP layer's counters, shared by the server and the application. */
 export class HttpMetrics {
   readonly #routes = new Map<RouteLabel, RouteCounts>();
@@ -38,6 +49,8 @@ export class HttpMetrics {
    * `writeParseMs`.
    */
   writeResponseMs = 0;
+  /** Fetches the latest counts of the serving processes, and returns the metrics about those processes. */
+  collect: () => Promise<readonly Metric[]> = () => Promise.resolve([]);
   readonly #timerDelays: TimerDelays;
 
   /** @param timerDelays the timer delays of the main thread */
@@ -51,19 +64,49 @@ export class HttpMetrics {
   }
 
   countRequest(route: RouteLabel, status: number, elapsedMs: number): void {
-    let counts = this.#routes.get(route);
-    if (counts === undefined) {
-      counts = { byClass: [0, 0, 0, 0, 0], seconds: 0 };
-      this.#routes.set(route, counts);
-    }
+    const counts = this.#countsOf(route);
     const index = Math.floor(status / 100) - 1;
     counts.byClass[index] = (counts.byClass[index] ?? 0) + 1;
     counts.seconds += elapsedMs / 1000;
   }
 
+  #countsOf(route: RouteLabel): RouteCounts {
+    let counts = this.#routes.get(route);
+    if (counts === undefined) this.#routes.set(route, counts = { byClass: [0, 0, 0, 0, 0], seconds: 0 });
+    return counts;
+  }
+
+  /** Returns the number of requests served on these routes. */
+  countOf(routes: readonly RouteLabel[]): number {
+    return routes.flatMap((route) => this.#routes.get(route)?.byClass ?? []).reduce(
+      (sum, count) => sum + count,
+      0,
+    );
+  }
+
   /** Counts a request that was rejected before routing. */
-  countRejection(status: number): void {
-    this.#rejections.set(status, (this.#rejections.get(status) ?? 0) + 1);
+  countRejection(status: number, count = 1): void {
+    this.#rejections.set(status, (this.#rejections.get(status) ?? 0) + count);
+  }
+
+  /** Returns the counts and resets them. A gauge then holds its change since this call. */
+  take(): HttpCounts {
+    const totals = Object.fromEntries(TOTALS.map((name) => [name, this[name]])) as HttpCounts["totals"];
+    const counts = { routes: [...this.#routes], rejections: [...this.#rejections], totals };
+    this.#routes.clear();
+    this.#rejections.clear();
+    for (const name of TOTALS) this[name] = 0;
+    return counts;
+  }
+
+  add({ routes, rejections, totals }: HttpCounts): void {
+    for (const [route, { byClass, seconds }] of routes) {
+      const counts = this.#countsOf(route);
+      byClass.forEach((count, index) => counts.byClass[index]! += count);
+      counts.seconds += seconds;
+    }
+    for (const [status, count] of rejections) this.countRejection(status, count);
+    for (const name of TOTALS) this[name] += totals[name];
   }
 
   /** Renders the node's and the HTTP layer's metrics in Prometheus text format 0.0.4. */

@@ -5,7 +5,8 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { Acceptor, type ServedConnection } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
-import { listen } from "../../common/tcp/listen.ts";
+import { listen, listenForSharing } from "../../common/tcp/listen.ts";
+import type { BorrowPlaces } from "../../common/tcp/places.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { type ConnectionLimits, HttpConnection, type HttpConnectionDeps, LINGER_MS } from "./connection.ts";
 import { ConnectionIo } from "./connection_io.ts";
@@ -35,6 +36,12 @@ export interface HttpServerOptions {
   readonly limits?: Partial<HttpServerLimits>;
   /** If undefined, connections are unencrypted. */
   readonly tls?: PortTls | undefined;
+  /** Set if the node's processes share the port. */
+  readonly sharing?: {
+    /** Whether another process of the node already listens on the port. */
+    readonly joins: boolean;
+    readonly borrowPlaces: BorrowPlaces;
+  } | undefined;
 }
 
 const DEFAULT_LIMITS: HttpServerLimits = {
@@ -55,6 +62,8 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #events: EventSink | undefined;
   readonly #address: Deno.NetAddr;
   readonly #acceptor: Acceptor;
+  /** See `HttpConnectionDeps`. */
+  shedsBeforeMs: Milliseconds = -Infinity;
   #rejecting = 0;
   #date = { second: NaN, text: "" };
 
@@ -69,13 +78,17 @@ export class HttpServer implements HttpConnectionDeps {
     this.metrics = options.metrics;
     this.limits = { ...DEFAULT_LIMITS, ...options.limits };
     this.#events = options.events;
-    const listener = listen(options.hostname, options.port, "--http");
+    const { hostname, port, sharing } = options;
+    const listener = sharing?.joins === false
+      ? listenForSharing(hostname, port, "--http")
+      : listen(hostname, port, "--http", sharing?.joins);
     this.#address = listener.addr;
     if (options.tls !== undefined) this.metrics.certificates.push(options.tls.server);
     this.#acceptor = new Acceptor({
       listener,
       clock: this.clock,
       connectionCountMax: this.limits.connectionCountMax,
+      borrowPlaces: sharing?.borrowPlaces,
       tls: options.tls,
       open: (stream) => new HttpConnection(this.#io(stream), this),
       refuse: (stream) => this.#rejectOneTooMany(stream),
@@ -97,6 +110,24 @@ export class HttpServer implements HttpConnectionDeps {
 
   get port(): number {
     return this.#address.port;
+  }
+
+  /** Leaves a shared port to the node's other processes. Resolves when the last connection has closed. */
+  leavePort(): Promise<void> {
+    this.#acceptor.closeListener();
+    this.shedsBeforeMs = Infinity;
+    return this.#acceptor.untilEmpty();
+  }
+
+  /**
+   * Undoes `leavePort`, once no other process listens.
+   * @throws NodeError bad_request if another program has taken the port
+   */
+  retakePort(): void {
+    this.shedsBeforeMs = -Infinity;
+    if (!this.#acceptor.isListening) {
+      this.#acceptor.listenOn(listenForSharing(this.hostname, this.port, "--http"));
+    }
   }
 
   /** See Acceptor.stop(). */

@@ -3,7 +3,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
 /** A response up to this size fits in the socket buffer. */
-const SHORT_RESPONSE_BYTES = 64 * 1024;
+export const SHORT_RESPONSE_BYTES = 64 * 1024;
 
 /** Tracks the responses that are buffered in memory because clients have not read them yet. */
 export class PendingResponses implements ByteBudget {

@@ -26,10 +26,12 @@ export function ready(exchange: Exchange): HttpResponse {
 
 /** `GET /metrics` */
 export async function metrics(exchange: Exchange): Promise<HttpResponse> {
+  const { metrics } = exchange.deps;
+  const all = [...await exchange.node.metrics(), ...await metrics.collect()];
   return {
     status: 200,
     headers: ["content-type: text/plain; version=0.0.4; charset=utf-8"],
-    body: [utf8.encode(exchange.deps.metrics.render(await exchange.node.metrics()))],
+    body: [utf8.encode(metrics.render(all))],
   };
 }
 

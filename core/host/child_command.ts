@@ -1,0 +1,49 @@
+/** Builds the command that starts one of a node's child processes. */
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { IS_COMPILED } from "./compiled.ts";
+
+/**
+ * A command prefix that raises a child's OOM score, so that Linux kills it before the node. Linux
+ * lets any process raise its own score. The prefix uses a shell because Deno cannot write to /proc without
+ * `--allow-all`.
+ */
+export const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
+  ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
+  : [];
+
+/**
+ * Returns a Deno permission flag for the given paths. Deno splits the list at commas, so the flag cannot
+ * express a path that contains a comma. If any path contains one, the returned flag allows all paths.
+ */
+export function allow(what: "read" | "write", ...paths: string[]): string {
+  return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;
+}
+
+/** Returns the command that runs this program with the given permissions. A compiled binary ignores them. */
+export function selfCommand(
+  program: string,
+  permissions: readonly string[],
+  heapBytesMax?: number,
+): string[] {
+  // `spawn` rewrites the arguments after `Deno.execPath()` as if they were meant for Node.js, unless they start
+  // with a Deno subcommand. A different spelling of the path prevents this.
+  if (IS_COMPILED) return [`/.${Deno.execPath()}`];
+  const path = fileURLToPath(program);
+  const heap = heapBytesMax === undefined ? "" : `,--max-old-space-size=${Math.ceil(heapBytesMax / 2 ** 20)}`;
+  const flags = [`--v8-flags=--max-semi-space-size=2${heap}`, "--no-prompt", "--cached-only"];
+  // A bundle has no dependencies.
+  if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
+  // Make the child use the same package versions as the node. By default, Deno would look for newer ones.
+  else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
+  return [Deno.execPath(), "run", ...flags, ...permissions, path];
+}
+
+/** Whether there is a lock file next to the nearest configuration file, which is where Deno looks for it. */
+function hasLockFile(directory: string): boolean {
+  if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${directory}/${name}`))) {
+    return existsSync(`${directory}/deno.lock`);
+  }
+  return directory !== dirname(directory) && hasLockFile(dirname(directory));
+}

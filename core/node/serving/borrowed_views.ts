@@ -1,0 +1,206 @@
+import type { ErrorCode } from "../../base/errors.ts";
+import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
+import type { Clock, EndOfTurn } from "../../base/ports.ts";
+import { RecentMap } from "../../base/recent_map.ts";
+import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
+import { InlineStatements } from "../../executor/inline_statements.ts";
+import { DISPLACE_EVERY_MS } from "../../executor/local_executor.ts";
+import type { InlineSql } from "../../executor/messages.ts";
+import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "../../executor/run_guard.ts";
+import { TurnBudget } from "../../executor/turn_budget.ts";
+import type { QueryRequest, QueryResponse } from "../../service/sql.ts";
+import type { EncodedFields } from "../../sql/values.ts";
+import { SharedRequests } from "./shared_requests.ts";
+import {
+  type BorrowedReads,
+  counterOf,
+  type LentView,
+  type Notice,
+  type ViewRequest,
+  type ViewUpdate,
+} from "./view_messages.ts";
+
+export interface BorrowedViewsOptions extends
+  Pick<
+    ExecutorCoreOptions,
+    "engineFor" | "diskOf" | "random" | "sessionBytesMax" | "formats" | "functions"
+  > {
+  readonly clock: Clock;
+  readonly endOfTurn: EndOfTurn;
+  readonly cacheKib: number;
+  /** Calls `LentViews.lend`. The update arrives through `apply` before the promise resolves. */
+  readonly ask: (request: ViewRequest) => Promise<void>;
+  readonly readNotice: () => Notice;
+}
+
+/** After this long, even an unchanged view is requested again, so that the reported age of the data stays accurate. */
+const FRESH_MS_MAX = 100;
+/** The number of database names whose ID is remembered. Each takes about 200 bytes. */
+const NAMES_MAX = 32_000;
+/** The number of query durations in one report. More would not improve the percentiles. */
+const TIMES_MAX = 100;
+
+/**
+ * Runs inline queries in a serving process, on views that the main process lends. A query returns exactly what
+ * the main process could have returned at some moment during the call.
+ */
+export class BorrowedViews {
+  readonly #options: BorrowedViewsOptions;
+  readonly #core: ExecutorCore;
+  readonly #guard = new RunGuard();
+  readonly #turn: TurnBudget;
+  readonly #statements = new InlineStatements();
+  /** The database that each name had when one of its queries was last approved. */
+  readonly #databases = new RecentMap<string, Pick<LentView, "groupId" | "id">>(NAMES_MAX);
+  readonly #views = new Map<DatabaseId, LentView>();
+  /** Linearizable reads ask separately, so that a lost quorum does not delay other reads. */
+  readonly #requests: Readonly<Record<"confirmed" | "published", SharedRequests>>;
+  #update: ViewUpdate | undefined;
+  #isOutdated = true;
+  readonly #opening = new Set<DatabaseId>();
+  #nextOpenMs: Milliseconds = -Infinity;
+  readonly #counts = new Map<string, number>();
+  #timesMs: Milliseconds[] = [];
+
+  constructor(options: BorrowedViewsOptions) {
+    this.#options = options;
+    const { clock, endOfTurn, cacheKib, ask } = options;
+    this.#turn = new TurnBudget(endOfTurn, () => {});
+    this.#core = new ExecutorCore({
+      ...options,
+      limits: { ...INLINE_SESSION_LIMITS, cacheKib },
+      jobToStop: () => 0,
+      shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
+      // A corrupt page is not reported here. The node reruns the query, reads the same page and repairs it.
+      post: () => {},
+    });
+    const requests = (confirms: boolean): SharedRequests =>
+      new SharedRequests(
+        options,
+        (databases, timeoutMs) =>
+          ask({
+            databases,
+            confirmMs: confirms ? timeoutMs : undefined,
+            askedMs: clock.nowMs(),
+            seen: this.seen,
+          }),
+      );
+    this.#requests = { confirmed: requests(true), published: requests(false) };
+  }
+
+  /** The number of the last update. No view that it withdrew is read again. */
+  get seen(): number {
+    return this.#update?.number ?? 0;
+  }
+
+  apply(update: ViewUpdate): void {
+    if (!update.keepsViews) this.#views.clear();
+    this.#update = update;
+    this.#isOutdated = false;
+    for (const message of update.messages) {
+      if (message.kind === "close") this.#views.delete(message.databaseId);
+      void this.#core.handle(message);
+    }
+    for (const view of update.views) this.#views.set(view.id, view);
+  }
+
+  /** Allows a query to run here from now on. */
+  approve(name: string, inline: InlineSql): void {
+    this.#databases.set(name, { groupId: inline.groupId, id: inline.databaseId });
+    this.#statements.add(inline);
+  }
+
+  /** Returns the result, or undefined if the node must run the query instead. The node also reports all errors. */
+  query(request: QueryRequest): QueryResponse | undefined | Promise<QueryResponse | undefined> {
+    const { database: name, sql, level, timeoutMs } = request;
+    const database = this.#databases.get(name);
+    if (level === "as_of" || database === undefined) return undefined;
+    if (this.#statements.schemaCookie(database, sql) === undefined) return undefined;
+    const startMs = this.#options.clock.nowMs();
+    const isFresh = !this.#isOutdated && startMs - (this.#update?.askedMs ?? -Infinity) < FRESH_MS_MAX;
+    const run = (isEarlier: boolean) => this.#run(request, database.id, startMs, isEarlier);
+    const response = level !== "linearizable" && isFresh ? run(true) : undefined;
+    if (response !== undefined) return response;
+    return this.#requests[level === "linearizable" ? "confirmed" : "published"].join(
+      name,
+      startMs + timeoutMs,
+    )
+      .then(() => run(false), () => undefined);
+  }
+
+  /** Returns the queries since the last call. */
+  takeReads(): BorrowedReads {
+    const reads = { counts: [...this.#counts], timesMs: this.#timesMs };
+    this.#counts.clear();
+    this.#timesMs = [];
+    return reads;
+  }
+
+  /** @param isEarlier whether the view was lent before the query arrived, and so must be shown to be current */
+  #run(
+    request: QueryRequest,
+    id: DatabaseId,
+    startMs: Milliseconds,
+    isEarlier: boolean,
+  ): QueryResponse | undefined {
+    const { clock, readNotice } = this.#options;
+    const { database: name, level, index = 0, maxAgeMs = Infinity } = request;
+    const [view, update] = [this.#views.get(id), this.#update];
+    if (view?.name !== name || update === undefined || this.#turn.isSpent) return undefined;
+    const beganMs = clock.nowMs();
+    const ageMs = level === "linearizable" ? 0 : update.ageMs + beganMs - update.askedMs;
+    if (level === "index" ? index > update.index : level === "stale" && ageMs > maxAgeMs) return undefined;
+    const fields = this.#read(view, request);
+    const nowMs = clock.nowMs();
+    this.#turn.spend(nowMs - beganMs);
+    // Read the notice after the pages. If the view has not expired by now, none of them was overwritten.
+    const notice = readNotice();
+    const hasExpired = counterOf(notice, "expirations") !== counterOf(update.notice, "expirations");
+    if (hasExpired || counterOf(notice, "changes") !== counterOf(update.notice, "changes")) {
+      this.#isOutdated = true;
+      if (hasExpired || isEarlier) return undefined;
+    }
+    if (fields === undefined) return undefined;
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
+    if (this.#timesMs.length < TIMES_MAX) this.#timesMs.push(nowMs - startMs);
+    return { fields, index: update.index, ageMs };
+  }
+
+  #read(view: LentView, { sql, parameters, format, rowShape }: QueryRequest): EncodedFields | undefined {
+    const schemaCookie = this.#statements.schemaCookie(view, sql);
+    if (schemaCookie === undefined) return undefined;
+    const session = this.#core.reader(view);
+    if (session === undefined) return void this.#open(view);
+    this.#guard.begin(1);
+    try {
+      const { viewIndex } = view;
+      // Without a deadline, the session would not poll the guard.
+      const job = {
+        sql,
+        parameters,
+        format,
+        rowShape,
+        viewIndex,
+        schemaCookie,
+        deadlineMs: Number.MAX_VALUE,
+      };
+      const { fields } = session.query(job);
+      // Measure the session again, because the query may have enlarged it.
+      this.#core.reader(view);
+      return fields;
+    } catch (error) {
+      if (!isRequestError(error as { code: ErrorCode })) this.#statements.delete(view, sql);
+      return undefined;
+    }
+  }
+
+  async #open(view: LentView): Promise<void> {
+    const nowMs = this.#options.clock.nowMs();
+    if (this.#opening.has(view.id) || (!this.#core.hasSpace && nowMs < this.#nextOpenMs)) return;
+    this.#nextOpenMs = nowMs + DISPLACE_EVERY_MS;
+    this.#opening.add(view.id);
+    // If the session cannot be opened, the node keeps running the database's queries.
+    await this.#core.openReader(view).catch(() => {});
+    this.#opening.delete(view.id);
+  }
+}

@@ -1,0 +1,114 @@
+/** The entry point of a serving process. It runs the same HTTP server and application as the main process. */
+import process from "node:process";
+import { setImmediate } from "node:timers";
+import { stackOf } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { IS_COMPILED, revokePermissions } from "../../../core/host/compiled.ts";
+import { ConsoleEvents } from "../../../core/host/console_events.ts";
+import { DenoDisk } from "../../../core/host/deno_disk.ts";
+import { StopWord } from "../../../core/host/executor/executor_file.ts";
+import { ProcessPipe } from "../../../core/host/process_pipe.ts";
+import { SystemClock } from "../../../core/host/system_clock.ts";
+import { SystemRandom } from "../../../core/host/system_random.ts";
+import { BorrowedViews } from "../../../core/node/serving/borrowed_views.ts";
+import { Channel } from "../../../core/service/channel.ts";
+import { enginesOf } from "../../../core/sql/wasm/load_engine.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { createApp } from "../http/app.ts";
+import type { HttpRequest } from "../http/http_message.ts";
+import { HttpMetrics } from "../http/metrics.ts";
+import { acceptsEvents } from "../http/response_encoding.ts";
+import { HttpServer } from "../http/server.ts";
+import { ClientMemory } from "../service/client_memory.ts";
+import { SQL_ADDITIONS } from "../sql_additions.ts";
+import type { MainCalls, ServingCalls, ServingSettings } from "./calls.ts";
+import { threadCpuMs } from "./process_count.ts";
+import { relayClient } from "./relay_client.ts";
+import { ServingAccess } from "./serving_access.ts";
+
+const OWN_PATH = /^\/v1\/databases\/[^/]+\/(?:query|execute|batch)$/;
+
+/**
+ * Whether a serving process handles the request itself. It relays those that need state in the main process: a
+ * budget for a large or compressed body, a live query, or the cluster's origins for a web page.
+ */
+function isOwn({ method, path, headers, body }: HttpRequest): boolean {
+  return method === "POST" && OWN_PATH.test(path) &&
+    (body.length ?? Infinity) <= LIMITS.connectionBufferBytes &&
+    !headers.has("content-encoding") && !headers.has("origin") && !acceptsEvents(headers.get("accept"));
+}
+
+/**
+ * Serves until the main process closes the pipe or dies, and then exits.
+ * @param json the `ServingSettings`
+ */
+export async function runServing(json: string): Promise<never> {
+  // These signals are meant for the node, which drains this process before it stops.
+  for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
+  const settings = JSON.parse(json) as ServingSettings;
+  if (IS_COMPILED) revokePermissions("net");
+  const { read: readNotice } = new StopWord(settings.dataDirectory, settings.record, settings.nodeProcessId);
+  const [clock, random, events] = [new SystemClock(), new SystemRandom(), new ConsoleEvents(...settings.log)];
+  const tls = await openTls(settings, clock, events);
+  const disk = new DenoDisk(settings.dataDirectory);
+  const engineFor = enginesOf(settings.engine, settings.engineFiles);
+  // Compile SQLite before any client waits for this process.
+  void engineFor(false);
+  const main = (): Channel<ServingCalls, MainCalls> => channel;
+  const shared = { ...settings, main, clock, random, events, readNotice, endOfTurn: setImmediate };
+  const ask: MainCalls["lend"] = (request) => main().call("lend", request);
+  const views = new BorrowedViews({ ...shared, ...SQL_ADDITIONS, engineFor, diskOf: () => disk, ask });
+  const metrics = new HttpMetrics(clock.delays, new ClientMemory(settings.buffers));
+  const app = createApp({ ...shared, metrics, access: new ServingAccess({ ...shared, views }) });
+  const relay = relayClient(main, clock);
+  let server: HttpServer | undefined;
+  const methods: ServingCalls = {
+    ...relay.methods,
+    listen() {
+      server = new HttpServer({
+        ...shared,
+        hostname: settings.http.host,
+        port: settings.http.port,
+        metrics,
+        tls,
+        limits: { connectionCountMax: settings.connectionCountMax },
+        handler: (request) => isOwn(request) ? app(request) : relay.handler(request),
+        sharing: { joins: true, borrowPlaces: (wanted) => main().call("borrowPlaces", wanted) },
+      });
+    },
+    update: (update) => views.apply(update),
+    async report() {
+      // Let the responses that arrived in the same bundle reach their connections first.
+      await new Promise((resolve) => setImmediate(resolve));
+      const responseBytes = metrics.responses.bytes;
+      return {
+        seen: views.seen,
+        http: metrics.take(),
+        reads: views.takeReads(),
+        responseBytes,
+        cpuMs: threadCpuMs(),
+      };
+    },
+    shed: () => void (server!.shedsBeforeMs = clock.nowMs()),
+    leave: () => server!.leavePort(),
+    stop: async (drainMs) => await server?.stop(drainMs),
+  };
+  const channel = new Channel<ServingCalls, MainCalls>({
+    pipe: new ProcessPipe(process.stdin, process.stdout),
+    endOfTurn: setImmediate,
+    methods,
+    onFailure: (error) => events.event("http_request_failed", { error: stackOf(error) }),
+    onClosed: () => Deno.exit(0),
+  });
+  return new Promise(() => {});
+}
+
+async function openTls(
+  { tls }: ServingSettings,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<PortTls | undefined> {
+  if (tls === undefined) return undefined;
+  const { ServerTls } = await import("../../common/tcp/server_tls.ts");
+  return { server: new ServerTls({ files: tls.files, clock, events }), allowsClear: tls.allowsClear };
+}

@@ -1,0 +1,92 @@
+/** Connects a node's HTTP port to its serving processes. */
+import { setImmediate } from "node:timers";
+import { bufferLimits } from "../../core/base/buffer_limits.ts";
+import type { EventSink } from "../../core/base/ports.ts";
+import type { ExecutorFile } from "../../core/host/executor/executor_file.ts";
+import { containerMemoryBytes } from "../../core/host/process_memory.ts";
+import type { EngineName } from "../../core/sql/engine.ts";
+import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
+import type { HttpServer, HttpServerOptions } from "./http/server.ts";
+import { memorySharesOf } from "./node_memory.ts";
+import type { ServeOptions } from "./serve_options.ts";
+import { PlacePool } from "./serving/place_pool.ts";
+import { threadCpuMs } from "./serving/process_count.ts";
+import {
+  SERVING_SESSION_BYTES,
+  type ServingPlan,
+  servingPlan,
+  THIS_MACHINE,
+} from "./serving/serving_plan.ts";
+import { ServingPool, type ServingPoolDeps } from "./serving/serving_pool.ts";
+import { startServing } from "./serving/start_serving.ts";
+
+/** What serving processes have in common with executors. */
+export interface ChildSettings {
+  /** URL of main.ts or the bundle. */
+  readonly program: string;
+  readonly file: ExecutorFile;
+  readonly engine: () => EngineName;
+  readonly cacheKib: number;
+  readonly sessionBytesMax: number;
+}
+
+type PoolDeps = Pick<ServingPoolDeps, "node" | "access" | "app" | "metrics" | "clock" | "onFatal">;
+
+export class SharedPort {
+  readonly plan: ServingPlan;
+  /** The option for the main process's server. Undefined if that process always serves alone. */
+  readonly sharing: HttpServerOptions["sharing"];
+  readonly #options: ServeOptions;
+  readonly #events: EventSink;
+  readonly #places: PlacePool;
+
+  constructor(options: ServeOptions, connectionCountMax: number, events: EventSink) {
+    this.#options = options;
+    this.#events = events;
+    this.plan = servingPlan(options, { ...THIS_MACHINE, containerBytes: containerMemoryBytes() });
+    const places = this.#places = new PlacePool(connectionCountMax);
+    const borrowPlaces = (wanted: number): number => places.borrow(this, wanted);
+    this.sharing = this.plan.countMax === 0 ? undefined : { joins: false, borrowPlaces };
+    if (options.processes === "auto" || options.processes === this.plan.countMax) return;
+    const reason = Deno.build.os === "linux"
+      ? "Deno was started without --unstable-net"
+      : "they require Linux";
+    events.event("serving_processes_off", { processes: options.processes, reason });
+  }
+
+  /** Returns the pool of serving processes, which has not been started. */
+  pool(server: HttpServer, children: ChildSettings, version: string, deps: PoolDeps): ServingPool {
+    const { dataDirectory, tls, insecure, memory, logLevel, logFormat } = this.#options;
+    const sessionBytesMax = memory === undefined ? children.sessionBytesMax : SERVING_SESSION_BYTES;
+    const allowsClear = insecure.includes("http");
+    const start = () =>
+      startServing(children.program, children.file, {
+        dataDirectory: Deno.realPathSync(dataDirectory),
+        engine: children.engine(),
+        engineFiles: engineFiles(),
+        log: [logLevel, logFormat],
+        http: { host: server.hostname, port: server.port },
+        tls: tls && { files: tls, allowsClear },
+        version,
+        clusterId: deps.node.clusterId,
+        isOpen: deps.access.isOpen,
+        allowsProxies: allowsClear,
+        connectionCountMax: server.limits.connectionCountMax,
+        buffers: bufferLimits(memorySharesOf(this.#options)),
+        // Several full page caches must fit, as in an executor.
+        cacheKib: Math.min(children.cacheKib, Math.floor(sessionBytesMax / 16 / 1024)),
+        sessionBytesMax,
+      });
+    const own = {
+      plan: this.plan,
+      places: this.#places,
+      events: this.#events,
+      server,
+      start,
+      sessionBytesMax,
+    };
+    const pool = new ServingPool({ ...deps, ...own, cpuMs: threadCpuMs, endOfTurn: setImmediate });
+    deps.metrics.collect = () => pool.collect();
+    return pool;
+  }
+}

@@ -11,6 +11,8 @@ const FILE = new URL("canaries.jsonl", import.meta.url);
 export const SEEDS_MAX = 400;
 const SAME_PLAN_SEEDS_MAX = 50;
 
+let sourceCopy: Promise<string> | undefined;
+
 /** Returns the recorded failing runs by canary name. */
 export function canaryRuns(): Map<string, RecordedRun> {
   return new Map(readRuns(FILE).map((run) => [run.found, run]));
@@ -42,7 +44,8 @@ export async function searchCanary(canary: Canary, from = 1): Promise<RecordedRu
 }
 
 /**
- * Runs the simulator on a copy of the source code that contains the canary.
+ * Runs the simulator on a copy of the source code that contains the canary. Calls must not overlap, because
+ * they share the copy.
  *
  * @throws Error if the canary's edits no longer apply, or if the simulator does not start
  */
@@ -51,12 +54,14 @@ async function failingSeed(
   seeds: readonly string[],
   plan?: Plan,
 ): Promise<number | undefined> {
-  const directory = await Deno.makeTempDir({ prefix: "walraft-canary-" });
+  const directory = await (sourceCopy ??= copySource());
+  const originals = new Map<string, string>();
   try {
-    for (const path of COPIED) await copy(new URL(path, ROOT), `${directory}/${path}`);
     for (const edit of canary.edits) {
       const path = `${directory}/${edit.file}`;
-      await Deno.writeTextFile(path, editedSource(await Deno.readTextFile(path), edit));
+      const text = await Deno.readTextFile(path);
+      if (!originals.has(path)) originals.set(path, text);
+      await Deno.writeTextFile(path, editedSource(text, edit));
     }
     const options = plan === undefined ? seeds : [...seeds, `--plan=${JSON.stringify(plan)}`];
     const { code, stderr } = await new Deno.Command(Deno.execPath(), {
@@ -73,8 +78,19 @@ async function failingSeed(
     if (seed === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
     return Number(seed);
   } finally {
-    await Deno.remove(directory, { recursive: true });
+    for (const [path, text] of originals) await Deno.writeTextFile(path, text);
   }
+}
+
+/**
+ * Copies the source code to a directory that is removed on exit. Deno caches compiled modules by path and
+ * content, so reusing one copy means that only a canary's own files are compiled again.
+ */
+async function copySource(): Promise<string> {
+  const directory = await Deno.makeTempDir({ prefix: "walraft-canary-" });
+  addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
+  for (const path of COPIED) await copy(new URL(path, ROOT), `${directory}/${path}`);
+  return directory;
 }
 
 async function copy(from: URL, to: string): Promise<void> {

@@ -124,6 +124,8 @@ export async function copyOfRepository(user: NewUser): Promise<string> {
     await Deno.copyFile(`${ROOT}${path}`, `${copy}/${path}`).catch(() => {});
   }
   await user.run("git", ["init", "--quiet"], copy);
+  // npm clones the repository twice per installation, and compression would dominate the time of each clone.
+  for (const name of ["core.compression", "pack.window"]) await user.run("git", ["config", name, "0"], copy);
   await user.run("git", ["add", "."], copy);
   const author = ["-c", "user.name=test", "-c", "user.email=test@localhost"];
   await user.run("git", [...author, "commit", "--quiet", "--message", "all files"], copy);

@@ -47,6 +47,8 @@ Deno.test(
       demo(user, walraft));
     await test.step("an unsupported environment gets a one-line error with a fix", () =>
       rejections(user, walraft));
+    await test.step("the build is repeated only if its sources or its output changed", () =>
+      rebuilds(user, copy));
     await test.step("a failed first-run build reports the cause", () => failedBuilds(user, walraft, copy));
   },
 );
@@ -109,6 +111,28 @@ async function rejections(user: NewUser, walraft: string): Promise<void> {
     assert.match(lines.at(-1) ?? "", sentence);
     assert.deepEqual([code, lines.filter((line) => !line.startsWith("walraft: "))], [70, []]);
   }
+}
+
+async function rebuilds(user: NewUser, copy: string): Promise<void> {
+  const script = `${copy}/net/cli/packaging/build_package.ts`;
+  const build = () => run(Deno.execPath(), ["run", "-A", script, "--folder"], { cwd: copy, env: user.env });
+  const launch = `${copy}/dist/npm/program/launch.json`;
+  const built = await Deno.readTextFile(launch);
+  await Deno.utime(launch, 0, 0);
+  assert.equal((await build()).code, 0);
+  assert.equal((await Deno.stat(launch)).mtime?.getTime(), 0, "an up-to-date build was replaced");
+
+  // The change is hidden from Git, so that the program's version stays the same. The build fails early.
+  const source = "net/client/mod.ts";
+  const text = await Deno.readTextFile(`${copy}/${source}`);
+  await user.run("git", ["update-index", "--assume-unchanged", source], copy);
+  await Deno.writeTextFile(`${copy}/${source}`, `${text}export const broken: number = "";\n`);
+  assert.match((await build()).err, /Cannot compile the client/);
+  await Deno.writeTextFile(`${copy}/${source}`, text);
+
+  await Deno.writeTextFile(launch, "corrupt");
+  assert.equal((await build()).code, 0);
+  assert.equal(await Deno.readTextFile(launch), built);
 }
 
 async function failedBuilds(user: NewUser, walraft: string, copy: string): Promise<void> {

@@ -1,7 +1,4 @@
-/**
- * Runs the installation commands in `docs/getting-started.md` with each supported major version of npm.
- * walraft is built 7 times per npm version.
- */
+/** Runs the installation commands in `docs/getting-started.md` with each supported major version of npm. */
 import assert from "node:assert/strict";
 import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
 

@@ -5,6 +5,7 @@
  *
  * Usage: `deno run -A net/cli/packaging/build_package.ts [--output DIR | --folder [--if-missing]]`
  */
+import { createHash } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
@@ -21,6 +22,8 @@ const BUILT = "dist/npm/";
 const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "net/embedded/types.ts"];
 /** The only client source that imports a package. It is bundled, so that the npm package needs no dependencies. */
 const WITH_LIBRARY = "core/sql/procedures/built_in/cron_times";
+/** The files and directories whose content determines the build. */
+const INPUTS = ["main.ts", "deno.json", "deno.lock", "core/", "net/"];
 /** npm always includes these files, regardless of `files`. */
 const ALWAYS_PACKED = ["README.md", "LICENSE"];
 
@@ -42,7 +45,7 @@ export const TSC: readonly string[] = [
  * `./a.d.ts`.
  */
 const TSC_OPTIONS =
-  "--ignoreConfig --declaration --rewriteRelativeImportExtensions --strict --target es2022 " +
+  "--ignoreConfig --declaration --rewriteRelativeImportExtensions --strict --skipLibCheck --target es2022 " +
   "--module esnext --moduleResolution bundler --lib es2023,dom,dom.iterable,dom.asynciterable";
 
 /** Builds the package and returns its path. */
@@ -67,7 +70,8 @@ export async function buildPackage(outputDirectory: string): Promise<string> {
 
 /**
  * Builds `dist/npm`, for npm's `prepare` script and for the launcher. A lock serializes concurrent builds,
- * and the directory appears only when it is complete.
+ * and the directory appears only when it is complete. npm runs `prepare` several times during one
+ * installation, so the build is skipped if neither its inputs nor its output changed since the last build.
  * @param ifMissing whether to keep an existing build, which another launcher process may have just finished
  */
 async function buildDirectory(ifMissing: boolean): Promise<string> {
@@ -78,6 +82,10 @@ async function buildDirectory(ifMissing: boolean): Promise<string> {
   using lock = await Deno.open(`${ROOT}dist/npm.lock`, { create: true, write: true });
   await lock.lock(true);
   if (ifMissing && existsSync(`${path}program/launch.json`)) return path;
+  const stampPath = `${ROOT}dist/npm.stamp`;
+  const inputs = `${Deno.version.deno} ${await programVersion(import.meta.url)} ${digestOf(INPUTS)}`;
+  const stamp = (): string => `${inputs} ${digestOf([BUILT])}\n`;
+  if (existsSync(path) && existsSync(stampPath) && Deno.readTextFileSync(stampPath) === stamp()) return path;
   return await withBuiltFiles(async (directory) => {
     rmSync(staging, { recursive: true, force: true });
     for (const name of filesBelow(directory)) {
@@ -86,8 +94,24 @@ async function buildDirectory(ifMissing: boolean): Promise<string> {
     }
     rmSync(path, { recursive: true, force: true });
     await Deno.rename(staging, path);
+    await Deno.writeTextFile(stampPath, stamp());
     return path;
   });
+}
+
+/**
+ * Hashes the names and contents of files.
+ * @param paths relative to the repository root; a directory ends in `/`
+ */
+function digestOf(paths: readonly string[]): string {
+  const hash = createHash("sha256");
+  for (const name of paths.flatMap((path) => path.endsWith("/") ? filesBelow(ROOT, path) : [path])) {
+    // An editor's lock file can be a dangling symbolic link.
+    if (!existsSync(`${ROOT}${name}`)) continue;
+    const bytes = Deno.readFileSync(`${ROOT}${name}`);
+    hash.update(`${name}\0${bytes.length}\0`).update(bytes);
+  }
+  return hash.digest("hex");
 }
 
 async function withBuiltFiles<T>(use: (directory: string) => Promise<T>): Promise<T> {

@@ -3,10 +3,13 @@
  * is missing.
  */
 
+/** Java programs exit too soon to benefit from the optimizing compiler. */
+const ENV = { JAVA_TOOL_OPTIONS: `-XX:TieredStopAtLevel=1 ${Deno.env.get("JAVA_TOOL_OPTIONS") ?? ""}` };
+
 /** Returns the program's stdout. If it fails, throws an error with its stderr. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
-  const { success, stdout, stderr } = await new Deno.Command(program, { args: [...args], stdin: "null" })
-    .output();
+  const command = new Deno.Command(program, { args: [...args], env: ENV, stdin: "null" });
+  const { success, stdout, stderr } = await command.output();
   const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
   if (success) return text(stdout);
   throw new Error(`${program} ${args.join(" ")}: ${text(stderr)}`);
@@ -64,8 +67,13 @@ export async function installPython(...packages: readonly string[]): Promise<str
   const directory = await directoryOfTests("walraft-python-");
   const python = `${directory}/bin/python`;
   try {
-    await run("python3", "-m", "venv", directory);
-    await run(python, "-m", "pip", "install", "--quiet", ...packages);
+    // Installing pip into the environment takes longer than the packages do, so prefer the system's pip.
+    await run("python3", "-m", "venv", "--without-pip", directory);
+    const install = ["install", "--quiet", "--no-compile", ...packages];
+    await run("python3", "-m", "pip", "--python", python, ...install).catch(async () => {
+      await run(python, "-m", "ensurepip");
+      await run(python, "-m", "pip", ...install);
+    });
     return python;
   } catch (error) {
     console.error(`SKIPPED: ${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`);

@@ -72,7 +72,7 @@ export class SharedPort {
         isOpen: deps.access.isOpen,
         allowsProxies: allowsClear,
         connectionCountMax: server.limits.connectionCountMax,
-        buffers: bufferLimits(memorySharesOf(this.#options)),
+        buffers: memory === undefined ? undefined : bufferLimits(memorySharesOf(this.#options)),
         // Several full page caches must fit, as in an executor.
         cacheKib: Math.min(children.cacheKib, Math.floor(sessionBytesMax / 16 / 1024)),
         sessionBytesMax,

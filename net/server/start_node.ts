@@ -124,7 +124,6 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
   const metrics = new HttpMetrics(clock.delays, new ClientMemory(bufferLimits(memorySharesOf(options))));
-  const waits = newWaits(clock, events);
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
   const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
@@ -149,7 +148,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   });
   const { createDatabases, mysqlSnapshotIsolation } = options;
   const access = new Access(node, { clock, random, token: adminToken(options, clock, events), ...verifiers });
-  const pages = forPages(node, access, options);
+  const [waits, pages] = [newWaits(clock, events), forPages(node, access, options)];
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
   const libsql = (client: Access) => [new HranaHttp(hrana, version), new ReplicaRoutes(client)];
   const appFor = (client: Access): HttpHandler =>
@@ -163,13 +162,14 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       ...pages,
       extensions: [new ConsolePages({ random, origins: pages.memberOrigins }), ...libsql(client)],
     });
-  const parts = { node, access, app: appFor(access), metrics, clock, onFatal: fatal(events, options) };
+  const parts = { node, access, app: handler, metrics, clock, onFatal: fatal(events, options) };
   const pool = sharedPort.pool(server, children, version, parts);
   const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };
   const servers = protocols.map(({ Server, protocol }, at) =>
     new Server({ ...shared, mysqlSnapshotIsolation, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
-  await pool.start(() => app = parts.app);
+  await pool.start();
+  app = appFor(access);
   logStarted(events, version, addresses, protocols, options);
   return {
     app: appFor(new Access(node, { clock, random, links: access.links })),

@@ -87,9 +87,11 @@ export class Acceptor {
     this.#endPause();
   }
 
-  /** Resolves when no connection is open. */
-  untilEmpty(): Promise<void> {
-    return new Promise((resolve) => {
+  /** Resolves when the listener and all connections are closed. */
+  async untilEmpty(): Promise<void> {
+    // An accepted socket may still be waiting for a borrowed slot.
+    await this.#accepting;
+    await new Promise<void>((resolve) => {
       this.#onEmpty.push(resolve);
       this.#signalIfEmpty();
     });
@@ -119,7 +121,6 @@ export class Acceptor {
         resolve();
       });
     });
-    await this.#accepting;
     await Promise.race([this.untilEmpty(), deadline]);
     cancel();
     this.#cancelTick?.();

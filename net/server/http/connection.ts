@@ -86,6 +86,7 @@ export class HttpConnection implements ServedConnection {
   async run(): Promise<void> {
     const { metrics } = this.#deps;
     metrics.connections++;
+    metrics.connectionsOpened++;
     try {
       while (await this.#serveOne() && !this.#isDraining);
     } catch {

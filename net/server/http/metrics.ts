@@ -26,7 +26,14 @@ export interface HttpCounts {
 }
 
 /** The fields that are summed over the node's processes. */
-const TOTALS = ["inFlight", "connections", "connectionsRejected", "writeParseMs", "writeResponseMs"] as const;
+const TOTALS = [
+  "inFlight",
+  "connections",
+  "connectionsOpened",
+  "connectionsRejected",
+  "writeParseMs",
+  "writeResponseMs",
+] as const;
 
 /** The HTTP layer's counters, shared by the server and the application. */
 export class HttpMetrics {
@@ -34,6 +41,7 @@ export class HttpMetrics {
   readonly #rejections = new Map<number, number>();
   inFlight = 0;
   connections = 0;
+  connectionsOpened = 0;
   connectionsRejected = 0;
   /** The certificates that this node presents to clients and peers. */
   readonly certificates: Pick<ServerTls, "leftMs">[] = [];

@@ -62,6 +62,7 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #events: EventSink | undefined;
   readonly #address: Deno.NetAddr;
   readonly #acceptor: Acceptor;
+  readonly #listen: (hostname: string, port: number) => Deno.TcpListener;
   /** See `HttpConnectionDeps`. */
   shedsBeforeMs: Milliseconds = -Infinity;
   #rejecting = 0;
@@ -79,9 +80,10 @@ export class HttpServer implements HttpConnectionDeps {
     this.limits = { ...DEFAULT_LIMITS, ...options.limits };
     this.#events = options.events;
     const { hostname, port, sharing } = options;
-    const listener = sharing?.joins === false
-      ? listenForSharing(hostname, port, "--http")
-      : listen(hostname, port, "--http", sharing?.joins);
+    this.#listen = sharing?.joins === false
+      ? (hostname, port) => listenForSharing(hostname, port, "--http")
+      : (hostname, port) => listen(hostname, port, "--http", sharing?.joins);
+    const listener = this.#listen(hostname, port);
     this.#address = listener.addr;
     if (options.tls !== undefined) this.metrics.certificates.push(options.tls.server);
     this.#acceptor = new Acceptor({
@@ -120,14 +122,12 @@ export class HttpServer implements HttpConnectionDeps {
   }
 
   /**
-   * Undoes `leavePort`, once no other process listens.
+   * Undoes `leavePort`. The main process may call it only while no other process listens.
    * @throws NodeError bad_request if another program has taken the port
    */
   retakePort(): void {
     this.shedsBeforeMs = -Infinity;
-    if (!this.#acceptor.isListening) {
-      this.#acceptor.listenOn(listenForSharing(this.hostname, this.port, "--http"));
-    }
+    if (!this.#acceptor.isListening) this.#acceptor.listenOn(this.#listen(this.hostname, this.port));
   }
 
   /** See Acceptor.stop(). */

@@ -24,7 +24,8 @@ export interface ServingSettings
   readonly isOpen: boolean;
   readonly allowsProxies: boolean;
   readonly connectionCountMax: number;
-  readonly buffers: BufferLimits;
+  /** Undefined without `--memory`. */
+  readonly buffers: BufferLimits | undefined;
   readonly cacheKib: number;
   readonly sessionBytesMax: number;
 }
@@ -84,7 +85,7 @@ export interface Report {
 
 /** The methods of a serving process. */
 export interface ServingCalls extends RelayClient {
-  /** Joins the HTTP port. */
+  /** Joins the HTTP port, or undoes `leave`. */
   listen(_: null): void;
   update(update: ViewUpdate): void;
   report(_: null): Promise<Report>;

@@ -9,6 +9,8 @@ export interface Load {
   readonly serving: readonly number[];
   /** The number of requests per second, in all processes, of the kinds that a serving process handles itself. */
   readonly requestRate: number;
+  /** The number of new connections per second, in all processes. */
+  readonly connectionRate: number;
 }
 
 const BUSY = 0.5;
@@ -20,6 +22,11 @@ const BUSY_SECONDS = 2;
 const IDLE = 0.25;
 /** The same as for executors. */
 const IDLE_SECONDS = 30;
+/**
+ * Linux resets the connections that a listener has not accepted when it closes. A process therefore leaves only
+ * after a second with at most this many new connections.
+ */
+const QUIET_CONNECTION_RATE_MAX = 10;
 
 export class ProcessCount {
   readonly #countMax: number;
@@ -31,7 +38,7 @@ export class ProcessCount {
   }
 
   /** Call once a second. Returns the number of processes that should have the port. */
-  next({ main, serving, requestRate }: Load): number {
+  next({ main, serving, requestRate, connectionRate }: Load): number {
     const count = serving.length;
     const total = serving.reduce((sum, load) => sum + load, 0);
     const isBusy = count === 0 ? main > BUSY && requestRate >= REQUEST_RATE_MIN : total / count > BUSY;
@@ -41,7 +48,7 @@ export class ProcessCount {
       : total < IDLE && !(main + total > BUSY && requestRate >= REQUEST_RATE_MIN);
     this.#busySeconds = isBusy ? this.#busySeconds + 1 : 0;
     this.#idleSeconds = isIdle && count > 0 ? this.#idleSeconds + 1 : 0;
-    if (this.#idleSeconds >= IDLE_SECONDS) return count - 1;
+    if (this.#idleSeconds >= IDLE_SECONDS && connectionRate <= QUIET_CONNECTION_RATE_MAX) return count - 1;
     if (this.#busySeconds < BUSY_SECONDS || count >= this.#countMax) return count;
     this.#busySeconds = 0;
     return count + 1;

@@ -31,7 +31,8 @@ export class ServingPool {
   readonly #processes = new Set<ServingProcess>();
   readonly #count: ProcessCount | undefined;
   #wanted: number;
-  #last: { readonly atMs: Milliseconds; readonly cpuMs: Milliseconds; readonly requests: number } | undefined;
+  /** The totals at the last check. */
+  #last: Readonly<Record<"atMs" | "cpuMs" | "requests" | "connections", number>> | undefined;
   #cancelCheck: (() => void) | undefined;
   #checksSinceLoss = Infinity;
   #pauseChecks = 0;
@@ -47,15 +48,14 @@ export class ServingPool {
   }
 
   /**
-   * Resolves when the first processes have the port, or have failed to start.
-   * @param onServing called just before they join the port, which they do together
+   * Resolves when the first processes have the port, or have failed to start. The node must not report that it is
+   * ready before then, because the handover can reset new connections.
    */
-  async start(onServing: () => void): Promise<void> {
-    if (this.#deps.plan.countMax === 0) return onServing();
+  async start(): Promise<void> {
+    if (this.#deps.plan.countMax === 0) return;
     const processes = Array.from({ length: this.#wanted }, () => this.#spawn());
     this.#scheduleCheck();
     await Promise.allSettled(processes.map((each) => each?.report()));
-    onServing();
     await Promise.allSettled(processes.map((each) => each && this.#join(each, false)));
   }
 
@@ -173,6 +173,7 @@ export class ServingPool {
       atMs: clock.nowMs(),
       cpuMs: cpuMs(),
       requests: metrics.countOf(["query", "execute", "batch"]),
+      connections: metrics.connectionsOpened,
     };
     if (last === undefined || [...this.#processes].some(({ state }) => state === "starting")) return;
     const elapsedMs = now.atMs - last.atMs;
@@ -180,6 +181,7 @@ export class ServingPool {
       main: (now.cpuMs - last.cpuMs) / elapsedMs,
       serving: this.#listening.map(({ load }) => load),
       requestRate: (now.requests - last.requests) / elapsedMs * 1_000,
+      connectionRate: (now.connections - last.connections) / elapsedMs * 1_000,
     });
   }
 
@@ -192,6 +194,8 @@ export class ServingPool {
     }
     if (this.#checksSinceLoss < this.#pauseChecks) return;
     const staying = [...this.#processes].filter(({ state }) => state !== "leaving").length;
+    const lingering = [...this.#processes].find(({ canRejoin }) => canRejoin);
+    if (staying < this.#wanted && lingering) return void this.#join(lingering, true).catch(() => {});
     // A process that is leaving still uses its memory, so it counts toward the maximum.
     const missing = Math.min(this.#wanted - staying, this.#deps.plan.countMax - this.#processes.size);
     for (let count = 0; count < missing; count++) {

@@ -52,12 +52,13 @@ export class ServingProcess {
   load = 0;
   #cpu: { readonly usedMs: Milliseconds; readonly atMs: Milliseconds } | undefined;
   #missedChecks = 0;
+  #listenCount = 0;
   #killReason: string | undefined;
   /** The process's part of the node's gauges and of its response budget. */
   readonly #held = { inFlight: 0, connections: 0, responseBytes: 0 };
   /** The total size of the large responses sent to the process. */
   #sentBytes = 0;
-  #isReportDue = false;
+  #cancelReport: (() => void) | undefined;
   #hasExited = false;
 
   constructor(child: Child, deps: ServingProcessDeps) {
@@ -95,6 +96,7 @@ export class ServingProcess {
       metrics.inFlight -= this.#held.inFlight;
       metrics.connections -= this.#held.connections;
       this.#holdBytes(0);
+      this.#cancelReport?.();
       return this.#killReason ?? reason;
     });
   }
@@ -103,9 +105,15 @@ export class ServingProcess {
     return this.#child.processId;
   }
 
+  /** Whether the process has left the port but still serves a client, such as a live query. */
+  get canRejoin(): boolean {
+    return this.state === "leaving" && this.#killReason === undefined;
+  }
+
   /** Resolves when the process has joined the port. Rejects if it exits or cannot join. */
   async listen(): Promise<void> {
     this.state = "listening";
+    this.#listenCount++;
     await this.#channel.call("listen", null).catch((error) => {
       this.#kill("could not listen on the HTTP port");
       throw error;
@@ -116,23 +124,21 @@ export class ServingProcess {
     this.#channel.notify("shed", null);
   }
 
-  /** Ends the process after its last client has disconnected. */
-  leave(): Promise<unknown> {
+  /** Ends the process after its last client has disconnected, unless `listen` is called before then. */
+  async leave(): Promise<void> {
     this.state = "leaving";
-    return this.#endAfter(this.#channel.call("leave", null).then(() => this.report()));
+    const listenCount = this.#listenCount;
+    await this.#channel.call("leave", null).then(() => this.report()).catch(() => {});
+    if (this.#listenCount === listenCount) this.#kill("is no longer needed");
   }
 
   /** Ends the process after it has drained its requests, or has failed to. */
-  stop(drainMs: Milliseconds): Promise<unknown> {
-    if (this.state === "starting") this.#child.kill();
+  async stop(drainMs: Milliseconds): Promise<void> {
+    const hasClients = this.state !== "starting";
     this.state = "leaving";
-    return this.#endAfter(this.#channel.call("stop", drainMs));
-  }
-
-  async #endAfter(work: Promise<unknown>): Promise<unknown> {
-    await work.catch(() => {});
+    if (hasClients) await this.#channel.call("stop", drainMs).catch(() => {});
     this.#kill("is no longer needed");
-    return await this.exited;
+    await this.exited;
   }
 
   /** Call once a second. */
@@ -173,11 +179,10 @@ export class ServingProcess {
   #holdBytes(bytes: number): void {
     this.#deps.metrics.responses.bytes += bytes - this.#held.responseBytes;
     this.#held.responseBytes = bytes;
-    if (bytes <= SHORT_RESPONSE_BYTES || this.#isReportDue) return;
-    this.#isReportDue = true;
-    this.#deps.clock.after(CHARGED_REPORT_MS, () =>
+    if (bytes <= SHORT_RESPONSE_BYTES || this.#cancelReport !== undefined) return;
+    this.#cancelReport = this.#deps.clock.after(CHARGED_REPORT_MS, () =>
       this.report().then(() => {
-        this.#isReportDue = false;
+        this.#cancelReport = undefined;
         this.#holdBytes(this.#held.responseBytes);
       }, () => {}));
   }

@@ -65,6 +65,7 @@ export async function runServing(json: string): Promise<never> {
   const methods: ServingCalls = {
     ...relay.methods,
     listen() {
+      if (server !== undefined) return server.retakePort();
       server = new HttpServer({
         ...shared,
         hostname: settings.http.host,

@@ -12,7 +12,7 @@ type Result<F> = F extends (...given: never) => infer R ? Awaited<R> : never;
 /** A call with the id 0 gets no response. */
 type Message =
   | readonly [kind: "call", id: number, name: string, given: unknown]
-  | readonly [kind: "result", id: number, result: unknown]
+  | readonly [kind: "result", id: number, result?: unknown]
   | readonly [kind: "error", id: number, error: ErrorRecord]
   | readonly [kind: "abort", id: number];
 
@@ -87,8 +87,7 @@ export class Channel<Ours extends Methods<Ours>, Theirs extends Methods<Theirs>>
     if (kind === "abort") return this.#running.get(id)?.abort();
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
-    // In an array, undefined is serialized as null.
-    if (kind === "result") waiting?.resolve((message[2] ?? undefined) as never);
+    if (kind === "result") waiting?.resolve(message[2] as never);
     else waiting?.reject(fromErrorRecord(message[2]));
   }
 
@@ -97,7 +96,9 @@ export class Channel<Ours extends Methods<Ours>, Theirs extends Methods<Theirs>>
     if (id !== 0) this.#running.set(id, signal);
     let response: Message;
     try {
-      response = ["result", id, await this.#options.methods[name as keyof Ours](given as never, signal)];
+      const result = await this.#options.methods[name as keyof Ours](given as never, signal);
+      // In an array, undefined would be serialized as null.
+      response = result === undefined ? ["result", id] : ["result", id, result];
     } catch (error) {
       if (!(error instanceof NodeError)) this.#options.onFailure(error);
       response = ["error", id, toErrorRecord(error instanceof NodeError ? error : hidden())];

@@ -23,6 +23,8 @@ export class KnownMembers {
    * reconnects.
    */
   readonly forked = new Set<NodeId>();
+  /** Called synchronously whenever the membership or an address may have changed. */
+  readonly listeners = new Set<() => void>();
   #reported: { readonly index: LogIndex; readonly membership: Membership } | undefined;
   /** The addresses at which nodes responded, if those differ from their addresses in the Raft log. */
   readonly #found = new Map<NodeId, { readonly raftAddress: string; readonly insteadOf: string }>();
@@ -105,5 +107,6 @@ export class KnownMembers {
     const { others } = this;
     this.#options.onMembers(others, this.current);
     this.#versions.setOthers(others.map(({ id }) => id));
+    for (const listener of this.listeners) listener();
   }
 }

@@ -57,6 +57,8 @@ export class BorrowedViews {
   readonly #requests: Readonly<Record<"confirmed" | "published", SharedRequests>>;
   #update: ViewUpdate | undefined;
   #isOutdated = true;
+  /** Whether an update failed halfway. The lender never repeats a message, so the page indexes stay incomplete. */
+  #isBroken = false;
   readonly #opening = new Set<DatabaseId>();
   #nextOpenMs: Milliseconds = -Infinity;
   readonly #counts = new Map<string, number>();
@@ -97,11 +99,14 @@ export class BorrowedViews {
     if (!update.keepsViews) this.#views.clear();
     this.#update = update;
     this.#isOutdated = false;
+    if (this.#isBroken) return;
+    this.#isBroken = true;
     for (const message of update.messages) {
       if (message.kind === "close") this.#views.delete(message.databaseId);
       void this.#core.handle(message);
     }
     for (const view of update.views) this.#views.set(view.id, view);
+    this.#isBroken = false;
   }
 
   /** Allows a query to run here from now on. */
@@ -114,7 +119,8 @@ export class BorrowedViews {
   query(request: QueryRequest): QueryResponse | undefined | Promise<QueryResponse | undefined> {
     const { database: name, sql, level, timeoutMs } = request;
     const database = this.#databases.get(name);
-    if (level === "as_of" || database === undefined) return undefined;
+    if (level === "as_of" || database === undefined || this.#isBroken) return undefined;
+    if (request.isDescribed || request.signal?.aborted) return undefined;
     if (this.#statements.schemaCookie(database, sql) === undefined) return undefined;
     const startMs = this.#options.clock.nowMs();
     const isFresh = !this.#isOutdated && startMs - (this.#update?.askedMs ?? -Infinity) < FRESH_MS_MAX;
@@ -146,7 +152,7 @@ export class BorrowedViews {
     const { clock, readNotice } = this.#options;
     const { database: name, level, index = 0, maxAgeMs = Infinity } = request;
     const [view, update] = [this.#views.get(id), this.#update];
-    if (view?.name !== name || update === undefined || this.#turn.isSpent) return undefined;
+    if (view?.name !== name || update === undefined || this.#turn.isSpent || this.#isBroken) return undefined;
     const beganMs = clock.nowMs();
     const ageMs = level === "linearizable" ? 0 : update.ageMs + beganMs - update.askedMs;
     if (level === "index" ? index > update.index : level === "stale" && ageMs > maxAgeMs) return undefined;

@@ -27,10 +27,15 @@ export interface Borrower {
 }
 
 /**
- * The maximum number of feed chunks in one update, about 650 KB. A borrower that is further behind catches up
- * over several requests, and meanwhile sends its queries to the main process.
+ * The maximum number of feed chunks in one update, about 650 KB, in addition to one for each database. A borrower
+ * that is further behind catches up over several requests, and meanwhile sends its queries to the main process.
  */
 const CHUNKS_MAX = 4;
+/**
+ * A borrower that has this many updates to acknowledge gets no views. Each update lets a one-byte counter advance
+ * once more, and the counter must not return to a value that the borrower still relies on.
+ */
+const UNSEEN_MAX = 250;
 
 /** Keeps views open for one serving process, and tells it when they are outdated or have expired. */
 export class LentViews {
@@ -44,6 +49,7 @@ export class LentViews {
   /** Older views, each with the number of the update that withdrew it. The borrower may still be reading them. */
   #withdrawn: { readonly number: number; readonly view: View }[] = [];
   #number = 0;
+  #seen = 0;
   #notice: Notice = 0;
   /** The counters whose current value the borrower may rely on. Others need not advance. */
   readonly #watched = new Set<NoticeCounter>();
@@ -53,7 +59,7 @@ export class LentViews {
   constructor(node: Node, borrower: Borrower) {
     this.#node = node;
     this.#borrower = borrower;
-    const { pool, group: { reads, options: { log } } } = node.member;
+    const { pool, group: { reads, known, options: { log } } } = node.member;
     const outbox: Executor = {
       post: (message) => this.#messages.push(message),
       stopJob: () => {},
@@ -63,6 +69,7 @@ export class LentViews {
     this.#slot = new ExecutorSlot("serving process", () => log.segments(), () => outbox);
     pool.otherReaders.add(this.#slot);
     this.#stopListening = reads.onEachPublish(() => this.#onPublished());
+    known.listeners.add(this.#onMembership);
   }
 
   /** Sends an update with a view of each database that may be read inline now. */
@@ -71,12 +78,13 @@ export class LentViews {
     const { group: { reads, known }, options: { clock } } = this.#node.member;
     if (confirmMs !== undefined && !known.isSpare) await reads.catchUp(clock.nowMs() + confirmMs);
     if (this.#isClosed) return;
+    if (known.isSpare || this.#number - this.#seen >= UNSEEN_MAX) return this.recall();
     const keepsViews = this.#watched.has("changes") && this.#watched.has("expirations");
     if (!keepsViews) this.#withdraw();
     let chunksLeft = CHUNKS_MAX;
     const views: LentView[] = [];
     for (const name of databases) {
-      const database = known.isSpare ? undefined : reads.findInline(name);
+      const database = reads.findInline(name);
       if (database === undefined) continue;
       const { groupId, id } = database;
       const cursor = this.#slot.follow(database, this.#borrower.sessionBytesMax);
@@ -109,6 +117,7 @@ export class LentViews {
 
   /** Closes the views that the borrower no longer reads, now that it has applied the update `seen`. */
   acknowledge(seen: number): void {
+    this.#seen = Math.max(this.#seen, seen);
     for (const { number, view } of this.#withdrawn) if (number <= seen) view.close();
     this.#withdrawn = this.#withdrawn.filter(({ number }) => number > seen);
   }
@@ -136,6 +145,7 @@ export class LentViews {
   close(): void {
     this.#isClosed = true;
     this.#node.member.pool.otherReaders.delete(this.#slot);
+    this.#node.member.group.known.listeners.delete(this.#onMembership);
     this.#stopListening();
     this.#withdraw();
     this.acknowledge(Infinity);
@@ -168,6 +178,13 @@ export class LentViews {
     if (!this.#watched.has("settings")) return;
     if (this.#node.changeIndex(SETTINGS_DATABASE) !== this.#settingsIndex) this.#advance("settings");
   }
+
+  /** A node can become a spare without publishing an entry, and publishes none afterward. */
+  readonly #onMembership = (): void => {
+    if (!this.#node.member.group.known.isSpare) return;
+    this.#advance("changes");
+    this.#advance("settings");
+  };
 
   #advance(counter: NoticeCounter): void {
     if (this.#watched.delete(counter)) {

@@ -31,7 +31,7 @@ export interface ViewUpdate {
   readonly messages: readonly MessageToExecutor[];
   /** The published index. */
   readonly index: LogIndex;
-  /** `ViewRequest.askedMs`, or -Infinity if nobody asked for the update. */
+  /** `ViewRequest.askedMs`, or -Infinity for a recall. */
   readonly askedMs: Milliseconds;
   /** See `QueryResponse.ageMs`. */
   readonly ageMs: Milliseconds;
@@ -45,28 +45,32 @@ export interface BorrowedReads {
 }
 
 /**
- * A 32-bit word that the main process writes and a borrower reads without any message. It holds three counters
- * of one byte each. A counter advances at most once until the borrower asks again, so a byte is enough.
+ * A 32-bit word that the main process writes and a borrower reads without any message. It holds three counters,
+ * each of which advances at most once until the borrower asks again.
  */
 export type Notice = number;
 
-/** The position of each counter in a notice. */
-const SHIFTS = {
-  /** The node has published an entry since it lent the views. They are still readable. */
-  changes: 0,
+/** The position and the highest value of each counter in a notice. */
+const COUNTERS = {
+  /** The node has published an entry or become a spare since it lent the views. They are still readable. */
+  changes: { shift: 0, max: 0xff },
   /** A lent view has expired, so its pages may be overwritten at any moment. */
-  expirations: 8,
-  /** The system database has changed, so a token may have been revoked. */
-  settings: 16,
+  expirations: { shift: 8, max: 0xff },
+  /**
+   * The system database has changed or the node has become a spare, so a token may have been revoked. A borrower
+   * relies on one value for a second, during which the admissions of other clients let it advance many times.
+   */
+  settings: { shift: 16, max: 0x7fff },
 } as const;
 
-export type NoticeCounter = keyof typeof SHIFTS;
+export type NoticeCounter = keyof typeof COUNTERS;
 
 export function counterOf(notice: Notice, counter: NoticeCounter): number {
-  return notice >>> SHIFTS[counter] & 0xff;
+  const { shift, max } = COUNTERS[counter];
+  return notice >>> shift & max;
 }
 
 export function advanced(notice: Notice, counter: NoticeCounter): Notice {
-  const shift = SHIFTS[counter];
-  return notice & ~(0xff << shift) | (counterOf(notice, counter) + 1 & 0xff) << shift;
+  const { shift, max } = COUNTERS[counter];
+  return notice & ~(max << shift) | (counterOf(notice, counter) + 1 & max) << shift;
 }

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { setImmediate } from "node:timers";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock, MessagePipe } from "../../core/base/ports.ts";
 import { encodeFrame, FrameReader } from "../../core/codec/frames.ts";
@@ -63,8 +64,9 @@ export class MemoryPipe implements MessagePipe {
   }
 
   #deliver(): void {
-    while (!this.#isPaused && this.#other !== undefined && this.#queue[0]?.isDue) {
-      this.#other.#reader?.push(this.#queue.shift()!.bytes);
-    }
+    if (this.#isPaused || this.#other === undefined || !this.#queue[0]?.isDue) return;
+    this.#other.#reader?.push(this.#queue.shift()!.bytes);
+    // Let the receiver act on this message before the next one arrives.
+    if (this.#queue.length > 0) setImmediate(() => this.#deliver());
   }
 }

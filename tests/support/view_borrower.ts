@@ -178,9 +178,7 @@ export class ViewBorrower {
 
   /** Repeats a query until the borrower runs it. */
   async warm(options: Partial<QueryRequest> = {}): Promise<BorrowedRows> {
-    // Compiling SQLite takes real time, which must not use up the rounds.
-    await ENGINES(false);
-    for (let round = 0; round < 1_000; round++) {
+    for (let round = 0; round < 200; round++) {
       const rows = await this.read(options);
       if (rows !== undefined) return rows;
       await this.#cluster.finish(this.runOnNode(options));
@@ -196,20 +194,19 @@ export class ViewBorrower {
 
   /**
    * Simulates a process that is suspended in the middle of its next query. Until it has read files or the notice
-   * `readCount` times, the borrower sees the disk, the notice and the clock as they are now. Both pipes are paused.
+   * `readCount` times, the borrower sees the disk, the notice and the clock as they are now.
    */
   suspendAfter(readCount: number): void {
-    this.toBorrower.pause();
-    this.toLender.pause();
     const disk = this.#cluster.member(this.#id).disk.clone(1);
     const nowMs = this.#cluster.network.clock.nowMs();
     this.#suspension = { disk, notice: this.notice, nowMs, readsLeft: readCount };
   }
 
-  resume(): void {
+  /** Ends the suspension. Returns whether all reads since `suspendAfter` saw the earlier state. */
+  wake(): boolean {
+    const wasSuspended = this.#suspension !== undefined;
     this.#suspension = undefined;
-    this.toBorrower.resume();
-    this.toLender.resume();
+    return wasSuspended;
   }
 
   /** Simulates the exit of the borrower's process. */

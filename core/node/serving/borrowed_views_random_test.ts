@@ -12,6 +12,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 const FIRST_SEED = Number(Deno.env.get("VIEW_SEED") ?? 1);
 const SEED_COUNT = Number(Deno.env.get("VIEW_SEEDS") ?? 2);
 const STEP_COUNT = 25;
+const CHECKS_MIN = 100;
 const NAMES = ["a", "b"] as const;
 const LOG_BYTES_MAX = 1024 * 1024;
 const timeoutMs = 30_000;
@@ -53,12 +54,11 @@ class Run {
       await this.#step(this.#random.pick(NAMES));
       await cluster.advance(this.#random.integer(0, 100), 10);
     }
-    this.#isOver = true;
     this.#heal();
-    for (const { toBorrower } of this.#borrowers) toBorrower.resume();
+    await cluster.until(() => this.#checks.length >= CHECKS_MIN);
+    this.#isOver = true;
     await cluster.finish(Promise.all(clients));
     for (const check of this.#checks) check();
-    ok(this.#checks.length > 20, `only ${this.#checks.length} queries were borrowed`);
     for (const borrower of this.#borrowers) {
       await cluster.finish(borrower.recall());
       for (const database of borrower.store.visible()) {
@@ -118,7 +118,7 @@ class Run {
         );
       case 5:
       case 6:
-        return await fillLog(cluster, LOG_BYTES_MAX);
+        return await this.#expire(name);
       case 7:
       case 8:
         if (this.#isolated !== undefined) return this.#heal();
@@ -135,9 +135,44 @@ class Run {
       case 12:
       case 13:
         return void cluster.node(anyId).checkpoint(name, "full", 1_000).catch(ignoreNodeError);
+      case 14:
+        return await this.#demote(name);
+      default:
+        return await this.#update(name);
     }
-    const [value, step] = [++this.#lastValue, random.integer(1, 3)];
-    const { index } = await cluster.execute(`UPDATE t SET v = ${value} WHERE id % ${step} = 0`, name);
+  }
+
+  /** Overwrites the pages of views that are still in the pipes. */
+  async #expire(name: string): Promise<void> {
+    const cluster = this.#cluster;
+    await this.#update(name);
+    for (const { id } of cluster.members) {
+      cluster.node(id).checkpoint(name, "full", 1_000).catch(ignoreNodeError);
+    }
+    await cluster.advance(this.#random.integer(0, 30), 10);
+    for (const { toBorrower } of this.#borrowers) toBorrower.pause();
+    await cluster.advance(60, 10);
+    await this.#update(name);
+    await fillLog(cluster, LOG_BYTES_MAX);
+    for (const { toBorrower } of this.#borrowers) toBorrower.resume();
+  }
+
+  async #demote(name: string): Promise<void> {
+    const cluster = this.#cluster;
+    this.#heal();
+    const leader = cluster.node(cluster.leaderId);
+    const id = leader.nodeId % 3 + 1;
+    // The leader rejects the change if the third node has not responded recently.
+    await cluster.finish(leader.changeMember(id, { role: "spare" }, timeoutMs)).catch(ignoreNodeError);
+    await this.#update(name);
+    await cluster.advance(300, 10);
+    await cluster.finish(leader.changeMember(id, { role: "voter" }, timeoutMs));
+  }
+
+  async #update(name: string): Promise<void> {
+    const { rows } = this.#state;
+    const [value, step] = [++this.#lastValue, this.#random.integer(1, 3)];
+    const { index } = await this.#cluster.execute(`UPDATE t SET v = ${value} WHERE id % ${step} = 0`, name);
     this.#record(index, { [name]: rows[name]!.map((old, at) => (at + 1) % step === 0 ? value : old) });
   }
 

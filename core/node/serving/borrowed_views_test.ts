@@ -116,24 +116,26 @@ Deno.test("a borrower reads nothing once its node is a spare, even if the node p
   }
 });
 
-Deno.test("a query fails over to the node if its view expires before, during or after its page reads", async () => {
-  let answeredCount = 0;
-  for (let readCount = 0; answeredCount === 0; readCount++) {
+Deno.test("a query falls back to the node if its view expires before, during or after its page reads", async () => {
+  let isAnswered = false;
+  for (let readCount = 0; !isAnswered; readCount++) {
     await withBorrower(SMALL_LOG, async (cluster, borrower) => {
       await cluster.execute("UPDATE t SET v = 2");
-      await cluster.finish(borrower.recall());
+      await borrower.recall();
       await cluster.checkpoint(1);
       await borrower.warm({ parameters: [1, 1] });
+      borrower.toBorrower.pause();
+      const reading = borrower.start(LINEARIZABLE);
+      await cluster.advance(5);
       borrower.suspendAfter(readCount);
       await cluster.execute("UPDATE t SET v = 3");
       await fillLog(cluster, SMALL_LOG.logBytesMax);
       ok(cluster.events.some(({ name }) => name === "views_expired"));
-      const reading = borrower.start();
-      borrower.resume();
-      // Only a query that had already read the notice may return the old rows.
-      const { values } = await cluster.finish(reading) ?? await borrower.warm();
-      if (values[0] === 2 && readCount > 1) answeredCount++;
-      deepStrictEqual(values, all(answeredCount === 0 ? 3 : 2));
+      borrower.toBorrower.resume();
+      const rows = await reading;
+      isAnswered = rows !== undefined;
+      // Only a query that has already read the notice may return the old rows.
+      deepStrictEqual(rows?.values, borrower.wake() ? all(2) : undefined);
       deepStrictEqual((await borrower.warm()).values, all(3));
     });
   }

@@ -97,7 +97,10 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   let response: Response;
   let text: string;
   try {
-    response = await runtime.fetch(attempt.url + attempt.call.path, toInit(attempt, controller.signal));
+    response = await runtime.fetch(
+      attempt.url + attempt.call.path,
+      toInit(runtime, attempt, controller.signal),
+    );
     probes.onResponse(url);
     attempt.cluster.check(attempt.url, response);
     if (response.ok && attempt.wantsStream) return response;
@@ -118,7 +121,11 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   return toResponse(attempt, response, text);
 }
 
-function toInit({ call, token, cluster, remainingMs }: Attempt, signal: AbortSignal): RequestInit {
+function toInit(
+  runtime: Runtime,
+  { call, token, cluster, remainingMs }: Attempt,
+  signal: AbortSignal,
+): RequestInit {
   const headers: { [name: string]: string } = {
     accept: call.accept ?? "application/json",
     ...cluster.header,
@@ -130,6 +137,10 @@ function toInit({ call, token, cluster, remainingMs }: Attempt, signal: AbortSig
   const body = call.body?.(remainingMs);
   if (body === undefined) return init;
   headers["content-type"] = call.contentType ?? "application/json";
+  // A resent write would run twice if another process of the node accepted it.
+  if (runtime.resendsStrings && call.isWrite && call.repeat !== "always" && typeof body === "string") {
+    return { ...init, body: new Blob([body]) };
+  }
   // A streaming body requires `duplex`, which some platforms' type definitions lack.
   const duplex = body instanceof ReadableStream ? { duplex: "half" } : {};
   return { ...init, body: body as BodyInit, ...duplex };

@@ -8,6 +8,11 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 export interface Runtime {
   readonly fetch: Fetch;
   /**
+   * Whether `fetch` is Deno's, which silently resends a request if a reused connection breaks before the
+   * response arrives. It does not resend a `Blob`.
+   */
+  readonly resendsStrings?: boolean;
+  /**
    * The page's origin, which is set only in a browser. Browsers do not report why a request failed, so the
    * client then checks whether CORS was the cause.
    */
@@ -41,6 +46,7 @@ export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
   return {
     // Browsers throw if `fetch` is called as a method of another object.
     fetch: (url, init) => fetch(url, init),
+    resendsStrings: "Deno" in globalThis && fetch === globalThis.fetch,
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,
     nowMs: () => performance.now(),
     startTimer,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { programVersion } from "../../core/host/program_version.ts";
@@ -95,6 +96,20 @@ async function restoreNotes(executable: BuiltExecutable, url: string): Promise<v
   assert.match(text.decode(stdout), /^notes: restored as of/);
 }
 
+async function queryServingProcess(executable: BuiltExecutable): Promise<void> {
+  const port = freePorts(2);
+  const [http, raft] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
+  const args = ["serve", "--data", "shared", "--http", http, "--raft", raft, "--processes", "1"];
+  const { child } = await startUntil(executable, args, /\bstarted version/);
+  await call(`http://${http}`, "execute", "CREATE TABLE t AS SELECT 7 AS a");
+  await eventually("the serving process runs a query", async () => {
+    assert.deepEqual((await call(`http://${http}`, "query", "SELECT a FROM t")).rows, [[7]]);
+    return /serving_reads_total [1-9]/.test(await (await fetch(`http://${http}/metrics`)).text());
+  });
+  child.kill("SIGTERM");
+  assert.equal((await child.status).code, 0);
+}
+
 async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Promise<void> {
   await test.step("serve: a single node needs only --data", async () => {
     const http = freePorts(2);
@@ -111,6 +126,12 @@ async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Pr
     assert.deepEqual((await call(url, "execute", "CALL orders.stock('{\"item\":7}')")).rows, [["0", null]]);
     child.kill("SIGTERM");
     assert.equal((await child.status).code, 0);
+  });
+
+  await test.step({
+    name: "serve: a serving process runs short queries",
+    ignore: Deno.build.os !== "linux",
+    fn: () => queryServingProcess(executable),
   });
 
   await test.step("cluster: three nodes, a write through one is read through another", async () => {

@@ -1,6 +1,8 @@
 /** Kills and restarts nodes according to the plans from `crash_plan.ts`. */
+import { childrenRunning } from "../../bench/process_memory.ts";
+import { metricIn } from "../../bench/usage.ts";
 import type { CrashLoad } from "./crash_load.ts";
-import type { RoundPlan } from "./crash_plan.ts";
+import type { RoundPlan, ServingFault } from "./crash_plan.ts";
 import { eventually, type NodeProcess, type ProcessCluster } from "./process_cluster.ts";
 
 /** The cluster is considered available after it has acknowledged this many writes. */
@@ -37,7 +39,10 @@ export class CrashFaults {
   readonly #load: CrashLoad;
   #round = 0;
   #ended = false;
+  /** Resumes the paused serving process, if any. A paused process would outlive its node. */
+  #resumeServing: (() => void) | undefined;
   kills = 0;
+  readonly servingFaults: Record<ServingFault, number> = { serving_killed: 0, serving_stopped: 0 };
   readonly covered: Record<CoveredEvent, number> = {
     checkpoint_done: 0,
     log_trimmed: 0,
@@ -71,6 +76,7 @@ export class CrashFaults {
   }
 
   async #killAll(): Promise<void> {
+    this.#resumeServing?.();
     for (const node of this.#cluster.nodes) node.resume();
     await this.#kill(...this.#cluster.nodes);
   }
@@ -105,6 +111,10 @@ export class CrashFaults {
         return all;
       case "follower":
         return [all[1], all[0], all[2]] as NodeProcess[];
+      case "serving_killed":
+      case "serving_stopped":
+        // Clients send their writes to the leader, so it is the target in two out of three cases.
+        return [plan.choice % 3 === 0 ? follower as NodeProcess : leader];
       case "away":
         return [all[1], plan.choice % 4 < 2 ? all[0] : all[1]] as NodeProcess[];
       case "starting":
@@ -135,6 +145,9 @@ export class CrashFaults {
         return await this.#killDuringCatchUp(plan, first, second);
       case "frozen":
         return await this.#freeze(plan, first);
+      case "serving_killed":
+      case "serving_stopped":
+        return await this.#strikeServing(plan, plan.kind, first);
     }
   }
 
@@ -209,6 +222,34 @@ export class CrashFaults {
     if (plan.choice % 3 !== 0) return leader.resume();
     await this.#kill(leader);
     this.#start(leader);
+  }
+
+  async #strikeServing(plan: RoundPlan, fault: ServingFault, node: NodeProcess): Promise<void> {
+    const children = (): number[] => childrenRunning(node.processId, "serving");
+    await eventually(`a serving process of ${node.name} listens`, async () => {
+      const { body } = await node.request("GET", "/metrics");
+      if (children().length > 0) return (metricIn(body, "walraft_serving_processes") ?? 0) > 0;
+      // After repeated losses, a node waits for many seconds before it starts a replacement. A restart is faster.
+      if ((metricIn(body, "walraft_serving_processes_lost_total") ?? 0) > 0) {
+        await this.#kill(node);
+        this.#start(node);
+      }
+      return false;
+    });
+    // The process with the most open files has the most client connections.
+    const openFiles = (id: number): number => [...Deno.readDirSync(`/proc/${id}/fd`)].length;
+    const victim = children().reduce((most, id) => openFiles(id) > openFiles(most) ? id : most);
+    Deno.kill(victim, fault === "serving_killed" ? "SIGKILL" : "SIGSTOP");
+    this.servingFaults[fault]++;
+    const isGone = (): boolean => !children().includes(victim);
+    this.#resumeServing = () => {
+      if (!isGone()) Deno.kill(victim, "SIGCONT");
+    };
+    if (fault === "serving_stopped" && plan.restart !== "after_pause") await delay(plan.downMs);
+    else {await eventually(`serving process ${victim} of ${node.name} has ended`, () =>
+        Promise.resolve(isGone()));}
+    this.#resumeServing();
+    this.#resumeServing = undefined;
   }
 
   async #checkpointBegins(node: NodeProcess): Promise<void> {

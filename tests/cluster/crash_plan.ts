@@ -9,8 +9,24 @@ import type { SeededRandom } from "../support/seeded_random.ts";
  * - `voter`: kills the leader, and then kills the first node that persists a vote in the election.
  * - `away`: lets a follower fall far behind, and kills the follower or the leader during catch-up.
  * - `frozen`: pauses the leader (SIGSTOP) until a new leader is elected, and then kills or resumes it.
+ * - `serving_killed`: kills a serving process.
+ * - `serving_stopped`: pauses a serving process, and then resumes it or waits for its node to kill it.
  */
-export type FaultKind = "leader" | "follower" | "two" | "all" | "starting" | "voter" | "away" | "frozen";
+export type FaultKind =
+  | "leader"
+  | "follower"
+  | "two"
+  | "all"
+  | "starting"
+  | "voter"
+  | "away"
+  | "frozen"
+  | ServingFault;
+export type ServingFault = typeof SERVING_FAULTS[number];
+
+const SERVING_FAULTS = ["serving_killed", "serving_stopped"] as const;
+/** The share of faults that target a serving process, in the rounds that have such processes. */
+const SERVING_SHARE = 0.35;
 
 export interface RoundPlan {
   readonly kind: FaultKind;
@@ -56,8 +72,8 @@ function drawKind(random: SeededRandom): FaultKind {
   return "leader";
 }
 
-export function drawRound(random: SeededRandom): RoundPlan {
-  return {
+export function drawRound(random: SeededRandom, hasServingProcesses: boolean): RoundPlan {
+  const plan: RoundPlan = {
     kind: drawKind(random),
     writesBefore: random.chance(0.2) ? 0 : random.integer(1, 60),
     delayMs: random.next() * 20,
@@ -68,4 +84,7 @@ export function drawRound(random: SeededRandom): RoundPlan {
     choice: random.word(),
     waitsForAll: random.chance(0.35),
   };
+  return hasServingProcesses && random.chance(SERVING_SHARE)
+    ? { ...plan, kind: random.pick(SERVING_FAULTS) }
+    : plan;
 }

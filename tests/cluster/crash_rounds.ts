@@ -2,7 +2,7 @@
  * The crash test. It kills the processes of a loaded cluster at random times and compares the data with a
  * reference model.
  *
- *   deno task crash [--rounds 100] [--seed N] [--connections 8]
+ *   deno task crash [--rounds 100] [--seed N] [--connections 8] [--serving-rounds N]
  *
  * A seed reproduces the sequence of faults, but their exact timing depends on the machine. On failure, the
  * data directories and server logs are kept, and the error gives their location.
@@ -14,11 +14,13 @@ import { checkCluster } from "./crash_check.ts";
 import { type CoveredEvent, CrashFaults } from "./crash_faults.ts";
 import { CrashLoad } from "./crash_load.ts";
 import { CrashModel, type Outcome } from "./crash_model.ts";
-import { drawRound, type RoundPlan } from "./crash_plan.ts";
+import { drawRound, type RoundPlan, type ServingFault } from "./crash_plan.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
 export interface CrashOptions {
   readonly rounds: number;
+  /** The number of initial rounds in which nodes run with `--processes 2`. They need Linux. */
+  readonly servingRounds: number;
   readonly seed: number;
   readonly connections: number;
   readonly print: (line: string) => void;
@@ -27,6 +29,7 @@ export interface CrashOptions {
 
 export interface CrashReport {
   readonly kills: number;
+  readonly servingFaults: Readonly<Record<ServingFault, number>>;
   readonly writes: Readonly<Record<Outcome, number>>;
   readonly reads: number;
   readonly replays: number;
@@ -79,7 +82,7 @@ class CrashRun {
   }
 
   async run(): Promise<CrashReport> {
-    const { rounds, signal } = this.#options;
+    const { rounds, servingRounds, signal } = this.#options;
     const onAbort = (): void => this.#load.fail(new Error("Interrupted"));
     signal?.addEventListener("abort", onAbort);
     const watch = setInterval(() => this.#faults.failIfEnded(), WATCH_MS);
@@ -88,7 +91,9 @@ class CrashRun {
       await this.#load.guard(this.#load.createTables());
       this.#load.resume();
       for (this.#round = 1; this.#round <= rounds; this.#round++) {
-        this.#plan = drawRound(this.#random.fork());
+        // Each node keeps its serving processes until its next restart.
+        if (this.#round > servingRounds) { for (const node of this.#cluster.nodes) node.environment = {}; }
+        this.#plan = drawRound(this.#random.fork(), this.#round <= servingRounds);
         await this.#faults.run(this.#plan, this.#round);
         if (this.#round % ROUNDS_PER_CHECK === 0 && this.#round !== rounds) {
           await this.#check();
@@ -126,6 +131,7 @@ class CrashRun {
     await this.#load.guard(this.#faults.end());
     return {
       kills: this.#faults.kills,
+      servingFaults: this.#faults.servingFaults,
       writes: this.#model.tally,
       reads: this.#load.readCount,
       replays: this.#load.replayCount,
@@ -142,13 +148,13 @@ class CrashRun {
     this.#load.fail(cause);
     await this.#faults.end();
     await this.#load.stop();
-    const { seed, rounds } = this.#options;
+    const { seed, rounds, servingRounds } = this.#options;
     const said = cause instanceof Error ? cause.message : String(cause);
     return new Error(
       `Crash test with seed ${seed} failed in round ${this.#round} of ${rounds}: ${said}\n` +
         `round plan: ${JSON.stringify(this.#plan)}\n` +
         `data directories and server logs: ${this.#cluster.directory}\n` +
-        `to reproduce: deno task crash --rounds ${rounds} --seed ${seed}`,
+        `to reproduce: deno task crash --rounds ${rounds} --serving-rounds ${servingRounds} --seed ${seed}`,
       { cause },
     );
   }
@@ -160,6 +166,7 @@ class CrashRun {
  */
 export async function runCrashRounds(options: CrashOptions): Promise<CrashReport> {
   const cluster = await ProcessCluster.empty(nodeFlags());
+  if (options.servingRounds > 0) cluster.environment = { WALRAFT_PROCESSES: "2" };
   for (let i = 0; i < NODE_COUNT; i++) cluster.addNode();
   for (const node of cluster.nodes) node.start();
   const report = await new CrashRun(options, cluster).run();
@@ -167,10 +174,16 @@ export async function runCrashRounds(options: CrashOptions): Promise<CrashReport
   return report;
 }
 
+/** Serving processes make each restart more expensive, so only a tenth of the rounds use them by default. */
+export function defaultServingRounds(rounds: number): number {
+  return Deno.build.os === "linux" ? Math.ceil(rounds / 10) : 0;
+}
+
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       rounds: { type: "string", default: `${ROUNDS_DEFAULT}` },
+      "serving-rounds": { type: "string" },
       seed: { type: "string", default: `${crypto.getRandomValues(new Uint32Array(1))[0]}` },
       connections: { type: "string", default: `${CONNECTIONS_DEFAULT}` },
     },
@@ -182,6 +195,7 @@ async function main(): Promise<void> {
   try {
     const report = await runCrashRounds({
       rounds: Number(values.rounds),
+      servingRounds: Number(values["serving-rounds"] ?? defaultServingRounds(Number(values.rounds))),
       seed: Number(values.seed),
       connections: Number(values.connections),
       print: (line) => console.log(line),

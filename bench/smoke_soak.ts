@@ -161,7 +161,7 @@ for (
     ["jobs_bench.ts", "16"],
     ["idle_node_bench.ts", "--settle", "0.1", "--seconds", "0.5"],
     ["archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],
-    ["processes_bench.ts", "--smoke", "--processes", "0", "--workloads", "insert"],
+    ["processes_bench.ts", "--smoke", "--processes", "2", "--workloads", "insert"],
     ["wire_bench.ts", "smoke"],
     ["tuple_bench.ts", "smoke"],
     ["log_append_bench.ts", "--smoke"],

@@ -5,7 +5,7 @@ import { eventually, type JsonResponse, ProcessCluster } from "./process_cluster
 
 const MIB = 1024 * 1024;
 /** This budget allows 8 MiB of requests and 16 MiB of large results. */
-const BUDGET = ["--memory", "512MiB"];
+const BUDGET = ["--memory", "512MiB", "--processes", "0"];
 
 function assertRejected({ body: { error } }: JsonResponse, code: string): void {
   equal(error?.code, code);

@@ -4,6 +4,7 @@
  */
 import { match, ok, strictEqual } from "node:assert/strict";
 import process from "node:process";
+import { childrenRunning } from "../../bench/process_memory.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -22,7 +23,8 @@ async function count(node: NodeProcess, database: string): Promise<unknown> {
 
 function executorsOf(node: NodeProcess): number[] {
   const numbers = new Uint32Array(Deno.readFileSync(`${node.dataDirectory}/executors`).buffer);
-  return [...numbers].filter((id, at) => at % 2 === 1 && id !== 0);
+  const serving = Deno.build.os === "linux" ? childrenRunning(node.processId, "serving") : [];
+  return [...numbers].filter((id, at) => at % 2 === 1 && id !== 0 && !serving.includes(id));
 }
 
 function isRunning(processId: number): boolean {

@@ -6,7 +6,7 @@ const rows = (count: number): string =>
   `WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${count}) SELECT zeroblob(100000) AS v, i FROM c`;
 
 Deno.test("under --memory, a statement that does not fit gets an error that names the option, and others still run", async () => {
-  await using cluster = await ProcessCluster.start(1, ["--memory", "512MiB"]);
+  await using cluster = await ProcessCluster.start(1, ["--memory", "512MiB", "--processes", "0"]);
   const node = await cluster.leader();
   await node.execute("CREATE TABLE small (v)");
   const failures = [

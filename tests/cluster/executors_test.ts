@@ -35,6 +35,14 @@ function isRunning(processId: number): boolean {
   }
 }
 
+function resume(processId: number): void {
+  try {
+    Deno.kill(processId, "SIGCONT");
+  } catch {
+    // The node has killed it.
+  }
+}
+
 Deno.test("long statements do not block other databases, and their executors exit with a killed node (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
@@ -62,7 +70,12 @@ Deno.test("an unresponsive executor is killed when its statement times out (prom
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
   await ask(node, "main", "execute", { sql: TABLE });
-  for (const processId of executorsOf(node)) Deno.kill(processId, "SIGSTOP");
+  const stopped = executorsOf(node);
+  for (const processId of stopped) Deno.kill(processId, "SIGSTOP");
+  // An executor that gets no statement stays stopped, and would keep the node's output open forever.
+  using _resume = {
+    [Symbol.dispose]: () => stopped.forEach(resume),
+  };
   const { body } = await ask(node, "main", "query", { sql: "SELECT count(*), 1 FROM t", timeout_ms: 500 });
   strictEqual(body.error.code, "timeout");
   strictEqual(await count(node, "main"), 0);

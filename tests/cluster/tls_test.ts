@@ -139,7 +139,11 @@ Deno.test("every protocol supports TLS, and a certificate can be rotated without
   await eventually("the node presents its new certificate", async () => {
     return (await node.request("GET", "/livez")).status === 200;
   });
-  await rejects(hello(node.url, authority.text), /certificate|issuer/i);
+  // Each serving process reloads the files by itself.
+  await eventually("the old certificate is gone", async () => {
+    await rejects(hello(node.url, authority.text), /certificate|issuer/i);
+    return true;
+  });
   deepStrictEqual(
     await dqlite.values("SELECT text FROM note"),
     [["over https"]],

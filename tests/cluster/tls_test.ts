@@ -139,7 +139,7 @@ Deno.test("every protocol supports TLS, and a certificate can be rotated without
   await eventually("the node presents its new certificate", async () => {
     return (await node.request("GET", "/livez")).status === 200;
   });
-  // Each serving process reloads the files by itself.
+  // Each serving process reloads the files independently.
   await eventually("the old certificate is gone", async () => {
     await rejects(hello(node.url, authority.text), /certificate|issuer/i);
     return true;

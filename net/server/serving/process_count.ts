@@ -11,11 +11,15 @@ export interface Load {
   readonly requestRate: number;
   /** The number of new connections per second, in all processes. */
   readonly connectionRate: number;
+  /** The number of open connections, in all processes. */
+  readonly connections: number;
 }
 
 const BUSY = 0.5;
 /** Below this rate, HTTP is not what keeps the main process busy, so serving processes would not help. */
 const REQUEST_RATE_MIN = 1_000;
+/** With fewer clients than this, the extra hop slows each of them down, and no core is gained. */
+const CONNECTIONS_MIN = 8;
 /** One busy second may be a checkpoint or a burst, which would end before a new process is ready. */
 const BUSY_SECONDS = 2;
 /** A process leaves if the others would then have less than this load. The gap to `BUSY` prevents flapping. */
@@ -38,7 +42,7 @@ export class ProcessCount {
   }
 
   /** Call once a second. Returns the number of processes that should have the port. */
-  next({ main, serving, requestRate, connectionRate }: Load): number {
+  next({ main, serving, requestRate, connectionRate, connections }: Load): number {
     const count = serving.length;
     const total = serving.reduce((sum, load) => sum + load, 0);
     const isBusy = count === 0 ? main > BUSY && requestRate >= REQUEST_RATE_MIN : total / count > BUSY;
@@ -46,7 +50,7 @@ export class ProcessCount {
     const isIdle = count > 1
       ? total / (count - 1) < IDLE
       : total < IDLE && !(main + total > BUSY && requestRate >= REQUEST_RATE_MIN);
-    this.#busySeconds = isBusy ? this.#busySeconds + 1 : 0;
+    this.#busySeconds = isBusy && connections >= CONNECTIONS_MIN ? this.#busySeconds + 1 : 0;
     this.#idleSeconds = isIdle && count > 0 ? this.#idleSeconds + 1 : 0;
     if (this.#idleSeconds >= IDLE_SECONDS && connectionRate <= QUIET_CONNECTION_RATE_MAX) return count - 1;
     if (this.#busySeconds < BUSY_SECONDS || count >= this.#countMax) return count;

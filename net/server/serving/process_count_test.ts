@@ -3,7 +3,7 @@ import { type Load, ProcessCount } from "./process_count.ts";
 
 /** Returns the decisions for a load that stays the same. */
 function decide(seconds: number, load: Partial<Load>, count = new ProcessCount(3)): number[] {
-  const full = { main: 0, serving: [], requestRate: 0, connectionRate: 0, ...load };
+  const full = { main: 0, serving: [], requestRate: 0, connectionRate: 0, connections: 64, ...load };
   return Array.from({ length: seconds }, () => count.next(full));
 }
 
@@ -15,6 +15,7 @@ Deno.test("ProcessCount starts a process after two consecutive seconds of HTTP l
   deepStrictEqual([BUSY, {}, BUSY].flatMap((load) => decide(1, load, count)), [0, 0, 0]);
   equal(Math.max(...decide(100, { ...BUSY, main: 0.5 })), 0);
   equal(Math.max(...decide(100, { main: 1, requestRate: 10 })), 0, "other work keeps the thread busy");
+  equal(Math.max(...decide(100, { ...BUSY, connections: 1 })), 0, "a single client would get slower");
 });
 
 Deno.test("ProcessCount adds a process while the others are over half busy, up to the maximum", () => {

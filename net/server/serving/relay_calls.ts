@@ -27,7 +27,7 @@ export interface RelayServer {
   upgrade(id: number): Promise<void>;
 }
 
-/** The methods of the serving process. The last four are those of `UpgradedConnection`. */
+/** The methods of the serving process. The last four implement `UpgradedConnection`. */
 export interface RelayClient {
   /** See `HttpRequest.admit`. */
   admitted(id: number): void;

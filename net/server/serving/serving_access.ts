@@ -30,7 +30,7 @@ interface Admitted extends Admission {
 }
 
 /**
- * How long an admission is reused. Revoking an issued token ends it at once. This limit covers the rest, such as a
+ * How long an admission is reused. Revoking an issued token ends it immediately. This limit covers other changes, such as a
  * changed `--token-file`, which the main process also checks once a second.
  */
 const ADMITTED_MS_MAX = 1_000;

@@ -20,7 +20,7 @@ export interface ServingPoolDeps extends Omit<ServingProcessDeps, "onReads"> {
 const CHECK_MS = 1_000;
 /** After each loss, the pause before the next start doubles, up to this many checks. */
 const PAUSE_CHECKS_MAX = 32;
-/** After this many checks without a loss, the next lost process is replaced at once. */
+/** After this many checks without a loss, the next lost process is replaced immediately. */
 const CALM_CHECKS = 60;
 /** A scrape does not wait longer for a process that is stuck. Its counts are then up to a few seconds old. */
 const COLLECT_MS_MAX = 1_000;
@@ -181,6 +181,7 @@ export class ServingPool {
       main: (now.cpuMs - last.cpuMs) / elapsedMs,
       serving: this.#listening.map(({ load }) => load),
       requestRate: (now.requests - last.requests) / elapsedMs * 1_000,
+      connections: metrics.connections,
       connectionRate: (now.connections - last.connections) / elapsedMs * 1_000,
     });
   }

@@ -135,6 +135,7 @@ class Fixture {
       await settle();
       this.#cpuMs += 1_000 * load;
       for (const child of this.children) child.cpuMs += 1_000 * load;
+      if (load > 0) this.metrics.connections = 64;
       for (let count = 0; count < 2_000 * load; count++) this.metrics.countRequest("query", 200, 0);
       this.clock.advance(1_000);
     }

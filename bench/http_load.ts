@@ -183,6 +183,8 @@ class LoadConnection {
   /** Buffered response bytes. These are either incomplete headers or an entire error response. */
   #kept: Uint8Array = NOTHING;
   #status = 0;
+  /** Whether the response ends the connection, as when a node moves its clients to a serving process. */
+  #closes = false;
   /** Number of response bytes still expected, or undefined until the headers are complete. */
   #missing: number | undefined;
 
@@ -235,6 +237,7 @@ class LoadConnection {
     }
     this.#status = (digit(head, 9) * 10 + digit(head, 10)) * 10 + digit(head, 11);
     this.#missing = contentLength(head, bodyStart) + bodyStart - head.length;
+    this.#closes = offsetAfter(CLOSE, head, bodyStart) >= 0;
     if (this.#status >= 400) this.#kept = head.slice();
     if (this.#missing === 0) this.#onResponse();
   }
@@ -249,19 +252,16 @@ class LoadConnection {
     const run = this.#run;
     const sentMs = this.#sentMs;
     count(run, this.#status, sentMs);
-    let closes = false;
     if (this.#status < 400) {
       run.requestsInAll++;
       if (sentMs >= run.startMs) run.latency.record(performance.now() - sentMs);
     } else {
-      // Only a failed response can close the connection, so successful responses skip this check.
       const text = decoder.decode(this.#kept);
-      closes = /\r\nconnection: close\r\n/i.test(text);
       run.firstFailure ??= text.slice(text.indexOf("\r\n\r\n") + 4);
     }
     this.#kept = NOTHING;
     this.#missing = undefined;
-    if (closes || !continues(run)) this.#end(undefined);
+    if (this.#closes || !continues(run)) this.#end(undefined);
     else this.#send();
   }
 
@@ -281,7 +281,8 @@ function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
 }
 
 const decoder = new TextDecoder();
-const NAME = new TextEncoder().encode("content-length:");
+const LENGTH = new TextEncoder().encode("content-length:");
+const CLOSE = new TextEncoder().encode("connection: close");
 
 function digit(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0x30) - 0x30;
@@ -295,20 +296,26 @@ function headEnd(bytes: Uint8Array, length: number): number {
   return -1;
 }
 
-function contentLength(bytes: Uint8Array, headLength: number): number {
+/** Finds the header line that starts with `start`, ignoring case. Returns the offset after that text, or -1. */
+function offsetAfter(start: Uint8Array, bytes: Uint8Array, headLength: number): number {
   for (
     let line = bytes.indexOf(0x0a) + 1;
     line > 0 && line < headLength;
     line = bytes.indexOf(0x0a, line) + 1
   ) {
     let at = 0;
-    while (at < NAME.length && ((bytes[line + at] ?? 0) | 0x20) === ((NAME[at] ?? 0) | 0x20)) at++;
-    if (at < NAME.length) continue;
-    let value = 0;
-    for (let i = line + at; bytes[i] !== 0x0d && i < headLength; i++) {
-      if (bytes[i] !== 0x20) value = value * 10 + digit(bytes, i);
-    }
-    return value;
+    while (at < start.length && ((bytes[line + at] ?? 0) | 0x20) === ((start[at] ?? 0) | 0x20)) at++;
+    if (at === start.length) return line + at;
   }
-  throw new Error("The response has no content-length");
+  return -1;
+}
+
+function contentLength(bytes: Uint8Array, headLength: number): number {
+  const start = offsetAfter(LENGTH, bytes, headLength);
+  if (start < 0) throw new Error("The response has no content-length");
+  let value = 0;
+  for (let i = start; bytes[i] !== 0x0d && i < headLength; i++) {
+    if (bytes[i] !== 0x20) value = value * 10 + digit(bytes, i);
+  }
+  return value;
 }

@@ -192,8 +192,6 @@ export interface TransportHandler {
 export interface MessagePipe {
   /** Sends a message. Typed arrays are not copied, so the caller must not modify them afterward. */
   send(message: object): void;
-  /** Bytes sent that the other process has not yet read. */
-  readonly waitingBytes: number;
   /** @param onEnd called once, when the other process has closed its end or died */
   listen(onMessage: (message: unknown) => void, onEnd: () => void): void;
 }

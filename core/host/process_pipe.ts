@@ -16,10 +16,6 @@ export class ProcessPipe implements MessagePipe {
     output.on("error", () => {});
   }
 
-  get waitingBytes(): number {
-    return this.#output.writableLength;
-  }
-
   /** Messages sent in the same event loop turn are combined into one system call. */
   send(message: object): void {
     if (!this.#isCorked) {

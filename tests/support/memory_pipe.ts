@@ -6,7 +6,6 @@ import { encodeFrame, FrameReader } from "../../core/codec/frames.ts";
 
 /** One end of an in-memory pipe. Messages are serialized as between processes, and arrive in order. */
 export class MemoryPipe implements MessagePipe {
-  readonly waitingBytes = 0;
   sentCount = 0;
   /** Returns the delay of the next message that this end sends. */
   delayMs: () => Milliseconds = () => 0;

@@ -36,8 +36,8 @@ export class ExecutorFile {
   take(): number | undefined {
     for (let record = 0; record < this.recordCount; record++) {
       if (this.#taken.has(record)) continue;
-      this.#taken.add(record);
       this.setWord(record, 0);
+      this.#taken.add(record);
       return record;
     }
     return undefined;
@@ -54,8 +54,12 @@ export class ExecutorFile {
   }
 
   ended(record: number): void {
-    this.started(record, 0);
     this.#taken.delete(record);
+    try {
+      this.started(record, 0);
+    } catch {
+      // A full copy-on-write file system rejects even this write. The next process overwrites the record.
+    }
   }
 
   #write(offset: number, value: number): void {

@@ -6,9 +6,12 @@ import type { ExecutorFile } from "../../core/host/executor/executor_file.ts";
 import { containerMemoryBytes } from "../../core/host/process_memory.ts";
 import type { EngineName } from "../../core/sql/engine.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
+import type { HttpHandler } from "./http/http_message.ts";
+import type { HttpMetrics } from "./http/metrics.ts";
 import type { HttpServer, HttpServerOptions } from "./http/server.ts";
 import { memorySharesOf } from "./node_memory.ts";
 import type { ServeOptions } from "./serve_options.ts";
+import { isOwn } from "./serving/own_requests.ts";
 import { PlacePool } from "./serving/place_pool.ts";
 import { threadCpuMs } from "./serving/process_count.ts";
 import {
@@ -52,6 +55,15 @@ export class SharedPort {
       ? "Deno was started without --unstable-net"
       : "they require Linux";
     events.event("serving_processes_off", { processes: options.processes, reason });
+  }
+
+  /** Wraps the main process's handler, so that `auto` learns how much of its load a serving process could take. */
+  counting(metrics: HttpMetrics, handler: HttpHandler): HttpHandler {
+    if (!this.plan.isAutomatic) return handler;
+    return (request) => {
+      if (isOwn(request)) metrics.ownRequests++;
+      return handler(request);
+    };
   }
 
   /** Returns the pool of serving processes, which has not been started. */

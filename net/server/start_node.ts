@@ -47,7 +47,7 @@ import { ReplicaRoutes } from "../protocols/hrana/replica_routes.ts";
 import { HranaService } from "../protocols/hrana/service.ts";
 import { createApp } from "./http/app.ts";
 import { errorResponse } from "./http/error_response.ts";
-import type { HttpHandler, HttpRequest, HttpResponse } from "./http/http_message.ts";
+import type { HttpHandler, HttpResponse } from "./http/http_message.ts";
 import { memberOrigins, type Scheme } from "./http/member_origins.ts";
 import { EventStreams } from "./http/event_streams.ts";
 import { HttpMetrics } from "./http/metrics.ts";
@@ -128,7 +128,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
   const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
   const sharedPort = new SharedPort(options, limits.connectionCountMax, events);
-  const [{ sharing, plan }, handler] = [sharedPort, (request: HttpRequest) => app(request)];
+  const [{ sharing, plan }, handler] = [sharedPort, sharedPort.counting(metrics, (request) => app(request))];
   const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls, sharing });
   const memberTls = await openMemberTls(options.raftTls, clock, events);
   if (memberTls !== undefined) metrics.certificates.push(memberTls);

@@ -213,7 +213,7 @@ const TUNING = [
     min: MEMORY_BYTES_MIN,
     max: 16 * MIB * MIB,
     defaultText: "no budget",
-    help: "memory budget of a node and its executors; client work that does not fit waits or fails",
+    help: "memory budget of a node and its child processes; client work that does not fit waits or fails",
   },
   ...STORAGE,
   ...ARCHIVE,

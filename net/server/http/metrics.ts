@@ -31,6 +31,7 @@ const TOTALS = [
   "connections",
   "connectionsOpened",
   "connectionsRejected",
+  "ownRequests",
   "writeParseMs",
   "writeResponseMs",
 ] as const;
@@ -43,6 +44,8 @@ export class HttpMetrics {
   connections = 0;
   connectionsOpened = 0;
   connectionsRejected = 0;
+  /** The requests that a serving process can handle itself, wherever they ran. `--processes auto` follows their rate. */
+  ownRequests = 0;
   /** The certificates that this node presents to clients and peers. */
   readonly certificates: Pick<ServerTls, "leftMs">[] = [];
   /** The memory held for this node's clients, across all protocols. */
@@ -82,14 +85,6 @@ export class HttpMetrics {
     let counts = this.#routes.get(route);
     if (counts === undefined) this.#routes.set(route, counts = { byClass: [0, 0, 0, 0, 0], seconds: 0 });
     return counts;
-  }
-
-  /** Returns the number of requests served on these routes. */
-  countOf(routes: readonly RouteLabel[]): number {
-    return routes.flatMap((route) => this.#routes.get(route)?.byClass ?? []).reduce(
-      (sum, count) => sum + count,
-      0,
-    );
   }
 
   /** Counts a request that was rejected before routing. */

@@ -1,6 +1,6 @@
 import { Abort } from "../../../core/base/abort.ts";
 import { NodeError } from "../../../core/base/errors.ts";
-import type { Clock } from "../../../core/base/ports.ts";
+import type { Clock, EndOfTurn } from "../../../core/base/ports.ts";
 import type { Channel } from "../../../core/service/channel.ts";
 import { type HttpHandler, type HttpResponse, isStream } from "../http/http_message.ts";
 import { withCommitAge } from "./calls.ts";
@@ -8,24 +8,30 @@ import type { RelayClient, RelayedRequest, RelayedResponse, RelayServer } from "
 
 type Child = Pick<Channel<RelayServer, RelayClient>, "call" | "notify">;
 
+interface RelayDeps {
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly endOfTurn: EndOfTurn;
+}
+
 /** The main process's end of the relay. It serves one serving process's requests as if their sockets were here. */
 export class RelayedRequests {
   readonly #app: HttpHandler;
   readonly #child: () => Child;
-  readonly #clock: Clock;
+  readonly #deps: RelayDeps;
   /** The requests in progress. Only streams and upgrades stay here after they have a response. */
   readonly #open = new Map<number, { readonly signal: Abort; response?: HttpResponse }>();
   #isClosed = false;
 
-  constructor(app: HttpHandler, child: () => Child, clock: Clock) {
+  constructor(app: HttpHandler, child: () => Child, deps: RelayDeps) {
     this.#app = app;
     this.#child = child;
-    this.#clock = clock;
+    this.#deps = deps;
   }
 
   readonly methods: RelayServer = {
     relay: (request) => this.#relay(request),
-    abort: (id) => this.#open.get(id)?.signal.abort(),
+    // A client that half-closes its socket after the request still gets the result of an inline query.
+    abort: (id) => this.#deps.endOfTurn(() => this.#open.get(id)?.signal.abort()),
     readResponse: async (id) => {
       // A failed stream only cuts the connection off, as it does in the main process.
       const result = await this.#chunksOf(id)?.next().catch(() => undefined);
@@ -60,7 +66,7 @@ export class RelayedRequests {
     const { upgrade, body: sent, ...rest } = response;
     this.#open.set(id, { signal, response });
     if (this.#isClosed || (upgrade === undefined && !isStream(sent))) void this.#end(id);
-    const aged = withCommitAge(rest, this.#clock.nowMs());
+    const aged = withCommitAge(rest, this.#deps.clock.nowMs());
     return {
       ...aged,
       body: isStream(sent) ? { length: sent.length } : sent,

@@ -172,7 +172,7 @@ export class ServingPool {
     const now = this.#last = {
       atMs: clock.nowMs(),
       cpuMs: cpuMs(),
-      requests: metrics.countOf(["query", "execute", "batch"]),
+      requests: metrics.ownRequests,
       connections: metrics.connectionsOpened,
     };
     if (last === undefined || [...this.#processes].some(({ state }) => state === "starting")) return;

@@ -39,7 +39,6 @@ class FakeChild implements Child {
   constructor(processId: number) {
     this.processId = processId;
     const pipeAt = (at: number): MessagePipe => ({
-      waitingBytes: 0,
       listen: (onMessage, onEnd) => void (this.#ends[at] = { onMessage, onEnd }),
       send: (message) => void (this.isAlive && !this.isStopped && this.#ends[1 - at]!.onMessage(message)),
     });
@@ -136,7 +135,7 @@ class Fixture {
       this.#cpuMs += 1_000 * load;
       for (const child of this.children) child.cpuMs += 1_000 * load;
       if (load > 0) this.metrics.connections = 64;
-      for (let count = 0; count < 2_000 * load; count++) this.metrics.countRequest("query", 200, 0);
+      this.metrics.ownRequests += 2_000 * load;
       this.clock.advance(1_000);
     }
     await settle();
@@ -252,7 +251,7 @@ Deno.test("ServingPool kills a process after five missed checks, and a starting 
 Deno.test("ServingPool adds a process's gauges to the node's until the process exits", async () => {
   await using it = await started(2);
   for (const { metrics } of it.children) {
-    Object.assign(metrics, { connections: 3, inFlight: 2 }).countRequest("query", 200, 1);
+    Object.assign(metrics, { connections: 3, inFlight: 2, ownRequests: 1 });
     metrics.responses.bytes = 1_000_000;
   }
   const totals = ({ metrics } = it) => [metrics.connections, metrics.inFlight, metrics.responses.bytes];
@@ -261,7 +260,7 @@ Deno.test("ServingPool adds a process's gauges to the node's until the process e
   deepStrictEqual(totals(), [6, 4, 2_000_000]);
   it.children[0]!.kill();
   await settle();
-  deepStrictEqual([...totals(), it.metrics.countOf(["query"])], [3, 2, 1_000_000, 2]);
+  deepStrictEqual([...totals(), it.metrics.ownRequests], [3, 2, 1_000_000, 2]);
 });
 
 Deno.test("ServingPool does not let a stopped process block a scrape or a shutdown", async () => {

@@ -64,7 +64,7 @@ export class ServingProcess {
   constructor(child: Child, deps: ServingProcessDeps) {
     this.#child = child;
     this.#deps = deps;
-    const { node, metrics, places, clock, events, sessionBytesMax } = deps;
+    const { node, metrics, places, events, sessionBytesMax } = deps;
     const views = this.#views = new LentViews(node, {
       sessionBytesMax,
       send: (update) => this.#channel.notify("update", update),
@@ -76,7 +76,7 @@ export class ServingProcess {
       responses: metrics.responses,
       charge: (bytes: number) => this.#charge(bytes),
     };
-    const relayed = new RelayedRequests(relayedApp(shared), () => this.#channel, clock);
+    const relayed = new RelayedRequests(relayedApp(shared), () => this.#channel, deps);
     this.#channel = new Channel<MainCalls, ServingCalls>({
       pipe: child.pipe,
       endOfTurn: deps.endOfTurn,

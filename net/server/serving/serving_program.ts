@@ -2,7 +2,6 @@
 import process from "node:process";
 import { setImmediate } from "node:timers";
 import { stackOf } from "../../../core/base/errors.ts";
-import { LIMITS } from "../../../core/base/limits.ts";
 import { IS_COMPILED, revokePermissions } from "../../../core/host/compiled.ts";
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { DenoDisk } from "../../../core/host/deno_disk.ts";
@@ -15,28 +14,15 @@ import { Channel } from "../../../core/service/channel.ts";
 import { enginesOf } from "../../../core/sql/wasm/load_engine.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { createApp } from "../http/app.ts";
-import type { HttpRequest } from "../http/http_message.ts";
 import { HttpMetrics } from "../http/metrics.ts";
-import { acceptsEvents } from "../http/response_encoding.ts";
 import { HttpServer } from "../http/server.ts";
 import { ClientMemory } from "../service/client_memory.ts";
 import { SQL_ADDITIONS } from "../sql_additions.ts";
 import type { MainCalls, ServingCalls, ServingSettings } from "./calls.ts";
+import { isOwn } from "./own_requests.ts";
 import { threadCpuMs } from "./process_count.ts";
 import { relayClient } from "./relay_client.ts";
 import { ServingAccess } from "./serving_access.ts";
-
-const OWN_PATH = /^\/v1\/databases\/[^/]+\/(?:query|execute|batch)$/;
-
-/**
- * Whether a serving process handles the request itself. It relays those that need state in the main process: a
- * budget for a large or compressed body, a live query, or the cluster's origins for a web page.
- */
-function isOwn({ method, path, headers, body }: HttpRequest): boolean {
-  return method === "POST" && OWN_PATH.test(path) &&
-    (body.length ?? Infinity) <= LIMITS.connectionBufferBytes &&
-    !headers.has("content-encoding") && !headers.has("origin") && !acceptsEvents(headers.get("accept"));
-}
 
 /**
  * Serves until the main process closes the pipe or dies, and then exits.
@@ -73,7 +59,11 @@ export async function runServing(json: string): Promise<never> {
         metrics,
         tls,
         limits: { connectionCountMax: settings.connectionCountMax },
-        handler: (request) => isOwn(request) ? app(request) : relay.handler(request),
+        handler(request) {
+          if (!isOwn(request)) return relay.handler(request);
+          metrics.ownRequests++;
+          return app(request);
+        },
         sharing: { joins: true, borrowPlaces: (wanted) => main().call("borrowPlaces", wanted) },
       });
     },

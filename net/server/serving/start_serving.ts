@@ -20,7 +20,7 @@ export interface Child {
 
 /**
  * Starts a serving process that can read the data directory, the engine and the certificate, and can use no
- * address but the HTTP port's.
+ * address but the HTTP port's. A compiled binary cannot narrow either permission.
  * @param program URL of main.ts or the bundle
  * @param file lets the next node kill a serving process that outlives this one, before it binds the port
  * @throws Error if the process cannot be created

@@ -121,6 +121,8 @@ export class Acceptor {
         resolve();
       });
     });
+    // The listener must be closed on return, even if the deadline has passed.
+    await this.#accepting;
     await Promise.race([this.untilEmpty(), deadline]);
     cancel();
     this.#cancelTick?.();

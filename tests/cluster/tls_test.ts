@@ -139,11 +139,10 @@ Deno.test("every protocol supports TLS, and a certificate can be rotated without
   await eventually("the node presents its new certificate", async () => {
     return (await node.request("GET", "/livez")).status === 200;
   });
+  const rejectsOld = () => rejects(hello(node.url, authority.text), /certificate|issuer/i);
+  if (metrics.includes("\nwalraft_serving_processes 0\n")) await rejectsOld();
   // Each serving process reloads the files independently.
-  await eventually("the old certificate is gone", async () => {
-    await rejects(hello(node.url, authority.text), /certificate|issuer/i);
-    return true;
-  });
+  else await eventually("the old certificate is gone", () => rejectsOld().then(() => true));
   deepStrictEqual(
     await dqlite.values("SELECT text FROM note"),
     [["over https"]],

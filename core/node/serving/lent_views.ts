@@ -88,7 +88,7 @@ export class LentViews {
       if (database === undefined) continue;
       const { groupId, id } = database;
       const cursor = this.#slot.follow(database, this.#borrower.sessionBytesMax);
-      // The first chunk does not count toward the limit, so that one large feed does not hold up the other databases.
+      // The first chunk does not count toward the limit, so that one large feed does not delay the other databases.
       for (let count = 0; !cursor.isCurrent && (count === 0 || chunksLeft-- > 0); count++) {
         this.#slot.post({ kind: "read", groupId, jobs: [], updates: [cursor.read()] });
       }

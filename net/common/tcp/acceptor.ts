@@ -80,11 +80,15 @@ export class Acceptor {
     this.#accepting = this.#acceptAll(listener);
   }
 
-  /** Stops accepting, but keeps serving the open connections. */
-  closeListener(): void {
+  /**
+   * Stops accepting, but keeps serving the open connections. Deno keeps the socket open until its pending
+   * `accept` has failed, so clients can connect, and then be reset, until this resolves.
+   */
+  async closeListener(): Promise<void> {
     this.#listener?.close();
     this.#listener = undefined;
     this.#endPause();
+    await this.#accepting;
   }
 
   /** Resolves when the listener and all connections are closed. */
@@ -111,7 +115,7 @@ export class Acceptor {
     const { clock } = this.#options;
     if (!this.#isStopping) {
       this.#isStopping = true;
-      this.closeListener();
+      void this.closeListener();
       for (const connection of this.#connections) connection.drain();
     }
     let cancel = () => {};

@@ -1,4 +1,5 @@
-import { notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { fail, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { freePorts } from "../../../tests/support/free_ports.ts";
 import { until } from "../../../tests/support/http_fixture.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { Acceptor } from "./acceptor.ts";
@@ -32,4 +33,17 @@ Deno.test("Acceptor checks deadlines only while it has connections", async () =>
     clock.advance(250);
   }
   await acceptor.stop(0);
+});
+
+Deno.test("Acceptor.closeListener() resolves only when the port is free", async () => {
+  const address = { hostname: "127.0.0.1", port: freePorts(1) };
+  const acceptor = new Acceptor({
+    listener: Deno.listen(address),
+    clock: new ManualClock(),
+    connectionCountMax: 4,
+    onAcceptFailed: () => fail("accept failed"),
+    open: () => fail("no client connects"),
+  });
+  await acceptor.closeListener();
+  Deno.listen(address).close();
 });

@@ -114,10 +114,14 @@ export class HttpServer implements HttpConnectionDeps {
     return this.#address.port;
   }
 
-  /** Leaves a shared port to the node's other processes. Resolves when the last connection has closed. */
+  /** Leaves a shared port to the node's other processes. Resolves when all new connections go to them. */
   leavePort(): Promise<void> {
-    this.#acceptor.closeListener();
     this.shedsBeforeMs = Infinity;
+    return this.#acceptor.closeListener();
+  }
+
+  /** Resolves when the listener and all connections are closed. */
+  untilEmpty(): Promise<void> {
     return this.#acceptor.untilEmpty();
   }
 

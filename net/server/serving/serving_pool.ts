@@ -56,7 +56,8 @@ export class ServingPool {
     const processes = Array.from({ length: this.#wanted }, () => this.#spawn());
     this.#scheduleCheck();
     await Promise.allSettled(processes.map((each) => each?.report()));
-    await Promise.allSettled(processes.map((each) => each && this.#join(each, false)));
+    await Promise.allSettled(processes.map((each) => each && this.#listen(each)));
+    if (this.#listening.length > 0) await this.#deps.server.leavePort();
   }
 
   /** Drains and ends all processes. */
@@ -117,17 +118,18 @@ export class ServingPool {
     }
   }
 
-  /** @param rebalances whether existing clients reconnect, so that the new process gets its share of them */
-  async #join(process: ServingProcess, rebalances: boolean): Promise<void> {
-    const { server, plan, events } = this.#deps;
+  async #listen(process: ServingProcess): Promise<void> {
     if (this.#isStopping) return;
     await process.listen();
-    events.event("serving_process_started", { pid: process.processId });
-    if (rebalances) this.#listening.forEach((other) => other !== process && other.shed());
-    // Closing a listener resets the connections that wait in its queue. A busy node always has some, so under
-    // `auto` the main process keeps its listener, and only sends its clients away.
-    if (plan.isAutomatic) server.shedsBeforeMs = Infinity;
-    else void server.leavePort();
+    this.#deps.events.event("serving_process_started", { pid: process.processId });
+  }
+
+  /** Adds a process to a node that already has clients. They reconnect, so that it gets its share of them. */
+  async #join(process: ServingProcess): Promise<void> {
+    await this.#listen(process);
+    this.#listening.forEach((other) => other !== process && other.shed());
+    // Closing a listener would reset the connections in its queue, so the main process only sends clients away.
+    this.#deps.server.shedsBeforeMs = Infinity;
   }
 
   #onExited(process: ServingProcess, reason: string): void {
@@ -196,12 +198,12 @@ export class ServingPool {
     if (this.#checksSinceLoss < this.#pauseChecks) return;
     const staying = [...this.#processes].filter(({ state }) => state !== "leaving").length;
     const lingering = [...this.#processes].find(({ canRejoin }) => canRejoin);
-    if (staying < this.#wanted && lingering) return void this.#join(lingering, true).catch(() => {});
+    if (staying < this.#wanted && lingering) return void this.#join(lingering).catch(() => {});
     // A process that is leaving still uses its memory, so it counts toward the maximum.
     const missing = Math.min(this.#wanted - staying, this.#deps.plan.countMax - this.#processes.size);
     for (let count = 0; count < missing; count++) {
       const process = this.#spawn();
-      process?.report().then(() => this.#join(process, true)).catch(() => {});
+      process?.report().then(() => this.#join(process)).catch(() => {});
     }
   }
 }

@@ -90,7 +90,8 @@ class Fixture {
   readonly server = {
     isListening: true,
     shedsBeforeMs: -Infinity,
-    leavePort: (): Promise<void> => Promise.resolve(void (this.server.isListening = false)),
+    /** Like a real listener, this one stays open until a later turn of the event loop. */
+    leavePort: (): Promise<void> => settle().then(() => void (this.server.isListening = false)),
     retakePort: (): void => void Object.assign(this.server, { isListening: true, shedsBeforeMs: -Infinity }),
   };
   readonly pool: ServingPool;
@@ -202,8 +203,12 @@ Deno.test("ServingPool replaces lost processes after a growing pause, while the 
     it.children.at(-1)!.kill();
     await settle();
     let seconds = 0;
-    for (; it.server.isListening; seconds++) await it.pass(1);
-    deepStrictEqual(it.listening, [it.children.length]);
+    for (; it.listening.length === 1; seconds++) {
+      deepStrictEqual([it.listening, it.server.shedsBeforeMs], [[0], -Infinity]);
+      await it.pass(1);
+    }
+    // Closing the main process's listener now would reset clients.
+    deepStrictEqual([it.listening, it.server.shedsBeforeMs], [[0, it.children.length], Infinity]);
     return seconds;
   };
   for (const seconds of [0, 1, 2, 4, 8, 16, 32, 32]) equal(await pauseAfterLoss(), seconds);
@@ -221,7 +226,7 @@ Deno.test("ServingPool serves from the main process until a process can be creat
   deepStrictEqual([it.listening, it.losses], [[0], ["did not start: no memory"]]);
   it.onStart = () => {};
   await it.pass(1);
-  deepStrictEqual(it.listening, [1]);
+  deepStrictEqual(it.listening, [0, 1]);
 });
 
 Deno.test("ServingPool reports a fatal error if no process can take the port back", async () => {

@@ -81,7 +81,10 @@ export async function runServing(json: string): Promise<never> {
       };
     },
     shed: () => void (server!.shedsBeforeMs = clock.nowMs()),
-    leave: () => server!.leavePort(),
+    leave() {
+      void server!.leavePort();
+      return server!.untilEmpty();
+    },
     stop: async (drainMs) => await server?.stop(drainMs),
   };
   const channel = new Channel<ServingCalls, MainCalls>({

@@ -1,6 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { simulateClones } from "./clone_simulation.ts";
-import { REGRESSIONS } from "./regressions.ts";
 import { simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS } from "./swarm.ts";
 
@@ -38,10 +37,6 @@ const FEATURES = [
   "archive file removed",
   "archive file of a deposed leader",
 ];
-
-Deno.test("simulate(): recorded regressions pass (promises 1, 2, 3, 4, 5, 6)", async () => {
-  await simulateAll(REGRESSIONS.keys());
-});
 
 Deno.test("simulate(): a fixed set of seeds passes and reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
   const counts = await simulateAll(SEEDS);

@@ -22,7 +22,7 @@ export function allow(what: "read" | "write", ...paths: string[]): string {
 }
 
 /** Returns the command that runs this program with the given permissions. A compiled binary ignores them. */
-export function selfCommand(
+export function childCommand(
   program: string,
   permissions: readonly string[],
   heapBytesMax?: number,

@@ -9,7 +9,7 @@ import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
 import type { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
-import { allow, FIRST_TO_END, selfCommand } from "../child_command.ts";
+import { allow, childCommand, FIRST_TO_END } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { bufferCollector } from "../process_memory.ts";
 import { ProcessPipe } from "../process_pipe.ts";
@@ -92,7 +92,7 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
         mayWrite: options.mayWrite,
       };
       const command = [
-        ...selfCommand(program, permissions, given.budget?.heapBytesMax),
+        ...childCommand(program, permissions, given.budget?.heapBytesMax),
         "executor",
         JSON.stringify(given),
       ];

@@ -1,7 +1,7 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
 import type { MessagePipe } from "../../../core/base/ports.ts";
-import { allow, FIRST_TO_END, selfCommand } from "../../../core/host/child_command.ts";
+import { allow, childCommand, FIRST_TO_END } from "../../../core/host/child_command.ts";
 import type { ExecutorFile } from "../../../core/host/executor/executor_file.ts";
 import { ProcessPipe } from "../../../core/host/process_pipe.ts";
 import type { Notice } from "../../../core/node/serving/view_messages.ts";
@@ -32,7 +32,7 @@ export function startServing(
 ): Child {
   const { dataDirectory, engineFiles, tls, http } = settings;
   const certificates = Object.values(tls?.files ?? {}).filter((path) => path !== undefined);
-  const command = selfCommand(program, [
+  const command = childCommand(program, [
     allow("read", dataDirectory, ...Object.values(engineFiles), ...certificates),
     `--allow-net=${formatHostPort(http)}`,
     "--unstable-net",

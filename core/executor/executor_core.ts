@@ -10,6 +10,7 @@ import { planCheckpoint } from "../pages/checkpoint_plan.ts";
 import { OpenFiles } from "../pages/open_files.ts";
 import { type PageCorruption, PageCorruptionError } from "../pages/page_corruption.ts";
 import { checkDatabaseFile } from "../sql/check_file.ts";
+import type { DatabaseKey } from "./inline_statements.ts";
 import {
   beginsTransaction,
   type BranchMessage,
@@ -99,11 +100,6 @@ export interface SharedThread {
   readonly guard: RunGuard;
   /** Resolves after other pending work has had a chance to run. */
   readonly nextTurn: () => Promise<void>;
-}
-
-interface DatabaseKey {
-  readonly groupId: GroupId;
-  readonly id: DatabaseId;
 }
 
 /** The executor's state for one group. */

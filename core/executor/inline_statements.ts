@@ -7,7 +7,7 @@ const TEXTS_MAX = 2_000;
 /** Maximum number of combinations of a database and a SQL string, which take about 150 bytes each. */
 const ENTRIES_MAX = 32_000;
 
-interface DatabaseKey {
+export interface DatabaseKey {
   readonly groupId: GroupId;
   readonly id: DatabaseId;
 }

@@ -1,14 +1,12 @@
-import type { ErrorCode } from "../base/errors.ts";
 import type { GroupId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
-import { InlineStatements } from "./inline_statements.ts";
+import { InlineRunner } from "./inline_runner.ts";
 import type { InlineQuery } from "./job.ts";
 import type { InlineSql, MessageToExecutor, WriteRequestData, WriteResults } from "./messages.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
-import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 import { TurnBudget } from "./turn_budget.ts";
 
@@ -66,9 +64,9 @@ export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
   readonly turn: TurnBudget;
-  readonly #statements = new InlineStatements();
+  readonly #runner = new InlineRunner();
+  readonly #statements = this.#runner.statements;
   readonly #openingReaders = new Set<Database>();
-  readonly #guard = new RunGuard();
   #core: ExecutorCore | undefined;
   #isLoading = false;
   #isStopped = false;
@@ -103,10 +101,7 @@ export class LocalExecutor implements Executor {
         diskOf,
         random,
         sessionBytesMax,
-        clock,
-        limits: { ...INLINE_SESSION_LIMITS, cacheKib },
-        jobToStop: () => 0,
-        shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
+        ...this.#runner.coreOptions(clock, cacheKib),
         // Corrupt pages are not reported here. The executor that retries the statement reads the same page
         // and reports it.
         post: (message) => {
@@ -173,23 +168,11 @@ export class LocalExecutor implements Executor {
       this.#failed(database, error);
       return undefined;
     }
-    this.#guard.begin(1);
-    const { sql, parameters, format, rowShape, wallMs } = query;
-    // Use a deadline that is never reached. Without any deadline, the session would not poll the guard that
-    // stops long statements.
-    const deadlineMs = Number.MAX_VALUE;
-    try {
-      const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
-      const { fields } = session.query(job);
-      this.readCount++;
-      // Measure the session again, because the query may have enlarged it.
-      this.#core?.reader(database);
-      return fields;
-    } catch (error) {
-      // The error is not reported here. An executor will rerun the query and report it.
-      if (!isRequestError(error as { code: ErrorCode })) this.#statements.delete(database, sql);
-      return undefined;
-    }
+    const fields = this.#runner.query(session, database, query, viewIndex, schemaCookie);
+    if (fields !== undefined) this.readCount++;
+    // Measure the session again, because the query may have enlarged it.
+    this.#core?.reader(database);
+    return fields;
   }
 
   /**

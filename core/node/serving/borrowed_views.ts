@@ -1,12 +1,10 @@
-import type { ErrorCode } from "../../base/errors.ts";
 import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
 import type { Clock, EndOfTurn } from "../../base/ports.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
-import { InlineStatements } from "../../executor/inline_statements.ts";
+import { InlineRunner } from "../../executor/inline_runner.ts";
 import { DISPLACE_EVERY_MS } from "../../executor/local_executor.ts";
 import type { InlineSql } from "../../executor/messages.ts";
-import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "../../executor/run_guard.ts";
 import { TurnBudget } from "../../executor/turn_budget.ts";
 import type { QueryRequest, QueryResponse } from "../../service/sql.ts";
 import type { EncodedFields } from "../../sql/values.ts";
@@ -47,9 +45,9 @@ const TIMES_MAX = 100;
 export class BorrowedViews {
   readonly #options: BorrowedViewsOptions;
   readonly #core: ExecutorCore;
-  readonly #guard = new RunGuard();
+  readonly #runner = new InlineRunner();
   readonly #turn: TurnBudget;
-  readonly #statements = new InlineStatements();
+  readonly #statements = this.#runner.statements;
   /** The database that each name had when one of its queries was last approved. */
   readonly #databases = new RecentMap<string, Pick<LentView, "groupId" | "id">>(NAMES_MAX);
   readonly #views = new Map<DatabaseId, LentView>();
@@ -70,9 +68,7 @@ export class BorrowedViews {
     this.#turn = new TurnBudget(endOfTurn, () => {});
     this.#core = new ExecutorCore({
       ...options,
-      limits: { ...INLINE_SESSION_LIMITS, cacheKib },
-      jobToStop: () => 0,
-      shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
+      ...this.#runner.coreOptions(clock, cacheKib),
       // A corrupt page is not reported here. The node reruns the query, reads the same page and repairs it.
       post: () => {},
     });
@@ -172,32 +168,15 @@ export class BorrowedViews {
     return { fields, index: update.index, ageMs };
   }
 
-  #read(view: LentView, { sql, parameters, format, rowShape }: QueryRequest): EncodedFields | undefined {
-    const schemaCookie = this.#statements.schemaCookie(view, sql);
+  #read(view: LentView, request: QueryRequest): EncodedFields | undefined {
+    const schemaCookie = this.#statements.schemaCookie(view, request.sql);
     if (schemaCookie === undefined) return undefined;
     const session = this.#core.reader(view);
     if (session === undefined) return void this.#open(view);
-    this.#guard.begin(1);
-    try {
-      const { viewIndex } = view;
-      // Without a deadline, the session would not poll the guard.
-      const job = {
-        sql,
-        parameters,
-        format,
-        rowShape,
-        viewIndex,
-        schemaCookie,
-        deadlineMs: Number.MAX_VALUE,
-      };
-      const { fields } = session.query(job);
-      // Measure the session again, because the query may have enlarged it.
-      this.#core.reader(view);
-      return fields;
-    } catch (error) {
-      if (!isRequestError(error as { code: ErrorCode })) this.#statements.delete(view, sql);
-      return undefined;
-    }
+    const fields = this.#runner.query(session, view, request, view.viewIndex, schemaCookie);
+    // Measure the session again, because the query may have enlarged it.
+    this.#core.reader(view);
+    return fields;
   }
 
   async #open(view: LentView): Promise<void> {

@@ -1,0 +1,48 @@
+import type { ErrorCode } from "../base/errors.ts";
+import type { LogIndex } from "../base/ids.ts";
+import type { Clock } from "../base/ports.ts";
+import type { ReaderSession } from "../sql/reader_session.ts";
+import type { EncodedFields } from "../sql/values.ts";
+import type { ExecutorCoreOptions } from "./executor_core.ts";
+import { type DatabaseKey, InlineStatements } from "./inline_statements.ts";
+import type { InlineQuery } from "./job.ts";
+import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
+
+/** Runs approved statements on the calling thread, in the main process or in a serving process. */
+export class InlineRunner {
+  readonly statements: InlineStatements = new InlineStatements();
+  readonly #guard = new RunGuard();
+
+  /** Returns the options for the `ExecutorCore` that holds this runner's sessions. */
+  coreOptions(
+    clock: Clock,
+    cacheKib: number,
+  ): Pick<ExecutorCoreOptions, "clock" | "limits" | "jobToStop" | "shared"> {
+    return {
+      clock,
+      limits: { ...INLINE_SESSION_LIMITS, cacheKib },
+      jobToStop: () => 0,
+      shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
+    };
+  }
+
+  /** Returns undefined if the query fails. An executor must then rerun it, and reports any error. */
+  query(
+    session: ReaderSession,
+    database: DatabaseKey,
+    { sql, parameters, format, rowShape, wallMs }: InlineQuery,
+    viewIndex: LogIndex,
+    schemaCookie: number,
+  ): EncodedFields | undefined {
+    this.#guard.begin(1);
+    // Without any deadline, the session would not poll the guard.
+    const deadlineMs = Number.MAX_VALUE;
+    try {
+      const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
+      return session.query(job).fields;
+    } catch (error) {
+      if (!isRequestError(error as { code: ErrorCode })) this.statements.delete(database, sql);
+      return undefined;
+    }
+  }
+}

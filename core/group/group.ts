@@ -9,6 +9,7 @@ import { Driver, type DriverListener } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
 import { DiskRelief } from "./health/disk_relief.ts";
 import { ForkJudge } from "./health/fork_judge.ts";
+import { ConsumerRetirement } from "./holds/consumer_retirement.ts";
 import { HistoryHolds } from "./holds/history_holds.ts";
 import { LiveQueries } from "./live/live_queries.ts";
 import { KnownMembers } from "./members/known_members.ts";
@@ -45,6 +46,7 @@ export class Group implements DriverListener {
   readonly quorum: QuorumContact;
   readonly quotas: Quotas;
   readonly holds: HistoryHolds;
+  readonly retirement: ConsumerRetirement;
   readonly systemTables: SystemTableList;
   readonly gate: ReadGate;
   readonly storage: Storage;
@@ -95,6 +97,7 @@ export class Group implements DriverListener {
     this.live = new LiveQueries({ ...shared, store, reads, watches, requireServing });
     const writes = this.writes = new WritePath({ ...all, log, store, reads, quotas, systemTables });
     this.branches = new BranchMaker({ ...all, log, store, writes, copies: storage.branches });
+    this.retirement = new ConsumerRetirement({ ...shared, store, holds: this.holds, writes });
     const timers = this.timers = new TimerRunner({ ...shared, store, reads, writes });
     systemTables.onChanged = (database, names) => {
       const hasCron = names.includes("cron");
@@ -135,7 +138,9 @@ export class Group implements DriverListener {
     this.timers.tick();
     this.live.tick();
     this.archive.tick();
-    if (this.driver.role === "leader") this.systemTables.tick();
+    if (this.driver.role !== "leader") return;
+    this.systemTables.tick();
+    this.retirement.tick();
   }
 
   #refreshSettings(): void {

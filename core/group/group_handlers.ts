@@ -26,7 +26,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     write_existing: write,
     create_database: (request, timeoutMs) =>
       catalog.create(request.name, request.mustBeNew, until(timeoutMs)),
-    drop_database: (request, timeoutMs) => catalog.drop(request.name, until(timeoutMs), request.expectedId),
+    drop_database: (request, timeoutMs) => group.retirement.drop(request, until(timeoutMs)),
     import_begin: (request, timeoutMs) =>
       catalog.beginImport(request.name, request.pageSize, until(timeoutMs)),
     import_pages: (request, timeoutMs) =>

@@ -72,6 +72,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   addresses_not_announced: "warn",
   archive_credentials_failed: "warn",
   consumer_expired: "warn",
+  consumers_not_retired: "warn",
   damage_found: "warn",
   damage_not_repaired: "warn",
   disk_full: "warn",

@@ -7,8 +7,8 @@ import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { Group } from "../group/group.ts";
 import {
   advanceConsumer,
+  DELETE_RETIRED,
   deleteConsumer,
-  deleteOrphans,
   type Delivery,
   type Hold,
   type HoldRow,
@@ -116,9 +116,9 @@ export class FeedConsumers {
   /** See `Consumers.listConsumers`. */
   async list(database: string, timeoutMs: Milliseconds): Promise<Consumer[]> {
     const consumers = await this.#read(database, this.#begin("list consumers", timeoutMs));
-    // A dropped database can still have consumers. Otherwise, report that it does not exist.
-    if (consumers.length === 0) this.#group.reads.find(database);
-    return consumers.map((consumer) => this.#describe(consumer));
+    // Throws if the database does not exist.
+    this.#group.reads.find(database);
+    return consumers.filter(({ isRetired }) => !isRetired).map((consumer) => this.#describe(consumer));
   }
 
   /** See `Consumers.acknowledge`. */
@@ -144,14 +144,17 @@ export class FeedConsumers {
     return true;
   }
 
-  /** @param position the position of a new consumer; defaults to the current index */
+  /**
+   * @param position the position of a new consumer. It defaults to the current index, or to a position that causes
+   * a reset if the new consumer replaces a retired one.
+   */
   async #findOrCreate(
     database: string,
     name: string,
     position: LogIndex | undefined,
     deadlineMs: Milliseconds,
   ): Promise<StoredConsumer> {
-    const { holds, reads, options: { clusterId, store } } = this.#group;
+    const { holds, reads, options: { store } } = this.#group;
     requireConsumerName(name);
     if (database === SETTINGS_DATABASE) throw settingsHaveNoConsumers();
     const others = await this.#read(database, deadlineMs);
@@ -160,18 +163,18 @@ export class FeedConsumers {
       throw beyondLog(position, store.publishedIndex);
     }
     const known = others.find((each) => each.name === name);
-    if (known !== undefined) return known;
-    if (others.length >= LIMITS.consumersPerDatabaseMax) {
+    if (known !== undefined && !known.isRetired) return known;
+    if (others.filter(({ isRetired }) => !isRetired).length >= LIMITS.consumersPerDatabaseMax) {
       throw tooMany(name, `database ${database}`, "consumersPerDatabaseMax");
     }
-    const wanted = { database, name, position: position ?? current };
+    const wanted = { database, name, position: position ?? known?.position ?? current };
     // The database may change before the new consumer is replicated.
     holds.pin(database, wanted.position);
-    const created = await this.#advance(wanted, deadlineMs);
+    const created = await this.#advance(wanted, deadlineMs, true);
     if (created !== undefined) return created;
     // The cluster is at its limit, so delete the consumers of dropped databases and try again.
-    await this.#settings.write([deleteOrphans(holds.orphans, store.publishedIndex, clusterId)], deadlineMs);
-    const retried = await this.#advance(wanted, deadlineMs);
+    await this.#settings.write([DELETE_RETIRED], deadlineMs);
+    const retried = await this.#advance(wanted, deadlineMs, true);
     if (retried === undefined) throw tooMany(name, "the cluster", "historyHoldsMax");
     return retried;
   }
@@ -189,13 +192,15 @@ export class FeedConsumers {
   async #advance(
     consumer: Omit<StoredConsumer, "updatedMs" | "expiresMs">,
     deadlineMs: Milliseconds,
+    isNew = false,
   ): Promise<StoredConsumer | undefined> {
     const { clock, clusterId } = this.#group.options;
     await this.#settings.write(
-      advanceConsumer({ ...consumer, updatedMs: Math.floor(clock.wallMs()) }, clusterId),
+      advanceConsumer({ ...consumer, updatedMs: Math.floor(clock.wallMs()) }, clusterId, isNew),
       deadlineMs,
     );
-    return (await this.#read(consumer.database, deadlineMs)).find(({ name }) => name === consumer.name);
+    const stored = await this.#read(consumer.database, deadlineMs);
+    return stored.find(({ name, isRetired }) => name === consumer.name && !isRetired);
   }
 
   #describe(consumer: StoredConsumer): Consumer {

@@ -136,16 +136,56 @@ Deno.test("an acknowledgment never changes the database, and writes nothing unle
   await cluster.close();
 });
 
-Deno.test("a consumer survives a drop, and holds the history of the next database with that name", async () => {
-  const cluster = await start(1);
-  const { position } = await acknowledge(cluster);
+Deno.test("a new database does not inherit the consumers of a dropped database with the same name", async () => {
+  const cluster = await start(3);
+  await cluster.execute("CREATE TABLE t (v)", "other");
+  await acknowledge(cluster, undefined, "search", "other");
+  await acknowledge(cluster);
   await passWindow(cluster);
-  await cluster.finish(cluster.node(1).dropDatabase("main", MS));
-  deepStrictEqual((await list(cluster)).map((each) => [each.position, each.lagBytes]), [[position, 0]]);
+  await cluster.finish(cluster.node(2).dropDatabase("main", MS));
+  await rejects(list(cluster), { code: "database_not_found" });
   const { index } = await cluster.execute("CREATE TABLE t (v)");
   await insert(cluster);
   await cluster.advance(1_000, 25);
-  strictEqual(await countAt(cluster, 1, index), 0);
+  for (const id of [1, 2, 3]) {
+    deepStrictEqual(await list(cluster, id), []);
+    await rejects(countAt(cluster, id, index), { code: "view_expired" });
+    deepStrictEqual(["consumers", "consumer_lag_bytes"].map((name) => metric(cluster.node(id), name)), [
+      1,
+      0,
+    ]);
+  }
+  // A worker that creates its consumer at every start must still learn that its copy is outdated.
+  ok((await acknowledge(cluster)).position < index);
+  strictEqual((await list(cluster)).length, 1);
+  await cluster.close();
+});
+
+Deno.test("the next leader retires the consumers if the leader crashes during a drop", async () => {
+  const cluster = await start(3);
+  await acknowledge(cluster);
+  await cluster.advance(1_000, 25);
+  await cluster.finish(cluster.node(1).member.group.writes.catalog.drop("main", Infinity));
+  cluster.crash(1);
+  await cluster.until(() => metric(cluster.node(2), "consumers") === 0, 50);
+  await cluster.boot(1);
+  await cluster.execute("CREATE TABLE t (v)");
+  deepStrictEqual(await list(cluster), []);
+  await cluster.close();
+});
+
+Deno.test("an acknowledgment that is overtaken by a drop does not bring the consumer back", async () => {
+  const cluster = await start(3);
+  await acknowledge(cluster);
+  const last = await insert(cluster);
+  // Node 2 reads the consumer, but its write is slow to reach the leader.
+  cluster.network.link(2, 1).delayMs = 150;
+  const slow = cluster.node(2).acknowledge("main", "search", last, MS);
+  await cluster.advance(200);
+  await cluster.finish(cluster.node(1).dropDatabase("main", MS));
+  await cluster.execute("CREATE TABLE t (v)");
+  strictEqual((await cluster.finish(slow)).position, last);
+  deepStrictEqual(await list(cluster), []);
   await cluster.close();
 });
 
@@ -168,9 +208,11 @@ Deno.test("consumers are limited per database and per cluster, and a full cluste
   const last = await insert(cluster);
   strictEqual((await acknowledge(cluster, last, "c1")).position, last);
   await cluster.finish(cluster.node(1).dropDatabase("large", MS));
-  await cluster.advance(3_000, 50);
   await acknowledge(cluster, undefined, "extra", "small");
-  await rejects(list(cluster, 1, "large"), { code: "database_not_found" });
+  // Retired consumers do not count toward the limit of the next database.
+  await cluster.finish(cluster.node(1).dropDatabase("main", MS));
+  await cluster.execute("CREATE TABLE t (v)");
+  await acknowledge(cluster, undefined, "extra");
   await cluster.close();
 });
 

@@ -17,7 +17,8 @@ export interface Consumer {
 
 /**
  * The named consumers of change feeds. Every node keeps the history after a consumer's position. A consumer
- * belongs to the database's name, so it survives a restore, a rollback or a drop, and then receives a reset.
+ * survives a restore or a rollback, and then receives a reset. A drop removes it, but a later consumer with the same
+ * name and database name starts with a reset.
  */
 export interface Consumers {
   /** Lists a database's consumers by name. */

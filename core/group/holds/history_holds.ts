@@ -130,9 +130,21 @@ export class HistoryHolds {
     return this.#holds.get(name)?.find(({ position }) => position === undefined)?.expiresMs ?? 0;
   }
 
-  /** The names that have holds but no database. */
+  /** The names that have consumers but no database. */
   get orphans(): string[] {
-    return [...this.#holds.keys()].filter((name) => this.#deps.store.find(name) === undefined);
+    const { store } = this.#deps;
+    return [...this.#holds.keys()].filter((name) =>
+      store.find(name) === undefined && this.#hasConsumers(name)
+    );
+  }
+
+  /** Returns true if the database has consumers, or if the table has unread changes. */
+  mayHaveConsumers(name: string): boolean {
+    return this.#hasConsumers(name) || this.#reader.isOutdated;
+  }
+
+  #hasConsumers(name: string): boolean {
+    return this.#holds.get(name)?.some(({ expiresMs }) => expiresMs === Infinity) ?? false;
   }
 
   /** Returns the lag of every consumer. */

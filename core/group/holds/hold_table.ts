@@ -1,6 +1,7 @@
 /**
  * The table of history holds in the settings database. A row with no expiry time is a named consumer of the
- * change feed. A row with an expiry time is a lease, which lapses unless a node renews it.
+ * change feed. A row with an expiry time is a lease, which lapses unless a node renews it. A row with an
+ * empty cluster ID is a retired consumer, whose database was dropped.
  */
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -17,15 +18,18 @@ const CREATE: Statement = {
   parameters: [],
 };
 const IS_CONSUMER = "expires_ms IS NULL";
+const IS_RETIRED = "cluster = ''";
 const IS_KNOWN = `EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = ?2)`;
 /** The name of the lease that all readers of a database's change feed share. It is not a valid consumer name. */
 const READERS = "";
 /** The name of the lease that all embedded replicas of a database share. It is not a valid consumer name either. */
 const REPLICAS = "(replicas)";
 
-export const SELECT_HOLDS =
+const SELECT =
   `SELECT database, name, cluster, position, updated_ms, expires_ms, delivered, reset FROM ${TABLE}`;
-export const SELECT_CONSUMERS = `${SELECT_HOLDS} WHERE database = ? AND ${IS_CONSUMER} ORDER BY name`;
+export const SELECT_HOLDS = `${SELECT} WHERE NOT ${IS_RETIRED}`;
+/** Includes retired consumers. */
+export const SELECT_CONSUMERS = `${SELECT} WHERE database = ? AND ${IS_CONSUMER} ORDER BY name`;
 
 export type HoldRow = readonly [
   database: string,
@@ -49,6 +53,8 @@ export interface Hold {
   readonly expiresMs: Milliseconds;
   /** The delivery that the consumer has not acknowledged yet, if any. */
   readonly delivery?: Delivery | undefined;
+  /** See `retireConsumers`. */
+  readonly isRetired?: boolean;
 }
 
 /** A response that a consumer may have received: the difference from its position to `index`, or a reset. */
@@ -59,35 +65,50 @@ export interface Delivery {
 
 /**
  * Converts a row. If the settings were restored from another cluster, the position refers to a different Raft
- * log. It becomes 1, which precedes every database, so that the consumer receives a reset.
+ * log. It becomes 1, which precedes every database, so that the consumer receives a reset. The same applies to a
+ * retired consumer.
  */
 export function toHold(row: HoldRow, clusterId: string): Hold {
   const [database, name, cluster, stored, updatedMs, expiresMs, index, reset] = row;
   const isOwn = cluster === clusterId;
   const position = stored === null ? undefined : isOwn ? stored : 1;
   const delivery = isOwn && index !== null ? { index, reset: reset ?? undefined } : undefined;
-  return { database, name, position, updatedMs, expiresMs: expiresMs ?? Infinity, delivery };
+  return {
+    database,
+    name,
+    position,
+    updatedMs,
+    expiresMs: expiresMs ?? Infinity,
+    delivery,
+    isRetired: cluster === "",
+  };
 }
 
 /**
  * Creates a consumer or moves it forward, and records its next delivery. An unacknowledged delivery stays, unless
  * a reset replaces a difference. Changes nothing if a new consumer would exceed a limit.
+ * @param isNew whether to replace a retired consumer. A late acknowledgment for a dropped database must not.
  */
 export function advanceConsumer(
   { database, name, position, updatedMs, delivery }: Omit<Hold, "expiresMs"> & {
     readonly position: LogIndex;
   },
   clusterId: string,
+  isNew: boolean,
 ): Statement[] {
   const count = `SELECT count(*) FROM ${TABLE} WHERE ${IS_CONSUMER}`;
   const stays = "cluster = ?3 AND delivered > ?4 AND (?7 IS NULL OR reset IS NOT NULL)";
   const sql = `INSERT INTO ${TABLE} SELECT ?1, ?2, ?3, ?4, ?5, NULL, ?6, ?7 WHERE ${IS_KNOWN} OR
-      ((${count} AND database = ?1) < ${LIMITS.consumersPerDatabaseMax} AND (${count}) < ${LIMITS.historyHoldsMax})
+      ((${count} AND database = ?1 AND NOT ${IS_RETIRED}) < ${LIMITS.consumersPerDatabaseMax}
+        AND (${count}) < ${LIMITS.historyHoldsMax})
     ON CONFLICT DO UPDATE SET cluster = ?3, position = ?4, updated_ms = iif(position = ?4, updated_ms, ?5),
       delivered = iif(${stays}, delivered, ?6), reset = iif(${stays}, reset, ?7)
-    WHERE cluster != ?3 OR position <= ?4`;
+    WHERE iif(${IS_RETIRED}, ?8, cluster != ?3 OR position <= ?4)`;
   const next = [delivery?.index ?? null, delivery?.reset ?? null];
-  return [CREATE, { sql, parameters: [database, name, clusterId, position, updatedMs, ...next] }];
+  return [CREATE, {
+    sql,
+    parameters: [database, name, clusterId, position, updatedMs, ...next, Number(isNew)],
+  }];
 }
 
 export function deleteConsumer(database: string, name: string): Statement {
@@ -96,14 +117,19 @@ export function deleteConsumer(database: string, name: string): Statement {
 }
 
 /**
- * Deletes the holds of databases that did not exist at `index`. A consumer with a later position belongs to a
- * database that was created since then, and is kept.
+ * Retires the consumers of databases that did not exist at `index`. A retired consumer is not listed and holds no
+ * history. Its row stays so that its worker receives a reset from the next database with that name. Otherwise, the
+ * worker would start at the current index and keep its copy of the dropped database.
+ *
+ * A consumer that has read past `index` belongs to a database that was created since then, and is unchanged.
  */
-export function deleteOrphans(databases: readonly string[], index: LogIndex, clusterId: string): Statement {
-  const sql = `DELETE FROM ${TABLE} WHERE database IN (SELECT value FROM json_each(?))
-    AND (position <= ? OR cluster != ?)`;
+export function retireConsumers(databases: readonly string[], index: LogIndex, clusterId: string): Statement {
+  const sql = `UPDATE ${TABLE} SET cluster = '' WHERE database IN (SELECT value FROM json_each(?))
+    AND ${IS_CONSUMER} AND (coalesce(delivered, position) <= ? OR cluster != ?)`;
   return { sql, parameters: [JSON.stringify(databases), index, clusterId] };
 }
+
+export const DELETE_RETIRED: Statement = { sql: `DELETE FROM ${TABLE} WHERE ${IS_RETIRED}`, parameters: [] };
 
 export function deleteLapsed(wallMs: Milliseconds): Statement {
   return { sql: `DELETE FROM ${TABLE} WHERE expires_ms < ?`, parameters: [wallMs] };

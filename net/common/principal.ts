@@ -33,6 +33,8 @@ export type Role = "admin" | "monitor" | "client";
 export interface Principal {
   /** The token's ID. Undefined for signed tokens, which are not stored. */
   readonly id: string | undefined;
+  /** Identifies a token from `--jwt-key-file` for per-client limits. It grants nothing. */
+  readonly claimsDigest?: string | undefined;
   readonly role: Role;
   readonly grants: readonly Grant[];
   /** The wall-clock expiry time, or undefined if the token never expires. */

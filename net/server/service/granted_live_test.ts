@@ -1,7 +1,11 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
+import { SignJWT } from "jose";
+import { LIMITS } from "../../../core/base/limits.ts";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { Subscription } from "../../../tests/support/subscription.ts";
+import { SignedTokens } from "./signed_tokens.ts";
 
 Deno.test("a subscription delivers nothing after its token is revoked or has expired", async () => {
   const cluster = await NodeCluster.start(1);
@@ -33,5 +37,30 @@ Deno.test("a subscription delivers nothing after its token is revoked or has exp
     [[[], "unauthorized"], [[], "unauthorized"], [[[1]], undefined]],
   );
   strictEqual(metric(cluster.node(1), "live_subscriptions"), 1);
+  await cluster.close();
+});
+
+Deno.test("the per-client subscription limit applies to a signed token without a usable subject", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (a)");
+  const { clock } = cluster.network;
+  const access = openAccess(cluster.node(1), clock, "first");
+  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
+  const nodeFor = async (claims: object) => {
+    const token = await new SignJWT({ ...claims }).setProtectedHeader({ alg: "EdDSA" }).sign(privateKey);
+    // Use a new verifier, because the limit must not depend on its cache.
+    return access.nodeFor(await new SignedTokens([publicKey], clock).verify(token));
+  };
+  const limitOf = async (claims: object) => {
+    const subscription = new Subscription(await nodeFor(claims), "SELECT 1");
+    await cluster.until(() => subscription.hasStarted);
+    return subscription.error?.details.limit?.name;
+  };
+  for (const claims of [{}, { sub: "ann", more: "x".repeat(LIMITS.claimsLengthMax) }]) {
+    const node = await nodeFor(claims);
+    for (let i = 0; i < LIMITS.liveSubscriptionsPerClientMax; i++) new Subscription(node, "SELECT 1");
+    strictEqual(await limitOf(claims), "live_subscriptions_per_client");
+    strictEqual(await limitOf({ ...claims, jti: "another token" }), undefined);
+  }
   await cluster.close();
 });

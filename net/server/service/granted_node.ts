@@ -166,10 +166,12 @@ const OVERRIDES: {
   },
   live(client, request, listener) {
     const start = (checked: LiveListener): () => void => {
-      const { id, user } = client.principal;
+      const { id, user, claimsDigest } = client.principal;
       client.authorizeRead(request, request.database);
       const caller = client.callerFor(request, request.database);
-      const clientId = typeof user === "object" && user !== null ? `user ${user.subject}` : id;
+      const clientId = typeof user === "object" && user !== null
+        ? `user ${user.subject}`
+        : id ?? claimsDigest;
       return client.node.live({ ...request, caller, clientId, tokenId: id }, checked);
     };
     return whileAuthorized(

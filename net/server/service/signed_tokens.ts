@@ -5,6 +5,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { Grant, Principal, Right } from "../../common/principal.ts";
 import { userOf } from "./callers.ts";
+import { sha256 } from "./tokens.ts";
 
 const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
 
@@ -54,7 +55,9 @@ export class SignedTokens {
     for (const key of this.#keys) {
       try {
         const { payload } = await jwtVerify(token, key, options);
-        const principal = { ...toPrincipal(Claims.parse(payload)), user: userOf(payload) };
+        // Hash the claims rather than the token, because one signature has several valid encodings.
+        const claimsDigest = sha256(JSON.stringify(payload)).toHex();
+        const principal = { ...toPrincipal(Claims.parse(payload)), user: userOf(payload), claimsDigest };
         if (this.#known.size >= KNOWN_MAX) this.#known.clear();
         this.#known.set(token, principal);
         return principal;

@@ -10,7 +10,7 @@ type ArrayType = keyof typeof ARRAYS;
 
 /**
  * A placeholder in the head. It holds one of three things: the type and part index of a typed array, the text
- * of a number or bigint, or the entries of a record whose keys come from a client.
+ * of a number or bigint, or the entries of an object that has a special key or holds named SQL parameters.
  */
 type Mark = [ArrayType, part: number] | ["number" | "bigint", digits: string] | [
   "record",
@@ -55,7 +55,8 @@ export function fromBytes({ buffer, byteOffset, length }: Uint8Array): unknown {
   return decodeFrame(Buffer.from(buffer, byteOffset + LENGTH_BYTES, length - LENGTH_BYTES));
 }
 
-function toJson(value: unknown, parts: Uint8Array[]): unknown {
+/** @param isParameters named parameters always use a placeholder, because nodes compare digests of their encoding */
+function toJson(value: unknown, parts: Uint8Array[], isParameters = false): unknown {
   if (typeof value === "bigint") return mark(["bigint", String(value)]);
   if (typeof value === "number") {
     if (Number.isFinite(value) && !Object.is(value, -0)) return value;
@@ -68,12 +69,13 @@ function toJson(value: unknown, parts: Uint8Array[]): unknown {
     const type = value instanceof Uint32Array ? "u" : value instanceof Float64Array ? "f" : "b";
     return mark([type, parts.length - 1]);
   }
-  const plain: Record<string, unknown> = {};
-  for (const [key, item] of Object.entries(value)) {
-    plain[key] = key === "parameters" && !Array.isArray(item)
-      ? mark(["record", Object.entries(item).map(([name, one]) => [name, toJson(one, parts)])])
-      : toJson(item, parts);
+  // An empty key would look like a placeholder, and assigning to `__proto__` would not create a property.
+  if (isParameters || Object.hasOwn(value, "") || Object.hasOwn(value, "__proto__")) {
+    const entries = Object.entries(value).filter(([, item]) => isParameters || item !== undefined);
+    return mark(["record", entries.map(([key, item]) => [key, toJson(item, parts)])]);
   }
+  const plain: Record<string, unknown> = {};
+  for (const [key, item] of Object.entries(value)) plain[key] = toJson(item, parts, key === "parameters");
   return plain;
 }
 

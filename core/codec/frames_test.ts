@@ -23,6 +23,23 @@ Deno.test("frames: all value types survive a round trip at any chunk size", () =
   for (const chunkBytes of [1, 3, 7, 1_000_000]) deepStrictEqual(across(MESSAGES, chunkBytes), MESSAGES);
 });
 
+Deno.test("frames: no key is special, at any depth", () => {
+  for (const key of ["", "__proto__", "parameters"]) {
+    for (const value of [null, 1, "text", 2n, ["bigint", "1"], { "": -0 }, Uint8Array.of(1)]) {
+      const record = { [key]: value, other: 1 };
+      for (const message of [record, { list: [record] }, { parameters: { record } }]) {
+        deepStrictEqual(fromBytes(toBytes(message)), message);
+      }
+    }
+  }
+  deepStrictEqual(fromBytes(toBytes({ "": 1, absent: undefined })), { "": 1 });
+});
+
+Deno.test("frames: named parameters keep their encoding, because nodes compare its digest", () => {
+  const head = new TextDecoder().decode(toBytes({ parameters: { a: 1 } }).subarray(12));
+  strictEqual(head, '{"parameters":{"":["record",[["a",1]]]}}');
+});
+
 Deno.test("frames: large parts are sent without copying", () => {
   const large = new Uint8Array(100_000).map((_, i) => i);
   const chunks = encodeFrame({ small: Uint8Array.of(1), large });

@@ -100,6 +100,16 @@ Deno.test("a query no longer runs inline after a schema change makes its view ex
   });
 });
 
+Deno.test("a query runs inline again after its table is replaced by a view with a computed column", async () => {
+  await withRows(async (cluster, read) => {
+    await warm(cluster, read, BY_ID, [3]);
+    await cluster.execute("ALTER TABLE t RENAME TO u");
+    await cluster.execute("CREATE VIEW t AS SELECT id, v || '!' AS v FROM u");
+    await warm(cluster, read, BY_ID, [3]);
+    deepStrictEqual(await read(BY_ID, [3]), [["v3!"]]);
+  });
+});
+
 Deno.test("the main thread loads a schema with hundreds of tables, and reloads it after a change", async () => {
   await withRows(async (cluster, read) => {
     const create = (from: number) => {

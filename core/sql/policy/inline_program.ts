@@ -33,6 +33,7 @@ const INLINE_OPERATIONS = words(`
   IfNotZero DecrJumpZero OffsetLimit IfSmaller SorterOpen SorterInsert SorterSort SorterData
   SorterNext SorterCompare Sort ResetSorter IdxInsert IdxDelete Insert NewRowid Delete ResetCount
   OpenWrite HaltIfNull MemMax RowSetAdd RowSetRead RowSetTest FkCheck FkCounter FkIfZero
+  ClrSubtype IfEmpty
 `);
 const FUNCTION_OPERATIONS = words("Function PureFunc");
 /** Functions that cost no more than arithmetic on the same values. */

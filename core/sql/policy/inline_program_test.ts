@@ -27,6 +27,8 @@ const SHORT = [
   "SELECT name || 'x', age + 1, CASE WHEN age > 3 THEN 'a' END, COALESCE(name, '') FROM u WHERE id = ?",
   "SELECT DISTINCT age FROM u WHERE age > ? LIMIT 5",
   "SELECT * FROM plain WHERE id = ?",
+  "SELECT next FROM (SELECT id, age + 1 AS next FROM u) WHERE id = ?",
+  "SELECT v FROM p JOIN u ON u.id = p.u JOIN w ON w.k = p.title WHERE p.id = ?",
   "SELECT datetime('now'), date(?), unixepoch(created), abs(u), round(created, 2), typeof(title), random() FROM p WHERE id = ?",
   "SELECT 1",
 ];

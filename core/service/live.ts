@@ -26,6 +26,11 @@ export interface Live {
 export interface LiveRequest extends Omit<QueryRequest, "asOf" | "signal" | "mayBeMissing" | "isDescribed"> {
   /** The hash of the result that the client already has. */
   readonly hash?: string | undefined;
+  /**
+   * The lowest acceptable index of a result, which must not exceed the index that `level` waits for. It lets a
+   * resumed subscription use a run that is already in progress. Default: the node's index after that wait.
+   */
+  readonly minIndex?: LogIndex | undefined;
   /** The user or token whose subscriptions count toward one limit. If undefined, that limit does not apply. */
   readonly clientId?: string | undefined;
 }

@@ -69,7 +69,7 @@ export class LiveQueries {
       releases.push(this.#admit(request));
       await this.#reach(request);
       if (isEnded) return;
-      const { publishedIndex: minIndex } = this.#deps.store;
+      const { minIndex = this.#deps.store.publishedIndex } = request;
       this.#join(request, { minIndex, hash: request.hash, isNew: true, send }, releases);
     };
     start().catch((error) => send(fromErrorRecord(toErrorRecord(error))));

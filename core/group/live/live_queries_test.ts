@@ -82,6 +82,23 @@ Deno.test("a write that is published while a query runs causes another run", asy
   await cluster.close();
 });
 
+Deno.test("a resumed subscription accepts a run in progress, unless its own result is newer", async () => {
+  const cluster = await LiveCluster.open(2);
+  const sql = "SELECT count(*) FROM a";
+  const first = (await cluster.started(sql)).updates[0]!;
+  cluster.member(2).readerGate.hold();
+  await cluster.change("INSERT INTO a VALUES (1, 1)");
+  const { index } = await cluster.execute("INSERT INTO a VALUES (2, 2)");
+  const behind = cluster.subscribe(sql, { level: "index", index, hash: first.hash, minIndex: first.index });
+  const ahead = cluster.subscribe(sql, { level: "index", index, hash: "other", minIndex: index });
+  await cluster.change();
+  cluster.member(2).readerGate.release();
+  await cluster.change();
+  deepStrictEqual([behind.updates.length, behind.rows], [2, [[2]]]);
+  deepStrictEqual([ahead.updates.length, ahead.rows], [1, [[2]]]);
+  await cluster.close();
+});
+
 Deno.test("live results equal ordinary results after random writes", async () => {
   const cluster = await LiveCluster.open();
   await cluster.change(

@@ -21,6 +21,11 @@ interface Progress {
   readonly startMs: number;
   /** The hash of the last result. It is undefined until the first result arrives. */
   hash: string | undefined;
+  /**
+   * The lowest acceptable index of the next result. Without it, each new stream requires a current result, and
+   * the node cannot use a run that began for an earlier stream.
+   */
+  index: number | undefined;
 }
 
 interface Stream {
@@ -51,8 +56,8 @@ const CONNECTIONS = new WeakMap<CallRunner, LiveConnection>();
 
 /**
  * The node keeps no state between streams. When the set of subscriptions changes or the stream fails, this
- * class opens a new stream that lists every subscription with the hash of its last result. The request also
- * carries the highest index that the client has seen, so results never go back in time.
+ * class opens a new stream that lists every subscription with the hash and index of its last result, so
+ * results never go back in time.
  */
 export class LiveConnection {
   readonly #runner: CallRunner;
@@ -94,7 +99,7 @@ export class LiveConnection {
         `Cannot subscribe: this client already has ${SUBSCRIPTIONS_MAX} subscriptions; end some, or create another client`,
       );
     }
-    this.#subscriptions.set(subscription, { startMs: this.#nowMs, hash: undefined });
+    this.#subscriptions.set(subscription, { startMs: this.#nowMs, hash: undefined, index: undefined });
     this.#reopenIn(ADD_DELAY_MS);
     return () => {
       if (this.#remove(subscription) && this.#stream?.listed.includes(subscription)) {
@@ -138,12 +143,21 @@ export class LiveConnection {
     this.#reopening = undefined;
     const old = this.#stream;
     const isHealthy = old !== undefined && !old.needsRetry;
-    const isSettling = isHealthy && this.#nowMs < old.startMs + SETTLE_MS &&
-      (old.listed.length === 0 || old.listed.some((each) => this.#isWaiting(each)));
-    if (isSettling) return this.#reopenIn(SETTLE_CHECK_MS);
+    if (isHealthy && this.#isSettling(old)) return this.#reopenIn(SETTLE_CHECK_MS);
     this.#disconnect();
     this.#stream = { end: new AbortController(), startMs: this.#nowMs, listed: [], needsRetry: false };
     void this.#read(this.#stream, isHealthy);
+  }
+
+  /** Whether the stream should get more time for its first results before it is replaced. */
+  #isSettling({ startMs, listed }: Stream): boolean {
+    const ageMs = this.#nowMs - startMs;
+    if (ageMs < SETTLE_MS) return listed.length === 0 || listed.some((each) => this.#isWaiting(each));
+    // A subscription without an index starts over on each stream, so its waiting time doubles with each one.
+    return listed.some((each) => {
+      const progress = this.#subscriptions.get(each);
+      return progress !== undefined && progress.index === undefined && ageMs < startMs - progress.startMs;
+    });
   }
 
   /** Whether the subscription is active and has had no result yet. */
@@ -181,7 +195,11 @@ export class LiveConnection {
   /** Builds the request body. Each attempt lists the subscriptions that are active at that time. */
   #list(stream: Stream): string {
     stream.listed = [...this.#subscriptions.keys()];
-    const subscriptions = [...this.#subscriptions].map(([{ fields }, { hash }]) => ({ ...fields, hash }));
+    const subscriptions = [...this.#subscriptions].map(([{ fields }, { hash, index }]) => ({
+      ...fields,
+      hash,
+      index,
+    }));
     // The time limit applies to every run of a query, so it is not the request's remaining time.
     const timeoutMs = toNodeTimeoutMs(this.#timeoutMs);
     return JSON.stringify({ index: this.#runner.seenIndex, subscriptions, timeout_ms: timeoutMs });
@@ -193,7 +211,10 @@ export class LiveConnection {
     const progress = subscription && this.#subscriptions.get(subscription);
     if (subscription === undefined || progress === undefined) return;
     if (event.error === undefined) {
-      this.#runner.sawIndex(event.index as number);
+      const index = event.index as number;
+      this.#runner.sawIndex(index);
+      if (progress.index === undefined) this.#shareFirstIndex(stream, index);
+      progress.index = index;
       // A result can change and change back before the node sends it.
       if (progress.hash === event.hash) return;
       progress.hash = String(event.hash);
@@ -204,6 +225,17 @@ export class LiveConnection {
     if (error.code === "unauthorized") throw error;
     if (error.retry === "never" || this.#isOverdue(subscription)) this.#end(subscription, error);
     else this.#retry(stream);
+  }
+
+  /**
+   * A linearizable result includes every write that was acknowledged before its request. Its index is therefore
+   * also recent enough for the other new subscriptions in that request.
+   */
+  #shareFirstIndex({ listed }: Stream, index: number): void {
+    for (const each of listed) {
+      const progress = this.#subscriptions.get(each);
+      if (progress !== undefined) progress.index ??= index;
+    }
   }
 
   /** Ends the subscriptions that a new stream would not help. */

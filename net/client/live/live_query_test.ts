@@ -120,6 +120,41 @@ Deno.test("watch() follows a read-only procedure, even one named watch, and repo
     await fixture.until(() => fixture.streams.at(-1)!.isClosed);
   }));
 
+for (const added of ["fast", "slow"]) {
+  Deno.test(`a slow live query delivers results while ${added} subscriptions keep reopening the stream`, () =>
+    LiveCluster.with(1, async (fixture) => {
+      const { pool } = fixture.cluster.node(1).member;
+      const read = pool.read.bind(pool);
+      pool.read = async (view, query) => {
+        if (query.live?.queries[0]?.sql.includes("slow")) await fixture.sleep(2_500);
+        return await read(view, query);
+      };
+      await fixture.cluster.execute("CREATE TABLE t (v)", "other");
+      const client = fixture.connect();
+      const db = client.database("main");
+      const slow = db.live<{ slow: number }>("SELECT count(*) AS slow FROM task");
+      let previous = -1;
+      let delayMsMax = 0;
+      const { clock } = fixture.cluster.network;
+      for (const which of ["first", "second", "third"]) {
+        let count: number | undefined;
+        void slow.next().then(({ value }) => count = value?.[0]?.slow);
+        for (let round = 0; count === undefined; round++) {
+          assert.ok(round < 50, `the ${which} result never arrived`);
+          await add(db, "a");
+          const startMs = clock.nowMs();
+          void client.database("other").live(`SELECT ${round} AS ${added}`).next()
+            .then(() => delayMsMax = Math.max(delayMsMax, clock.nowMs() - startMs));
+          await fixture.sleep(400);
+        }
+        assert.ok(count > previous);
+        previous = count;
+      }
+      if (added === "fast") assert.ok(delayMsMax < 1_500, `a fast subscription waited ${delayMsMax} ms`);
+      client.close();
+    }));
+}
+
 const FAULTS: Readonly<Record<string, (fixture: LiveCluster, id: number) => void>> = {
   "stops sending": (fixture, id) => fixture.silence(id),
   "is cut off from the cluster": (fixture, id) => fixture.isolate(id),
@@ -167,6 +202,25 @@ Deno.test("live() never goes back in time when it resumes on a node that lags", 
     await fixture.sleep(300);
     fixture.rejoin(3);
     assert.deepEqual(await next, ["a", "b"]);
+    db.close();
+  }));
+
+Deno.test("a reopened stream accepts no result older than a subscription's last one", () =>
+  LiveCluster.with(1, async (fixture) => {
+    const db = fixture.connect().database("main");
+    const tasks = db.live(TASKS);
+    await tasks.next();
+    await add(db, "a");
+    await tasks.next();
+    const node = fixture.cluster.node(1);
+    const live = node.live.bind(node);
+    const requests: unknown[] = [];
+    node.live = (
+      request,
+      listener,
+    ) => (requests.push([request.level, request.minIndex]), live(request, listener));
+    await db.live("SELECT 1").next();
+    assert.deepEqual(requests, [["index", tasks.index], ["linearizable", undefined]]);
     db.close();
   }));
 

@@ -184,6 +184,9 @@ const SUBSCRIPTION = {
   hash: z.string().max(100).optional().describe(
     "The hash of the result that the client already has. That result is not sent again",
   ),
+  index: Index.optional().describe(
+    "The minimum index of this subscription's results. To resume, send the index of its last result",
+  ),
 };
 
 const QuerySubscription = StatementRequest.extend({ ...SUBSCRIPTION, rows: Rows });
@@ -202,7 +205,7 @@ export const LiveRequestBody = z.strictObject({
   subscriptions: z.array(z.union([QuerySubscription, CallSubscription], { error: SUBSCRIPTION_HINT })).min(1)
     .max(LIMITS.subscriptionsPerStreamMax),
   index: Index.default(0).describe(
-    "The minimum index of every result. To resume, send the highest index received so far",
+    "The minimum index of results for subscriptions without their own. To resume, send the highest index received so far",
   ),
   timeout_ms: TimeoutMs,
 });

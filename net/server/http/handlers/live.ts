@@ -20,9 +20,12 @@ export async function subscribe(exchange: Exchange): Promise<HttpResponse> {
   const requests = subscriptions.map((each): LiveRequest => ({
     database: each.database,
     hash: each.hash,
+    minIndex: each.index,
     timeoutMs,
     // A resumed subscription only has to continue where it left off, which needs no quorum round trip.
-    ...(each.hash === undefined ? { level: "linearizable" } : { level: "index", index }),
+    ...(each.hash === undefined && each.index === undefined
+      ? { level: "linearizable" }
+      : { level: "index", index: Math.max(index, each.index ?? 0) }),
     ...("call" in each
       ? {
         sql: callText(...each.call.split(".") as [string, string]),

@@ -105,7 +105,7 @@ function textOf(statement: MigrationStatement): string {
   return /^(?:\[\]|{})$/.test(values) ? statement.sql : `${statement.sql} -- ${values}`;
 }
 
-async function readApplied(
+export async function readApplied(
   db: Database,
   options: MigrateOptions,
   mustExist: boolean,

@@ -1,7 +1,9 @@
 /** Applies a project's migrations, deploys its modules and generates its types. */
 import { existsSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
+import { readApplied } from "../../client/migrate.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
+import { keywordOf } from "../../common/sql_text.ts";
 import type { ConnectionOptions } from "../connection/client_command.ts";
 import { buildModule } from "../procedures/bundle_module.ts";
 import { deploying } from "../procedures/call_modules.ts";
@@ -21,8 +23,6 @@ export interface ProjectDeps {
   readonly signal: AbortSignal;
 }
 
-/** Matches a script that has only white space and comments. */
-const BLANK = /^(?:\s|--[^\n]*(?:\n|$))*$/;
 const GENERATED = /^(?:\/\/ Row types for |\s*$)/;
 
 export class Project {
@@ -90,19 +90,32 @@ export class Project {
   }
 
   async #migrate(path: string, notes: string[]): Promise<string | undefined> {
-    const { db, signal } = this.#deps;
+    const { db, output, signal } = this.#deps;
     const isEmpty = existsSync(`${path}/.`) && scriptsIn(path).length === 0;
     const onSkipped = (name: string, reason: string): void => void notes.push(`Skipped ${name}: ${reason}`);
     const files: MigrationFile[] = isEmpty ? [] : await readMigrationFiles(path, onSkipped);
+    const { length: applied } = await readApplied(db, { signal }, false);
     // A new file is usually saved before its SQL is written. Once applied, it could no longer be edited.
-    while (files.length > 0 && BLANK.test(files.at(-1)!.sql)) files.pop();
+    while (files.length > applied && keywordOf(files.at(-1)!.sql) === "") files.pop();
+    const describeUpTo = (last: number): string | undefined => {
+      const names = files.slice(applied, last).map(({ name }) => name);
+      return names.length === 0 ? undefined : `${db.name}: applied ${names.join(", ")}`;
+    };
     try {
-      const count = await db.migrate(files.map(({ sql }) => sql), { signal });
-      if (count === 0) return undefined;
-      return `${db.name}: applied ${files.slice(-count).map(({ name }) => name).join(", ")}`;
+      await db.migrate(files.map(({ sql }) => sql), { signal });
     } catch (cause) {
+      const failed = isWalraftError(cause) ? cause.details.migration : undefined;
+      const change = typeof failed === "number" ? describeUpTo(failed - 1) : undefined;
+      if (change !== undefined) output.stdout(`${change}\n`);
       throw new Error(`${placeOf(cause, files)}${describeError(cause)}`, { cause });
     }
+    if (files.length < applied) {
+      notes.push(
+        `${path}: warning: migration ${files.length + 1} was applied to ${db.name} but has no file; ` +
+          "restore the file, or restart with --reset, which deletes the database's data",
+      );
+    }
+    return describeUpTo(files.length);
   }
 
   async #deploy(path: string, notes: string[]): Promise<string | undefined> {

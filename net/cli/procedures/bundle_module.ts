@@ -41,6 +41,9 @@ export async function buildModule(
   const file = await Deno.realPath(path).catch((cause) => {
     throw new Error(`Cannot read the module: ${cause.message}`, { cause });
   });
+  if ((await Deno.stat(file)).isDirectory) {
+    throw new Error(`Cannot deploy ${path}: it is a directory; specify the file that exports the procedures`);
+  }
   const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-deploy-" }));
   const joined = needsDeno(file) ? `${directory}/joined.js` : undefined;
   try {

@@ -119,3 +119,12 @@ Deno.test("a thrown object that is not an Error shows its fields", async () => {
     ]);
   }
 });
+
+Deno.test("bundleModule() rejects a directory", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "walraft-bundle-" });
+  try {
+    await assert.rejects(bundleModule(directory), /Cannot deploy .*: it is a directory; /);
+  } finally {
+    await Deno.remove(directory);
+  }
+});

@@ -99,6 +99,32 @@ Deno.test({
       deepEqual((await database.query("SELECT id FROM item WHERE name = 'edited'")).rows, [{ id: 440 }]);
     });
 
+    await test.step("opening another cell does not discard unsaved input", async () => {
+      await edit("item 46", async () => {
+        await page.fill("name", "unsaved", ".cell-box");
+        await page.page.click(`${GRID} td.active + td.rest`);
+        await page.page.keyboard.press("ArrowUp");
+        await page.page.keyboard.press("Enter");
+      });
+      deepEqual((await database.query("SELECT id FROM item WHERE name = 'unsaved'")).rows, [{ id: 460 }]);
+    });
+
+    await test.step("a late response to a save does not hide what a trigger changed", async () => {
+      await database.execute(`CREATE TRIGGER shout AFTER UPDATE ON item BEGIN
+        UPDATE item SET name = upper(name) WHERE id = new.id; INSERT INTO item VALUES (5000, 'last'); END`);
+      await page.page.evaluate(`{
+        const send = fetch;
+        const released = new Promise((resolve) => globalThis.release = resolve);
+        fetch = (url, init) => send(url, init).finally(() => String(url).endsWith("/execute") && released);
+      }`);
+      await open("item 47");
+      await page.fill("name", "quiet", ".cell-box");
+      await page.click("Save");
+      await page.see("of 90");
+      await page.page.evaluate("release()");
+      await page.see(/470\s+QUIET/);
+    });
+
     await test.step("new tables and columns appear", async () => {
       await database.batch(["ALTER TABLE item ADD color DEFAULT 'teal'", "CREATE TABLE newcomer (a)"]);
       await page.see("newcomer");

@@ -5,11 +5,11 @@ import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { messageOf, report } from "../parts/messages.ts";
 import { useSave } from "../parts/use_save.ts";
-import { editorOf } from "./editors/editor_kind.ts";
+import { type Editor, editorOf } from "./editors/editor_kind.ts";
 import { ValuePicker } from "./editors/value_picker.tsx";
 import type { Row } from "./row_edit.ts";
 import { addRow } from "./row_writer.ts";
-import { rowKeyOf, type Table, type TableColumn } from "./table_schema.ts";
+import { isRowidAlias, type Table, type TableColumn } from "./table_schema.ts";
 import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
 
 interface NewRowProps {
@@ -23,11 +23,12 @@ interface NewRowProps {
 
 /** A form with one field per column. Untouched fields get the column's default. */
 export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) {
-  const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table);
+  const editors = useMemo(
+    () => new Map(table.columns.map((each) => [each, editorOf(table, each, null, rows)])),
+    [table],
+  );
+  const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table, editors);
   const { isSaving, error, start } = useSave(`Cannot add a row to ${table.name}`, onClose);
-  const editors = useMemo(() => new Map(columns.map((each) => [each, editorOf(table, each, null, rows)])), [
-    table,
-  ]);
   const pickerOf = (column: TableColumn) => {
     const [editor, text = ""] = [editors.get(column), typed.get(column.name)];
     const onText = (next: string) => change(column, next);
@@ -91,7 +92,7 @@ export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) 
  * Holds the text of each field. `found` contains all current warnings, and `warnings` contains only the
  * displayed ones.
  */
-function useFields(table: Table) {
+function useFields(table: Table, editors: ReadonlyMap<TableColumn, Editor | undefined>) {
   const [typed, setTyped] = useState<ReadonlyMap<string, string>>(new Map());
   const [warnings, setWarnings] = useState<ReadonlyMap<string, InputWarning>>(new Map());
   const columns = table.columns.filter(({ isGenerated }) => !isGenerated);
@@ -113,7 +114,7 @@ function useFields(table: Table) {
     });
   };
   const found = new Map(given.flatMap(({ column, text }) => {
-    const warning = checkTypedText(text, column, context);
+    const warning = checkTypedText(text, column, { ...context, editor: editors.get(column) });
     return warning === undefined ? [] : [[column.name, warning] as const];
   }));
   return { columns, context, typed, given, found, warnings, setWarnings, change };
@@ -167,12 +168,9 @@ function RowField(props: RowFieldProps) {
 }
 
 /** Describes the value that the column gets if its field is untouched. */
-function placeholderOf(table: Table, { type, defaultValue, isNotNull, keyPosition }: TableColumn): string {
-  const isRowid = keyPosition === 1 && table.hasRowid && /^integer$/i.test(type) &&
-    rowKeyOf(table)?.length === 1;
-  if (isRowid) return "automatic";
-  if (defaultValue !== null) return defaultValue;
-  return isNotNull ? "required" : "NULL";
+function placeholderOf(table: Table, column: TableColumn): string {
+  if (isRowidAlias(table, column)) return "automatic";
+  return column.defaultValue ?? (column.isNotNull ? "required" : "NULL");
 }
 
 /** Returns the columns named in a constraint error, without their `table.` prefix. */

@@ -65,7 +65,12 @@ export function RowCellBox(props: RowCellBoxProps) {
       onSave={reason === undefined ? save : undefined}
       canBeNull={!column.isNotNull}
       canBeEmpty={holdsText(column, { isStrict, before: "" })}
-      check={(text, before) => checkTypedText(text, column, { isStrict, before })}
+      check={(text, before) =>
+        checkTypedText(text, column, {
+          isStrict,
+          before,
+          editor: editorOf(table, column, before, props.rows),
+        })}
       isEmptyNull={(before) => !holdsText(column, { isStrict, before })}
       readOnlyReason={reason}
       onClose={onClose}

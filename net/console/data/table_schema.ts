@@ -63,6 +63,12 @@ export function rowKeyOf(table: Table): readonly string[] | undefined {
   return free === undefined ? undefined : [free];
 }
 
+/** Whether the column is an INTEGER PRIMARY KEY, which SQLite fills in automatically. */
+export function isRowidAlias(table: Table, { type, keyPosition }: TableColumn): boolean {
+  const isOnlyKey = keyPosition === 1 && table.columns.every((each) => each.keyPosition <= 1);
+  return isOnlyKey && table.hasRowid && /^integer$/i.test(type);
+}
+
 /** Explains why a table cannot be edited in the grid. Returns undefined if it can. */
 export function readOnlyReason(table: Table): string | undefined {
   switch (table.kind) {

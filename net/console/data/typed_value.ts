@@ -3,6 +3,7 @@ import type { SqlParameter, SqlValue } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { findMismatch } from "./column_fit.ts";
 import { fromHex } from "./cut_columns.ts";
+import type { Editor } from "./editors/editor_kind.ts";
 import { isJsonDocument, jsonError } from "./editors/json_text.ts";
 import { restoreLineEndings } from "./line_endings.ts";
 import { isLossyText } from "./row_edit.ts";
@@ -13,6 +14,7 @@ interface FieldContext {
   readonly isStrict: boolean;
   /** The value being replaced; null in a new row. */
   readonly before: SqlValue;
+  readonly editor?: Editor | undefined;
 }
 
 /** Whether an empty field means the empty string rather than NULL. */
@@ -57,6 +59,7 @@ export function checkTypedText(
   column: Pick<TableColumn, "name" | "type">,
   context: FieldContext,
 ): InputWarning | undefined {
+  if (context.editor?.kind === "boolean" && context.editor.pair.includes(text)) return undefined;
   const value = fromTypedText(text, column, context);
   const isInfinity = typeof value === "object" && /^-?Infinity$/.test(text);
   if (value === null || value instanceof Uint8Array || isInfinity) return undefined;

@@ -129,3 +129,11 @@ Deno.test("checkTypedText() warns before invalid bytes are overwritten with repl
   match(check("M\ufffdllers", "TEXT", "M\ufffdller")?.text ?? "", /discards those bytes/);
   equal(check("Müller", "TEXT", "M\ufffdller"), undefined);
 });
+
+Deno.test("checkTypedText() accepts the words that the column's boolean editor produces", () => {
+  const column = { name: "done", type: "BOOLEAN" };
+  const check = (text: string, pair: readonly [string, string]) =>
+    checkTypedText(text, column, { isStrict: false, before: null, editor: { kind: "boolean", pair } });
+  equal(check("true", ["false", "true"]), undefined);
+  match(check("true", ["0", "1"])!.text, /is not 0 or 1/);
+});

@@ -41,8 +41,7 @@ export function useRows(props: TableViewProps, isHeld: boolean) {
     async (read) => ({ table, ...await readPage(read, table, place, position, PAGE_ROWS) }),
     [table, choice, position],
   );
-  const [latest, held] = [useRef(page), useRef(page)];
-  latest.current = page;
+  const held = useRef(page);
   if (!isHeld) held.current = page;
   const { value: shown, initial } = held.current;
   const [edits, setEdits] = useState<Edits>();
@@ -65,14 +64,14 @@ export function useRows(props: TableViewProps, isHeld: boolean) {
     /** Identifies each row across updates. Rows without a key are identified by their position. */
     keys: useMemo(() => rows.map(({ key }, at) => key.length === 0 ? String(at) : textOf(key)), [rows]),
     turnTo: (position: PagePosition) => setTurned({ choice, position }),
-    /** Replaces the displayed row at this index with its current version. */
+    /**
+     * Replaces the displayed row at this index with a newer version. Any page that arrived after the save
+     * began takes precedence, because the row that an UPDATE returns lacks the changes of its triggers.
+     */
     keep: (at: number, now: Row) => {
       const original = shown?.rows[at];
       if (original === undefined) return;
-      setEdits((before) => ({
-        of: latest.current.value,
-        rows: new Map(before?.rows).set(textOf(original.key), now),
-      }));
+      setEdits((before) => ({ of: page.value, rows: new Map(before?.rows).set(textOf(original.key), now) }));
     },
     reload: () => {
       page.reload();

@@ -55,7 +55,7 @@ export function Grid(props: GridProps) {
 
   const open = (place: GridPlace) => {
     const cell = document.getElementById(idOf(id, place));
-    if (cell === null) return;
+    if (cell === null || focusUnsavedInput(scroller.current)) return;
     setOpened({ place, cell });
     props.onBox?.(true);
   };
@@ -109,6 +109,13 @@ export function Grid(props: GridProps) {
 }
 
 const idOf = (id: string, { row, column }: GridPlace): string => `${id}-${row}-${column}`;
+
+/** Returns whether the open popover has unsaved input, which opening another cell would discard. */
+function focusUnsavedInput(grid: Element | null): boolean {
+  const field = grid?.querySelector<HTMLElement>("[data-changed]:not([aria-busy=true]) textarea");
+  field?.focus();
+  return Boolean(field);
+}
 
 function placeOf(event: Event): GridPlace | undefined {
   const cell = (event.target as Element).closest("[data-at]");

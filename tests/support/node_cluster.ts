@@ -130,6 +130,8 @@ export type NodeTuning = Partial<
     foldsCase: boolean;
     /** The memory for the sessions of each executor and of the main thread. */
     sessionBytesMax: number;
+    /** Overrides the executors' default limits. */
+    limits: Partial<SessionLimits>;
   }
 >;
 
@@ -225,7 +227,7 @@ export class NodeCluster {
     let isAlive = true;
     const { clock } = this.network;
     const raftAddress = this.wanted.get(id)?.raftAddress ?? addressOf(id);
-    const { sessionBytesMax } = this.#tuning;
+    const { sessionBytesMax, limits } = this.#tuning;
     return openNode({
       disk,
       clock,
@@ -254,11 +256,15 @@ export class NodeCluster {
         if (transport === undefined) throw new NodeError("no_leader", `Cannot reach ${to}`);
         return await transport.serve(0, method, body);
       },
-      startExecutor: startExecutor({
-        ...shell,
-        sessionBytesMax,
-        isDeadly: (statement) => this.isDeadly(statement),
-      }, clock),
+      startExecutor: startExecutor(
+        {
+          ...shell,
+          sessionBytesMax,
+          isDeadly: (statement) => this.isDeadly(statement),
+        },
+        clock,
+        limits,
+      ),
       inlineWork: { ...INLINE_WORK, sessionBytesMax },
       readerCount: 2,
       endOfTurn: queueMicrotask,

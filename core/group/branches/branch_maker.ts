@@ -10,6 +10,7 @@ import type { GroupOptions } from "../group_options.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { BranchCopies } from "./branch_copies.ts";
+import { instantiate } from "./instantiate.ts";
 
 export interface BranchMakerDeps
   extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax"> {
@@ -37,12 +38,11 @@ const HELD_SHARE_MAX = 1 / 2;
  */
 const ASK_MS_MIN = 5;
 const ASK_MS_MAX = 250;
-const INSTANTIATE = { sql: "CALL modules.instantiate()", parameters: [] };
 
 /**
  * Runs on the leader and creates branches from a database's current state. It proposes the branch entry,
  * waits until a majority has copied the branch, and then makes the branch visible under its name. For a
- * copy of a template, it first removes the template's jobs and other transient state.
+ * copy of a template, it first removes the template's jobs, other transient state and deleted data.
  */
 export class BranchMaker {
   readonly #deps: BranchMakerDeps;
@@ -111,7 +111,7 @@ export class BranchMaker {
   }
 
   async #instantiate(copy: Database, request: BranchRequest, deadlineMs: Milliseconds): Promise<void> {
-    await this.#deps.writes.runStaged(copy, [INSTANTIATE], deadlineMs).catch((error) => {
+    await instantiate(this.#deps.writes, copy, deadlineMs).catch((error) => {
       if (!(error instanceof NodeError)) throw error;
       // Even if the write committed, the copy is never made visible.
       const code = error.mayHaveCommitted ? "timeout" : error.code;

@@ -59,6 +59,56 @@ Deno.test("a copy of a template has its rows and modules, but not its jobs, cach
   await cluster.close();
 });
 
+async function fileOf(cluster: BranchCluster, id: NodeId, database: string): Promise<string> {
+  const view = await cluster.finish(cluster.node(id).openPages(database, undefined, 60_000));
+  try {
+    return new TextDecoder().decode(await cluster.finish(view.read(1, view.pageCount)));
+  } finally {
+    view.close();
+  }
+}
+
+Deno.test("the file of a copy of a template contains no deleted data, and its rowids are unchanged", async () => {
+  const cluster = await BranchCluster.start();
+  const statements = [
+    `CREATE TABLE "a ""note""" (body)`,
+    `INSERT INTO "a ""note""" VALUES ('secret-row'), ('kept'), ('secret-overflow' || hex(zeroblob(9000)))`,
+    `DELETE FROM "a ""note""" WHERE body != 'kept'`,
+    "CREATE TABLE secret_table AS SELECT 'secret-dropped'",
+    `CALL jobs.add('{"name":"mail","data":"secret-job"}')`,
+    `CALL cache.set('{"key":"k","value":"secret-cache"}')`,
+    "DROP TABLE secret_table",
+    "DELETE FROM t WHERE id > 1",
+  ];
+  await cluster.finish(cluster.write(1, INSERT, { idempotencyKey: "secret-key" }));
+  for (const sql of statements) await cluster.execute(sql);
+  const secretsIn = async (id: NodeId, database: string) =>
+    [...new Set((await fileOf(cluster, id, database)).match(/secret.[a-z]{3}/g))].sort();
+  ok((await secretsIn(1, "main")).length >= 5);
+  // Node 3 receives the smaller database before it has copied the template.
+  cluster.holdCopies(3);
+  await cluster.branch("main", "team", 2, TEMPLATE);
+  cluster.releaseCopies(3);
+  await cluster.assertPages("team", await cluster.pages(1, "team"));
+  await cluster.checkpoint(3);
+  for (const id of [1, 3]) deepStrictEqual(await secretsIn(id, "team"), []);
+  const rows = (sql: string) => cluster.rows(3, sql, { database: "team" });
+  deepStrictEqual(await rows(`SELECT rowid, body FROM "a ""note"""`), [[2, "kept"]]);
+  deepStrictEqual(await rows("SELECT name FROM sqlite_schema WHERE type = 'index' AND sql IS NOT NULL"), []);
+  deepStrictEqual(await rows("PRAGMA integrity_check"), [["ok"]]);
+  await cluster.close();
+});
+
+Deno.test("a template that is too large for VACUUM is not copied", async () => {
+  const cluster = await BranchCluster.start(1, { limits: { transactionBytesMax: 30 * 4_096 } });
+  await rejects(cluster.branch("main", "team", 1, TEMPLATE), {
+    code: "transaction_too_large",
+    message: /^Cannot create database team from main: .* limit of 122880 bytes; .* use walraft branch/,
+  });
+  strictEqual(cluster.store(1).findAtTip("team"), undefined);
+  await cluster.close();
+});
+
 Deno.test("a copy of a template is created once, whenever the leader crashes (promise 5)", async () => {
   const cluster = await withTemplate();
   const stages: readonly ((leader: NodeId, name: string) => boolean)[] = [

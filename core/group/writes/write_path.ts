@@ -183,7 +183,7 @@ export class WritePath {
     deadlineMs: Milliseconds,
     upload?: Database,
   ): Promise<void> {
-    if (upload !== undefined) return await this.runStaged(upload, statements, deadlineMs);
+    if (upload !== undefined) return void await this.runStaged(upload, statements, deadlineMs);
     const { store } = this.#deps;
     const database = SETTINGS_DATABASE;
     if (store.findAtTip(database) === undefined) await this.catalog.create(database, false, deadlineMs);
@@ -195,14 +195,18 @@ export class WritePath {
     staged: Database,
     statements: readonly Statement[],
     deadlineMs: Milliseconds,
-  ): Promise<void> {
+    kind: WriteRequest["kind"] = "batch",
+  ): Promise<WriteResponse["fields"]> {
     this.#log.requireLeadership();
     this.catalog.requireOpen(staged);
     const queuedMs = this.#deps.clock.nowMs();
     const timeoutMs = deadlineMs - queuedMs;
-    const request = { database: staged.name, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
+    const request = { database: staged.name, kind, statements, timeoutMs, ...AS_ROWS } as const;
     const write = { request, runsAlone: false, bytes: statementsSize(statements), deadlineMs, queuedMs };
-    await new Promise((resolve, reject) => this.#writers.open(staged).add({ ...write, resolve, reject }));
+    const { result } = await new Promise<WriteCommitted>((resolve, reject) =>
+      this.#writers.open(staged).add({ ...write, resolve, reject })
+    );
+    return result.fields;
   }
 
   /** Runs internal statements in one transaction. */

@@ -2,12 +2,22 @@ import { isCall, parseCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Statement } from "../../sql/values.ts";
 
+/** A current leader registers or translates these names on first use, so it never reports them as missing. */
+const NO_VECTORS =
+  /Cannot run the statement: no such (?:table: vector_top_k|function: (?:libsql_vector_idx|vector(?:32|_extract|_distance_cos|_distance_l2)?))$/i;
+
 /**
- * Explains a CALL statement that failed because the leader is too old to support it. Such a leader returns a
- * generic SQL error, which this function replaces.
+ * Explains a CALL statement or a call of a vector function that failed because the leader is too old to
+ * support it. Such a leader returns a generic SQL error, which this function replaces.
  */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
   if (!(error instanceof NodeError)) return error;
+  if (error.code === "sql_error" && NO_VECTORS.test(error.message)) {
+    const message =
+      `${error.message}; the leader runs an older version of walraft without vector search, so ` +
+      "finish the upgrade first";
+    return new NodeError(error.code, message, error.details, { cause: error });
+  }
   // An older leader may lack support for CALL or for plain JSON arguments. Neither failure has its own error
   // code, so match the error message. A current leader never sends these messages for a CALL statement.
   const at = statements.length > 1 ? error.details.statement_index : undefined;

@@ -22,3 +22,19 @@ Deno.test("explainCall() recognizes a released leader that does not support plai
   );
   strictEqual(explain(error, "CALL shop.buy(1, 2)"), error);
 });
+
+Deno.test("explainCall() recognizes a released leader that has no vector search", () => {
+  const failure = (reason: string) => new NodeError("sql_error", `Cannot run the statement: ${reason}`);
+  for (const name of ["function: vector32", "function: LIBSQL_VECTOR_IDX", "table: vector_top_k"]) {
+    const { code, message } = explain(failure(`no such ${name}`), "INSERT …");
+    strictEqual(code, "sql_error");
+    match(message, new RegExp(`no such ${name}; the leader runs an older version.*finish the upgrade`));
+  }
+  const unrelated = [
+    "no such function: vector_dot",
+    "no such table: vector",
+    "error in view near: no such table: main.vector_top_k",
+    "error in view near: no such function: vector32",
+  ];
+  for (const error of unrelated.map(failure)) strictEqual(explain(error, "INSERT …"), error);
+});

@@ -157,7 +157,28 @@ export class HranaService {
     const passed = { protocol: HRANA, body: UTF8.encode(JSON.stringify(message)) };
     const response = await this.#node.forward(to, passed, LIMITS.requestMsDefault);
     if (signal.aborted) await this.#closeForwarded(message, response);
-    return [response];
+    const mayLackDescriptions = onlyDescribes(message) && !this.#node.isUpgraded();
+    return mayLackDescriptions ? await this.#describeRejected(message, response, signal) : [response];
+  }
+
+  /**
+   * Older nodes reject `describe` for statements such as COMMIT and ROLLBACK. An embedded replica describes every
+   * statement before running it, so it could begin a transaction but never end it. These descriptions do not
+   * depend on the stream, so this node supplies them.
+   */
+  async #describeRejected(message: HranaMessage, response: Uint8Array, signal: CancelSignal): Promise<Json> {
+    const body = JSON.parse(new TextDecoder().decode(response));
+    const stream = this.#open(message);
+    try {
+      for (const [at, request] of requestsOf(message).entries()) {
+        if (body.results[at].error?.code !== "SQLITE_AUTH") continue;
+        const own = JSON.parse(new TextDecoder().decode(joinJson(await stream.handle(request, signal))));
+        if (own.type === "ok") body.results[at] = own;
+      }
+    } finally {
+      await stream.close();
+    }
+    return [JSON.stringify(body)];
   }
 
   /** Closes all streams and rolls back their open transactions. */
@@ -281,9 +302,14 @@ function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "prin
  * baton forever, but describes each statement before running it. Only `describe` qualifies, because any other
  * request may already have run. The baton needs no valid signature, since the client could open a stream anyway.
  */
-function mayReplaceStream({ request }: HranaMessage): boolean {
-  return "requests" in request && readBaton(request.baton ?? "")?.isReplaceable === true &&
-    request.requests.length > 0 && request.requests.every(({ type }) => type === "describe");
+function mayReplaceStream(message: HranaMessage): boolean {
+  return message.kind === "pipeline" && onlyDescribes(message) &&
+    readBaton(message.request.baton ?? "")?.isReplaceable === true;
+}
+
+function onlyDescribes({ request }: HranaMessage): boolean {
+  return "requests" in request && request.requests.length > 0 &&
+    request.requests.every(({ type }) => type === "describe");
 }
 
 function streamLost(member: NodeId, mayHaveCommitted: boolean, cause: NodeError): NodeError {

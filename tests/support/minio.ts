@@ -110,9 +110,11 @@ export class Minio implements Disposable {
     const untilMs = Date.now() + 60_000;
     for (;;) {
       try {
-        const response = await this.fetch(`${this.environment.AWS_ENDPOINT_URL_S3}/minio/health/ready`, {});
+        // `health/ready` succeeds earlier, while S3 requests still fail with status 503.
+        const response = await this.fetch(`${this.environment.AWS_ENDPOINT_URL_S3}/minio/health/cluster`, {});
         await response.body?.cancel();
         if (response.ok) return;
+        throw new Error(`MinIO is not ready: ${response.headers.get("x-minio-server-status")}`);
       } catch (error) {
         if (Date.now() > untilMs) throw error;
       }

@@ -7,7 +7,7 @@
  *     [--connections 64,1] [--rounds 5] [--seconds 2] [--warmup 3] [--cores 8] [--rqlite PATH] [--smoke]
  */
 import { parseArgs } from "node:util";
-import { eventually, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { eventually, ProcessCluster, STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import { NODE_FLAGS, prepareTables, SIZES } from "./cluster_lines.ts";
 import { LoadClient } from "./load_client.ts";
 import { describeMachine, machineText } from "./machine.ts";
@@ -57,7 +57,7 @@ interface System {
 }
 
 async function openWalraft(count: number, rows: number, stack: AsyncDisposableStack): Promise<System> {
-  const flags = [...NODE_FLAGS, "--exit-with-parent", `--processes=${count}`];
+  const flags = [...NODE_FLAGS, "--exit-with-parent", STABLE_LEADER, `--processes=${count}`];
   const cluster = stack.use(await ProcessCluster.start(NODES, flags));
   await prepareTables(await cluster.leader(), rows);
   const all = workloads({ ...SIZES, rows });

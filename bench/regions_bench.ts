@@ -4,7 +4,7 @@
  *   deno run -A bench/regions_bench.ts [--seconds 3] [--smoke]
  */
 import { parseArgs } from "node:util";
-import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
+import { type NodeProcess, STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import { DistantCluster, post } from "./distant_cluster.ts";
 import { recoveryRows } from "./regions_recovery.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
@@ -29,7 +29,7 @@ export async function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
 }
 
 async function callRows(options: ScenarioOptions): Promise<ScenarioRow[]> {
-  await using cluster = await DistantCluster.start(options.smoke ? 10 : 80);
+  await using cluster = await DistantCluster.start(options.smoke ? 10 : 80, [STABLE_LEADER]);
   return [await transactionRate(cluster, options.seconds), ...await callCosts(cluster, options.smoke)];
 }
 

@@ -1,6 +1,11 @@
 /** Measures bulk load, catch-up and failover with a delay between the nodes. */
 import { DatabaseSync } from "node:sqlite";
-import { eventually, type NodeProcess, type ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import {
+  eventually,
+  type NodeProcess,
+  type ProcessCluster,
+  STABLE_LEADER,
+} from "../tests/cluster/process_cluster.ts";
 import { DistantCluster, post } from "./distant_cluster.ts";
 import type { ScenarioRow } from "./scenario.ts";
 
@@ -10,7 +15,8 @@ const FILE_MIB = 32;
 const LOG_MIB = 4 * FILE_MIB;
 
 export async function recoveryRows(roundTripMs: number, smoke: boolean): Promise<ScenarioRow[]> {
-  await using cluster = await DistantCluster.start(roundTripMs, ["--log-bytes", `${LOG_MIB}MiB`]);
+  const flags = ["--log-bytes", `${LOG_MIB}MiB`, ...(smoke ? [STABLE_LEADER] : [])];
+  await using cluster = await DistantCluster.start(roundTripMs, flags);
   const { processes } = cluster;
   const mebibytes = smoke ? 1 : FILE_MIB;
   const file = databaseFile(`${processes.directory}/upload.db`, mebibytes);

@@ -2,7 +2,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { type Client, type Config, createClient } from "@libsql/client";
 import { createClient as createHttpClient } from "@libsql/client/http";
-import { eventually, type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
+import { eventually, type NodeProcess, ProcessCluster, STABLE_LEADER } from "../cluster/process_cluster.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 
 const ADMIN_TOKEN = "embedded-replica-test-admin-token";
@@ -15,7 +15,7 @@ const CONTENT =
 const urlOf = (node: NodeProcess, database = "main"): string => `${node.url}/v1/databases/${database}/`;
 
 async function start(): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.start(3, ["--exit-with-parent", "--token", ADMIN_TOKEN]);
+  const cluster = await ProcessCluster.start(3, ["--exit-with-parent", "--token", ADMIN_TOKEN, STABLE_LEADER]);
   await write(cluster, CREATE);
   return cluster;
 }

@@ -7,7 +7,7 @@ import Libsql from "libsql";
 import { createConnection } from "mysql2/promise";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
 import { connect, sql } from "../../net/client/mod.ts";
-import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { eventually, ProcessCluster, STABLE_LEADER } from "../cluster/process_cluster.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { hasProgram } from "./foreign_programs.ts";
 import { startProxy } from "./haproxy.ts";
@@ -172,6 +172,7 @@ Deno.test("clients search vectors on three nodes with tokens", async (test) => {
     "--exit-with-parent",
     "--token",
     ADMIN_TOKEN,
+    STABLE_LEADER,
   ]);
   const [follower] = await cluster.followers();
   const admin = connect(follower!.url, { token: ADMIN_TOKEN });

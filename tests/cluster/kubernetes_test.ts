@@ -7,7 +7,7 @@ import { parseAllDocuments } from "yaml";
 import { selfCommand } from "../../net/cli/self_command.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { createSecrets, expand, mountSecrets, type PodSpec, print } from "./kubernetes_pods.ts";
-import { eventually, PRESENT_PROGRAM } from "./process_cluster.ts";
+import { eventually, PRESENT_PROGRAM, STABLE_LEADER } from "./process_cluster.ts";
 
 const READY_MS_MAX = 60_000;
 const TOKEN = "t".repeat(32);
@@ -74,7 +74,7 @@ async function bootstrapCluster(
   const [program = "", ...own] = selfCommand({}, Deno.execPath(), PRESENT_PROGRAM);
   const startPod = (i: number) => {
     const env = variablesOf(spec, i);
-    const args = [...own, ...argumentsOf(spec, i, directory), "--exit-with-parent"];
+    const args = [...own, ...argumentsOf(spec, i, directory), "--exit-with-parent", STABLE_LEADER];
     return new Deno.Command(program, { args, env, stdin: "piped", stdout: "null", stderr: "null" }).spawn();
   };
   const pods = Array.from({ length: replicas }, (_, i) => startPod(i));

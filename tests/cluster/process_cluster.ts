@@ -6,6 +6,11 @@ import { freePorts } from "../support/free_ports.ts";
 /** The `main.ts` of this source tree. */
 export const PRESENT_PROGRAM = new URL("../../main.ts", import.meta.url).pathname;
 const CONDITION_MS_MAX = 60_000;
+/**
+ * The option for tests that an unplanned election would fail. A busy machine can stall a node for longer than the
+ * default timeout. A longer value would slow down the tests whose nodes all join, because they wait for it once.
+ */
+export const STABLE_LEADER = "--election-timeout-ms=3000";
 
 export interface JsonResponse {
   readonly status: number;

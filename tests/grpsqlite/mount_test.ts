@@ -148,8 +148,13 @@ Deno.test("repeatedly rejected clients do not evict other clients", async () => 
   const writer = await pages.mount("main", "rw", { version: 2 });
   using client = new GrpcClient(pages.port);
   const open = encodeMessage(CALLS_V2.Open.request, { database: "main" });
+  let renewedMs = performance.now();
   for (let i = 0; i <= 2 * LIMITS.pagesClientsMax; i++) {
     await rejects(client.call(`${SERVICE_V2}Open`, open), /has mounted it for writing/);
+    if (performance.now() - renewedMs < LIMITS.pagesHoldMs / 3) continue;
+    // On a busy machine, this loop can outlast the mount. Renew it as often as a real client does.
+    await writer.heartbeat();
+    renewedMs = performance.now();
   }
   await writer.run("CREATE TABLE t (a)");
 });

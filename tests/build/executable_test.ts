@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { eventually } from "../cluster/process_cluster.ts";
+import { withoutWaitNotice } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { programVersion } from "../../core/host/program_version.ts";
@@ -63,7 +64,7 @@ async function deployOrders(executable: BuiltExecutable, url: string): Promise<v
   const registry = { NPM_CONFIG_REGISTRY: "http://registry.invalid" };
   const { stdout, stderr } = await executable.command(["deploy", url, file, "--database", "main"], registry)
     .output();
-  assert.equal(text.decode(stderr), "");
+  assert.equal(withoutWaitNotice(text.decode(stderr)), "");
   assert.match(text.decode(stdout), /^main: deployed orders with buy, stock/);
   const again = await executable.command(["deploy", url, file, "--database", "main"], registry).output();
   assert.match(text.decode(again.stdout), /^main: .*(?:already|unchanged)/, "bundling is deterministic");
@@ -92,7 +93,7 @@ async function restoreNotes(executable: BuiltExecutable, url: string): Promise<v
   const file = new URL("../formats/archive/litestream_0.5.14/1.ltx", import.meta.url);
   await Deno.copyFile(file, `${level}/0000000000000001-0000000000000001.ltx`);
   const { stdout, stderr } = await executable.command(["restore", url, "--all", "notes"]).output();
-  assert.equal(text.decode(stderr), "");
+  assert.equal(withoutWaitNotice(text.decode(stderr)), "");
   assert.match(text.decode(stdout), /^notes: restored as of/);
 }
 

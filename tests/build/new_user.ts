@@ -1,6 +1,7 @@
 /** A user who has only Node and npm, for the installation tests. */
 import assert from "node:assert/strict";
 import denoJson from "../../deno.json" with { type: "json" };
+import { withoutWaitNotice } from "../support/captured_context.ts";
 import { toolDirectory } from "./tool_directory.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
@@ -108,7 +109,7 @@ export async function run(
   await writer.close().catch(() => {});
   const { code, stdout, stderr } = await child.output();
   const [out = "", err = ""] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
-  return { code, out, err };
+  return { code, out, err: withoutWaitNotice(err) };
 }
 
 /** Copies the current working tree into a new repository with a single commit. */

@@ -1,4 +1,5 @@
 import { selfCommand } from "../../net/cli/self_command.ts";
+import { withoutWaitNotice } from "../support/captured_context.ts";
 import { PRESENT_PROGRAM } from "./process_cluster.ts";
 
 interface Ended {
@@ -27,5 +28,6 @@ export async function walraft(
   await writer.write(typeof input === "string" ? new TextEncoder().encode(input) : input);
   await writer.close();
   const { code, stdout, stderr } = await child.output();
-  return { code, stdout: new TextDecoder().decode(stdout), stderr: new TextDecoder().decode(stderr) };
+  const text = new TextDecoder();
+  return { code, stdout: text.decode(stdout), stderr: withoutWaitNotice(text.decode(stderr)) };
 }

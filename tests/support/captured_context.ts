@@ -2,6 +2,11 @@
 import type { CommandContext } from "../../net/cli/command.ts";
 import type { Output } from "../../net/cli/terminal/output.ts";
 
+/** Removes the notice that any command prints if a busy machine delays its first response by a second. */
+export function withoutWaitNotice(text: string): string {
+  return text.replace(/^No response yet from .*\n/gm, "");
+}
+
 export class CapturedOutput implements Output {
   out = "";
   err = "";
@@ -29,7 +34,7 @@ export class CapturedOutput implements Output {
   }
 
   stderr(text: string): void {
-    this.err += text;
+    this.err += withoutWaitNotice(text);
     this.#look();
   }
 

@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { freePorts } from "../../../tests/support/free_ports.ts";
 import { clusterResponse, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { openClient } from "./client_command.ts";
 
 const clientOf = (urls: readonly string[], timeoutMs = 5_000) => {
-  const { output } = capturedContext();
+  const output = { err: "", stderr: (text: string) => void (output.err += text) };
   return { output, client: openClient({ urls, token: undefined, timeoutMs }, output) };
 };
 

@@ -45,6 +45,7 @@ interface Options {
   readonly cores: number;
   readonly rows: number;
   readonly rqlite: string | undefined;
+  readonly isSmoke: boolean;
 }
 
 /** A running cluster with its tables filled. */
@@ -56,8 +57,13 @@ interface System {
   nodes(): Promise<{ port: number; leader: number; follower: number }>;
 }
 
-async function openWalraft(count: number, rows: number, stack: AsyncDisposableStack): Promise<System> {
-  const flags = [...NODE_FLAGS, "--exit-with-parent", STABLE_LEADER, `--processes=${count}`];
+async function openWalraft(
+  count: number,
+  { rows, isSmoke }: Options,
+  stack: AsyncDisposableStack,
+): Promise<System> {
+  const flags = [...NODE_FLAGS, "--exit-with-parent", `--processes=${count}`];
+  if (isSmoke) flags.push(STABLE_LEADER);
   const cluster = stack.use(await ProcessCluster.start(NODES, flags));
   await prepareTables(await cluster.leader(), rows);
   const all = workloads({ ...SIZES, rows });
@@ -129,7 +135,7 @@ async function benchProcesses(options: Options): Promise<SystemTurns[][]> {
   await using stack = new AsyncDisposableStack();
   const client = stack.use(new LoadClient());
   const systems: System[] = [];
-  for (const count of options.processes) systems.push(await openWalraft(count, options.rows, stack));
+  for (const count of options.processes) systems.push(await openWalraft(count, options, stack));
   if (options.rqlite !== undefined) systems.push(await openRqlite(options.rqlite, options.rows, stack));
   for (const system of systems) {
     const { port, leader } = await system.nodes();
@@ -192,6 +198,7 @@ function optionsFrom(args: string[]): Options {
     cores: number("cores", values.cores, 1),
     rows: isSmoke ? SMOKE_ROWS : SIZES.rows,
     rqlite: values.rqlite,
+    isSmoke,
   };
 }
 

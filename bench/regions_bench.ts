@@ -29,7 +29,8 @@ export async function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
 }
 
 async function callRows(options: ScenarioOptions): Promise<ScenarioRow[]> {
-  await using cluster = await DistantCluster.start(options.smoke ? 10 : 80, [STABLE_LEADER]);
+  const flags = options.smoke ? [STABLE_LEADER] : [];
+  await using cluster = await DistantCluster.start(options.smoke ? 10 : 80, flags);
   return [await transactionRate(cluster, options.seconds), ...await callCosts(cluster, options.smoke)];
 }
 

@@ -10,6 +10,7 @@ export const RELEASES: readonly string[] = [
   "d8f59a3de960a67902263e694d3df98a9c0d0be4",
   "59d569dc0b9439c22b310d7e3d75e79339a8bbcd",
   "365f2a9a96a93ac798e61f7ada41337e3ec16170",
+  "e607fefe27d4435d8d6362eea2a59eea09e7f1b1",
 ];
 
 /** The releases up to 0.2, which have no procedures, write options, branches or archive. */

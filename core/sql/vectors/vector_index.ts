@@ -7,10 +7,10 @@
  * another length, as libSQL does, because a single such row would make every search fail. An index cannot use
  * RAISE, so the error is raised by passing its message to `json_extract` as an invalid path.
  */
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
 import type { EngineStatement } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_tokens.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { DIMENSIONS_MAX, ELEMENT_BYTES, VectorError, type VectorMetric } from "./vector_values.ts";
 

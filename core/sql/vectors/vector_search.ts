@@ -1,6 +1,6 @@
 /** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that scans the table. */
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
 import type { SqlSession } from "../sql_session.ts";
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_tokens.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { closingOf, type VectorIndex, vectorIndexes } from "./vector_index.ts";

@@ -1,7 +1,7 @@
+import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import { missingFunction } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
-import { foldCase, nameOf, tokensOf } from "../sql_tokens.ts";
 import { VECTOR_FUNCTIONS } from "./vector_functions.ts";
 import { translateCreateIndex } from "./vector_index.ts";
 import { translateSearches } from "./vector_search.ts";

@@ -4,11 +4,11 @@
  * converted.
  */
 import { NodeError } from "../../base/errors.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
 import type { ColumnChange } from "../column_change.ts";
 import { SqliteError } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_tokens.ts";
 import type { ForeignKeys } from "./foreign_keys.ts";
 import { redefineTable } from "./redefine_table.ts";
 import { changeSchemaText } from "./schema_text.ts";

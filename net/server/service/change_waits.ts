@@ -3,15 +3,14 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { ChangesRequest, ChangesResponse } from "../../../core/service/changes.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
+import { LongPolls } from "./long_polls.ts";
 
 /** Implements long polling for the change feed. Each wait has its own connection, which limits their number. */
 export class ChangeWaits {
-  readonly #clock: Clock;
-  readonly #waits = new Set<() => void>();
-  #isStopped = false;
+  readonly #polls: LongPolls;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.#polls = new LongPolls(clock);
   }
 
   /**
@@ -25,30 +24,26 @@ export class ChangeWaits {
     waitMs: Milliseconds,
   ): Promise<ChangesResponse> {
     if (waitMs === 0 || request.until !== undefined) return await node.readChanges(request);
-    const { promise: ended, resolve } = Promise.withResolvers<void>();
-    const end = (): void => resolve();
-    // Watch before reading, so that no write is missed.
-    const unwatch = node.watch(request.database, end, end);
-    const stopTimer = this.#clock.after(waitMs, end);
-    request.signal?.addEventListener("abort", end);
-    this.#waits.add(end);
+    const poll = this.#polls.start(waitMs, request.signal);
+    let unwatch: (() => void) | undefined;
     try {
+      // Watch before reading, so that no write is missed.
+      unwatch = node.watch(request.database, poll.end, poll.end);
       const first = await node.readChanges(request);
       if (!first.isUnchanged) return first;
-      if (!this.#isStopped) await ended;
-      if (this.#isStopped) throw new NodeError("stopping", "Cannot wait for changes: this node is stopping");
+      if (!this.#polls.isStopped) await poll.ended;
+      if (this.#polls.isStopped) {
+        throw new NodeError("stopping", "Cannot wait for changes: this node is stopping");
+      }
       return request.signal?.aborted ? first : await node.readChanges({ ...request, after: first.position });
     } finally {
-      this.#waits.delete(end);
-      request.signal?.removeEventListener("abort", end);
-      stopTimer();
-      unwatch();
+      poll.end();
+      unwatch?.();
     }
   }
 
   /** Ends all long polls so that they do not delay shutdown. */
   stop(): void {
-    this.#isStopped = true;
-    for (const end of this.#waits) end();
+    this.#polls.stop();
   }
 }

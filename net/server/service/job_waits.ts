@@ -3,17 +3,17 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
+import { type LongPoll, LongPolls } from "./long_polls.ts";
 import { pauseAfterPoll, queryNext } from "./next_jobs.ts";
 import { PatternWaits } from "./pattern_waits.ts";
 
 /** The NodeService methods that `JobWaits` uses. */
 export type JobNode = Pick<NodeService, "watch" | "query">;
 
-interface Waiter {
+interface Waiter extends LongPoll {
   readonly node: JobNode;
   /** The job name patterns, as JSON. */
   readonly names: string;
-  readonly end: () => void;
 }
 
 /** A database that has at least one waiter. */
@@ -45,11 +45,11 @@ export class JobWaits {
   readonly patterns: PatternWaits;
   readonly #clock: Clock;
   readonly #databases = new Map<string, WatchedDatabase>();
-  #count = 0;
-  #isStopped = false;
+  readonly #longPolls: LongPolls;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#longPolls = new LongPolls(clock);
     this.patterns = new PatternWaits(clock);
   }
 
@@ -66,37 +66,26 @@ export class JobWaits {
     waitMs: Milliseconds,
     signal: CancelSignal | undefined,
   ): Promise<void> {
-    if (this.#count >= LIMITS.jobWaitsMax) {
+    if (this.#longPolls.size >= LIMITS.jobWaitsMax) {
       const limit = { name: "job_waits", value: LIMITS.jobWaitsMax };
       const message =
         `Cannot wait for jobs: ${limit.value} calls are already waiting on this node; try another node or try again later`;
       throw new NodeError("queue_full", message, { limit });
     }
     const names = namesOf(input);
-    if (names === undefined || signal?.aborted || this.#isStopped) return;
-    this.#count++;
+    if (names === undefined || signal?.aborted || this.#longPolls.isStopped) return;
     const watched = this.#databases.get(database) ?? this.#add(database);
-    await new Promise<void>((resolve) => {
-      const end = () => {
-        if (!watched.waiters.has(waiter)) return;
-        this.#remove(watched, waiter);
-        cancelTimeout();
-        signal?.removeEventListener("abort", end);
-        resolve();
-      };
-      const waiter = { node, names, end };
-      const cancelTimeout = this.#clock.after(waitMs, end);
-      watched.waiters.add(waiter);
-      signal?.addEventListener("abort", end);
-      this.#pollAfter(watched, 0);
-    });
+    const longPoll = this.#longPolls.start(waitMs, signal, () => this.#remove(watched, waiter));
+    const waiter: Waiter = { ...longPoll, node, names };
+    watched.waiters.add(waiter);
+    this.#pollAfter(watched, 0);
+    await waiter.ended;
   }
 
   /** Ends all long polls so that they do not delay shutdown. */
   stop(): void {
-    this.#isStopped = true;
     this.patterns.stop();
-    for (const { waiters } of this.#databases.values()) for (const { end } of waiters) end();
+    this.#longPolls.stop();
   }
 
   #add(name: string): WatchedDatabase {
@@ -115,7 +104,6 @@ export class JobWaits {
 
   #remove(watched: WatchedDatabase, waiter: Waiter): void {
     watched.waiters.delete(waiter);
-    this.#count--;
     if (watched.watch?.owner === waiter) this.#unwatch(watched);
     if (watched.waiters.size > 0) return;
     watched.cancelTimer();

@@ -4,14 +4,14 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import { forbidden, mayCall } from "../../common/principal.ts";
 import { grantedRanges } from "./granted_ranges.ts";
+import { LongPolls } from "./long_polls.ts";
 import { type JobSelection, ReadyDatabases } from "./ready_databases.ts";
 
 /** The state that all workers with the same token and selection share. */
 interface Shared {
   readonly owner: string;
   readonly ready: ReadyDatabases;
-  /** The functions that end the long polls, oldest first. */
-  readonly waiters: Set<() => void>;
+  readonly waiters: LongPolls;
   cancelExpiry: () => void;
 }
 
@@ -49,19 +49,7 @@ export class PatternWaits {
     const { ready, waiters } = shared;
     shared.cancelExpiry();
     shared.cancelExpiry = this.#clock.after(KEPT_MS, () => ready.stop());
-    if (ready.isEmpty && waitMs > 0 && signal?.aborted !== true) {
-      await new Promise<void>((resolve) => {
-        const end = (): void => {
-          waiters.delete(end);
-          cancelTimeout();
-          signal?.removeEventListener("abort", end);
-          resolve();
-        };
-        const cancelTimeout = this.#clock.after(waitMs, end);
-        waiters.add(end);
-        signal?.addEventListener("abort", end);
-      });
-    }
+    if (ready.isEmpty && waitMs > 0 && signal?.aborted !== true) await waiters.start(waitMs, signal).ended;
     if (signal?.aborted === true || this.#isStopped) return [];
     const names = ready.next(limit);
     // The listing fails if the token was revoked during the wait. If there are no jobs, it also fails on a
@@ -82,14 +70,14 @@ export class PatternWaits {
     const known = this.#selections.get(key);
     if (known !== undefined) return known;
     this.#makeSpace(owner);
-    const waiters = new Set<() => void>();
+    const waiters = new LongPolls(this.#clock);
     const ready = new ReadyDatabases(selection, this.#clock, {
       // One worker is enough. Its take changes the database, and the next poll wakes another if jobs remain.
-      onReady: () => waiters.values().next().value?.(),
+      onReady: () => waiters.endOldest(),
       onEnd: () => {
         this.#selections.delete(key);
         shared.cancelExpiry();
-        for (const end of waiters) end();
+        waiters.stop();
       },
     });
     const shared = { owner, ready, waiters, cancelExpiry: () => {} };

@@ -8,13 +8,17 @@ if (import.meta.main) {
   if (command === "executor") {
     const [{ runExecutor }, { SQL_ADDITIONS }] = await Promise.all([
       import("./core/host/executor/executor_program.ts"),
-      import("./net/server/sql_additions.ts"),
+      import("./net/node/sql_additions.ts"),
     ]);
     await runExecutor(settings, SQL_ADDITIONS);
     Deno.exit(0);
   }
   if (command === "serving") {
-    await (await import("./net/server/serving/serving_program.ts")).runServing(settings);
+    const [{ runServing }, { SQL_ADDITIONS }] = await Promise.all([
+      import("./net/server/serving/serving_program.ts"),
+      import("./net/node/sql_additions.ts"),
+    ]);
+    await runServing(settings, SQL_ADDITIONS);
   }
   const { runProgram } = command === "serve"
     ? await import("./net/cli/node_program.ts")

@@ -2,7 +2,7 @@
  * Loads the CLI and the node in a single import for `serve`. Two separate imports take 30 ms longer when
  * running from source.
  */
-import "../server/start_node.ts";
+import "../node/start_node.ts";
 import { runProgram } from "./program.ts";
 
 export { runProgram };

@@ -3,7 +3,7 @@ import { serveOptionsOf } from "../cli/node/serve.ts";
 import { Client } from "../client/client.ts";
 import { errorResponse } from "../server/http/error_response.ts";
 import type { HttpHandler } from "../server/http/http_message.ts";
-import { type RunningNode, startNode } from "../server/start_node.ts";
+import { type RunningNode, startNode } from "../node/start_node.ts";
 import { fetchFrom } from "./app_fetch.ts";
 import type { EmbeddedNode, OpenOptions } from "./types.ts";
 

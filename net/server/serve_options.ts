@@ -60,7 +60,7 @@ export interface StartWarning {
   readonly facts: Readonly<Record<string, string>>;
 }
 
-/** A listener for a client protocol other than HTTP. `net/server/start_node.ts` lists the protocols. */
+/** A listener for a client protocol other than HTTP. `net/node/start_node.ts` lists the protocols. */
 export interface ProtocolListener extends HostPort {
   readonly protocol: string;
   /** The HOST:PORT advertised to clients. */

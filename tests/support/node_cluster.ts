@@ -3,7 +3,7 @@
  * with an in-memory network and a manual clock. Executors respond in separate tasks, as threads would, and
  * tests can block them.
  */
-import { SQL_ADDITIONS } from "../../net/server/sql_additions.ts";
+import { SQL_ADDITIONS } from "../../net/node/sql_additions.ts";
 import { setImmediate } from "node:timers";
 import { NodeError } from "../../core/base/errors.ts";
 import type { GroupId, NodeId } from "../../core/base/ids.ts";

@@ -1,5 +1,5 @@
 /** A `BorrowedViews` and its `LentViews` on a node of a `NodeCluster`, connected as a serving process is. */
-import { SQL_ADDITIONS } from "../../net/server/sql_additions.ts";
+import { SQL_ADDITIONS } from "../../net/node/sql_additions.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock, Disk, DiskFile } from "../../core/base/ports.ts";
 import { SESSION_BYTES_DEFAULT } from "../../core/executor/open_sessions.ts";

@@ -29,13 +29,14 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/common/": "core/codec/ core/archive/ core/sql/text_without_values.ts type:core/sql/",
   "net/peer/": "core/codec/ type:core/raft/ net/common/",
   "net/server/*/": SERVER,
-  "net/server/serving/": `${SERVER} core/ net/server/sql_additions.ts`,
+  "net/server/serving/": `${SERVER} core/`,
   "net/protocols/*/": SERVER,
-  "net/server/": "core/ net/common/ net/peer/ net/protocols/",
+  "net/server/": "core/ net/common/",
+  "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",
   "net/client/": "net/common/ net/protocols/dqlite/ core/sql/procedures/built_in/ type:core/sql/values.ts",
   "net/console/": "net/common/ net/client/",
-  "net/cli/": "core/ net/common/ net/client/ net/server/*.ts deno.json package.json",
-  "net/embedded/": "net/client/ net/server/ net/cli/node/",
+  "net/cli/": "core/ net/common/ net/client/ net/server/*.ts net/node/start_node.ts deno.json package.json",
+  "net/embedded/": "net/client/ net/server/ net/node/start_node.ts net/cli/node/",
   "main.ts": "core/host/ net/",
 };
 

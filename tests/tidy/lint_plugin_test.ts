@@ -67,6 +67,16 @@ const BROKEN: readonly RuleCase[] = [
   { rule: "import-direction", file: "net/server/a.ts", source: `import { a } from "../cli/a.ts"; a();` },
   {
     rule: "import-direction",
+    file: "net/server/a.ts",
+    source: `import { a } from "../protocols/line/a.ts"; a();`,
+  },
+  {
+    rule: "import-direction",
+    file: "net/server/serving/a.ts",
+    source: `import { a } from "../../node/a.ts"; a();`,
+  },
+  {
+    rule: "import-direction",
     file: "net/server/http/a.ts",
     source: `import { a } from "../../client/a.ts"; a();`,
   },
@@ -156,7 +166,7 @@ const INTACT: readonly RuleCase[] = [
   },
   {
     rule: "import-direction",
-    file: "net/server/start_node.ts",
+    file: "net/node/start_node.ts",
     source: `import { a } from "../../core/host/disk.ts"; a();`,
   },
   { rule: "pure-core", file: "core/raft/raft_test.ts", source: `export const a = Math.random();` },

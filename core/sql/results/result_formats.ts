@@ -5,7 +5,7 @@ import { JsonEncoder } from "./json_encoder.ts";
 import { MsgpackEncoder } from "./msgpack_encoder.ts";
 import type { ResultFormat, RowShape } from "../values.ts";
 
-/** A writer factory for each format. Protocols add their own formats in `net/server/sql_additions.ts`. */
+/** A writer factory for each format. Protocols add their own formats in `net/node/sql_additions.ts`. */
 export type ResultFormats = { readonly [format: ResultFormat]: (rowShape: RowShape) => ResultWriter };
 
 /** The HTTP API's formats, which nodes also use with each other. */

@@ -139,7 +139,7 @@ Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
   endsBySignal: true,
   read: readServeOptions,
   async run(options, { entry, signal }) {
-    const { startNode } = await import("../../server/start_node.ts");
+    const { startNode } = await import("../../node/start_node.ts");
     const ending = endOf(signal, options.exitWithParent);
     // Race startup against shutdown, so that a node can be stopped while it is still waiting for its cluster.
     const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);

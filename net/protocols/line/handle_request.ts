@@ -85,7 +85,7 @@ async function run(
   }
 }
 
-/** Result format names, as registered in `net/server/sql_additions.ts`. */
+/** Result format names, as registered in `net/node/sql_additions.ts`. */
 const FORMATS: Readonly<Record<LineRequest["format"], string>> = {
   table: "line_table",
   json: "json",

@@ -2,6 +2,7 @@
 import process from "node:process";
 import { setImmediate } from "node:timers";
 import { stackOf } from "../../../core/base/errors.ts";
+import type { ExecutorCoreOptions } from "../../../core/executor/executor_core.ts";
 import { IS_COMPILED, revokePermissions } from "../../../core/host/compiled.ts";
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { DenoDisk } from "../../../core/host/deno_disk.ts";
@@ -17,18 +18,20 @@ import { createApp } from "../http/app.ts";
 import { HttpMetrics } from "../http/metrics.ts";
 import { HttpServer } from "../http/server.ts";
 import { ClientMemory } from "../service/client_memory.ts";
-import { SQL_ADDITIONS } from "../sql_additions.ts";
 import type { MainCalls, ServingCalls, ServingSettings } from "./calls.ts";
 import { isOwn } from "./own_requests.ts";
 import { threadCpuMs } from "./process_count.ts";
 import { relayClient } from "./relay_client.ts";
 import { ServingAccess } from "./serving_access.ts";
 
+/** The result formats and SQL functions that client protocols add. */
+type SqlAdditions = Pick<ExecutorCoreOptions, "formats" | "functions">;
+
 /**
  * Serves until the main process closes the pipe or dies, and then exits.
  * @param json the `ServingSettings`
  */
-export async function runServing(json: string): Promise<never> {
+export async function runServing(json: string, protocols: SqlAdditions): Promise<never> {
   // These signals are meant for the node, which drains this process before it stops.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const settings = JSON.parse(json) as ServingSettings;
@@ -43,7 +46,7 @@ export async function runServing(json: string): Promise<never> {
   const main = (): Channel<ServingCalls, MainCalls> => channel;
   const shared = { ...settings, main, clock, random, events, readNotice, endOfTurn: setImmediate };
   const ask: MainCalls["lend"] = (request) => main().call("lend", request);
-  const views = new BorrowedViews({ ...shared, ...SQL_ADDITIONS, engineFor, diskOf: () => disk, ask });
+  const views = new BorrowedViews({ ...shared, ...protocols, engineFor, diskOf: () => disk, ask });
   const metrics = new HttpMetrics(clock.delays, new ClientMemory(settings.buffers));
   const app = createApp({ ...shared, metrics, access: new ServingAccess({ ...shared, views }) });
   const relay = relayClient(main, clock);

@@ -3,8 +3,8 @@ import { API_FORMATS, type ResultFormats } from "../../core/sql/results/result_f
 import { DqliteResultWriter } from "../protocols/dqlite/result_writer.ts";
 import { CallResultWriter } from "../protocols/dqlite/call_result_writer.ts";
 import { TableWriter } from "../protocols/line/result_writer.ts";
-import { CsvResultWriter } from "./http/csv_result_writer.ts";
-import { ProcedureResultWriter } from "./http/procedure_result_writer.ts";
+import { CsvResultWriter } from "../server/http/csv_result_writer.ts";
+import { ProcedureResultWriter } from "../server/http/procedure_result_writer.ts";
 import { HranaResultWriter, PlainResultWriter } from "../protocols/hrana/result_writer.ts";
 import { MysqlResultWriter } from "../protocols/mysql/packets/result_writer.ts";
 import { MYSQL_FUNCTIONS, sleptMs } from "../protocols/mysql/functions/mysql_functions.ts";

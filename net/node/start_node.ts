@@ -28,36 +28,36 @@ import { executorCountMax } from "../../core/executor/pool.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
-import { advertisedAddresses, isOwnAddress } from "./advertised_addresses.ts";
-import { memorySharesOf, poolSizes, sessionBytesOf } from "./node_memory.ts";
-import { openArchive } from "./open_archive.ts";
+import { advertisedAddresses, isOwnAddress } from "../server/advertised_addresses.ts";
+import { memorySharesOf, poolSizes, sessionBytesOf } from "../server/node_memory.ts";
+import { openArchive } from "../server/open_archive.ts";
 import {
   OLDER_DIRECTORY_MARK,
   OLDER_DIRECTORY_TEXT,
   type ProtocolListener,
   type ServeOptions,
-} from "./serve_options.ts";
-import type { ServingPlan } from "./serving/serving_plan.ts";
-import { type ChildSettings, SharedPort } from "./shared_port.ts";
+} from "../server/serve_options.ts";
+import type { ServingPlan } from "../server/serving/serving_plan.ts";
+import { type ChildSettings, SharedPort } from "../server/shared_port.ts";
 import { formatHostPort } from "../common/host_port.ts";
 import { UsageError } from "../common/usage_error.ts";
-import { ConsolePages } from "./console_routes.ts";
+import { ConsolePages } from "../server/console_routes.ts";
 import { HranaHttp } from "../protocols/hrana/http.ts";
 import { ReplicaRoutes } from "../protocols/hrana/replica_routes.ts";
 import { HranaService } from "../protocols/hrana/service.ts";
-import { createApp } from "./http/app.ts";
-import { errorResponse } from "./http/error_response.ts";
-import type { HttpHandler, HttpResponse } from "./http/http_message.ts";
-import { memberOrigins, type Scheme } from "./http/member_origins.ts";
-import { EventStreams } from "./http/event_streams.ts";
-import { HttpMetrics } from "./http/metrics.ts";
-import { ClientMemory } from "./service/client_memory.ts";
-import { HttpServer } from "./http/server.ts";
-import { ChangeWaits } from "./service/change_waits.ts";
-import { JobWaits } from "./service/job_waits.ts";
-import { Access, type AccessDeps } from "./service/access.ts";
-import { AdminTokenFile } from "./service/admin_tokens.ts";
-import type { SignedTokens } from "./service/signed_tokens.ts";
+import { createApp } from "../server/http/app.ts";
+import { errorResponse } from "../server/http/error_response.ts";
+import type { HttpHandler, HttpResponse } from "../server/http/http_message.ts";
+import { memberOrigins, type Scheme } from "../server/http/member_origins.ts";
+import { EventStreams } from "../server/http/event_streams.ts";
+import { HttpMetrics } from "../server/http/metrics.ts";
+import { ClientMemory } from "../server/service/client_memory.ts";
+import { HttpServer } from "../server/http/server.ts";
+import { ChangeWaits } from "../server/service/change_waits.ts";
+import { JobWaits } from "../server/service/job_waits.ts";
+import { Access, type AccessDeps } from "../server/service/access.ts";
+import { AdminTokenFile } from "../server/service/admin_tokens.ts";
+import type { SignedTokens } from "../server/service/signed_tokens.ts";
 import { callOnce } from "../peer/call_once.ts";
 import type { MemberTls } from "../peer/member_tls.ts";
 import { TcpTransport } from "../peer/tcp_transport.ts";
@@ -309,7 +309,7 @@ async function tokenVerifiers(
 ): Promise<Pick<AccessDeps, "signed" | "provider">> {
   const signed = await signedTokens(options, clock, events);
   if (options.provider === undefined) return { signed };
-  const { openProvider } = await import("./service/provider/open_provider.ts");
+  const { openProvider } = await import("../server/service/provider/open_provider.ts");
   return { signed, provider: await openProvider(options.provider, clock, events) };
 }
 
@@ -319,7 +319,7 @@ async function signedTokens(
   events: ConsoleEvents,
 ): Promise<SignedTokens | undefined> {
   if (jwtKeyFile === undefined) return undefined;
-  const { readKeys, SignedTokens } = await import("./service/signed_tokens.ts");
+  const { readKeys, SignedTokens } = await import("../server/service/signed_tokens.ts");
   try {
     const keys = readKeys(await Deno.readTextFile(jwtKeyFile));
     events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });

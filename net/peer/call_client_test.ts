@@ -1,5 +1,5 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { ManualClock } from "../../tests/support/memory_transport.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { CALL_BODY_BYTES_MAX, encodeResponse } from "./wire/call_codec.ts";
 import { frameBytes } from "./wire/frame.ts";
 import { readFrames } from "./wire/frame_reader.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { assertDefined } from "../../core/base/assert.ts";
 import { append, heartbeat, Recorder, settle } from "../../tests/contracts/transport_contract.ts";
-import { ManualClock } from "../../tests/support/memory_transport.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { TcpHarness, TEST_RANDOM } from "../../tests/support/transport_harness.ts";
 import { callOnce } from "./call_once.ts";
 import { TcpTransport, type TcpTransportOptions } from "./tcp_transport.ts";

@@ -7,7 +7,7 @@ import { ResponseType } from "../../net/protocols/dqlite/response.ts";
 import { decodeResponse } from "../../net/protocols/dqlite/response_codec.ts";
 import { writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
 import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
-import { FixtureClock } from "../support/http_fixture.ts";
+import { ManualClock } from "../support/manual_clock.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
@@ -121,7 +121,7 @@ Deno.test("random bytes close the connection", async () => {
 });
 
 Deno.test("an oversized, empty or unfinished frame affects only its own connection", async () => {
-  const clock = new FixtureClock();
+  const clock = new ManualClock();
   await using wire = await WireNode.start({ clock });
   const head = (words: number): Uint8Array => {
     const bytes = new Uint8Array(8);

@@ -1,4 +1,3 @@
-import type { Clock } from "../../core/base/ports.ts";
 import { ErrorResponse } from "../../net/server/api/response_schemas.ts";
 import { type AppOptions, createApp } from "../../net/server/http/app.ts";
 import {
@@ -10,49 +9,12 @@ import {
 } from "../../net/server/http/http_message.ts";
 import { HttpMetrics } from "../../net/server/http/metrics.ts";
 import { HttpServer, type HttpServerLimits } from "../../net/server/http/server.ts";
+import { ManualClock } from "./manual_clock.ts";
 import { openAccess } from "./open_access.ts";
 import { FakeNodeService } from "./fake_node_service.ts";
 
 /** The timeout for an expected event. Only a failing test waits this long. */
 const WAIT_MS = 5_000;
-
-/** A clock that advances only when a test advances it. */
-export class FixtureClock implements Clock {
-  #nowMs = 0;
-  #timers = new Map<number, { readonly dueMs: number; readonly callback: () => void }>();
-  #sequence = 0;
-
-  nowMs(): number {
-    return this.#nowMs;
-  }
-
-  wallMs(): number {
-    return Date.UTC(2026, 0, 2, 3, 4, 5) + this.#nowMs;
-  }
-
-  after(delayMs: number, callback: () => void): () => void {
-    const id = this.#sequence++;
-    this.#timers.set(id, { dueMs: this.#nowMs + delayMs, callback });
-    return () => this.#timers.delete(id);
-  }
-
-  /**
-   * Advances the clock and fires the due timers in order. Timers that callbacks set during the advance also
-   * fire.
-   */
-  advance(milliseconds: number): void {
-    const endMs = this.#nowMs + milliseconds;
-    for (;;) {
-      const due = [...this.#timers].filter(([, timer]) => timer.dueMs <= endMs);
-      const [next] = due.sort(([a, x], [b, y]) => x.dueMs - y.dueMs || a - b);
-      if (next === undefined) break;
-      this.#timers.delete(next[0]);
-      this.#nowMs = Math.max(this.#nowMs, next[1].dueMs);
-      next[1].callback();
-    }
-    this.#nowMs = endMs;
-  }
-}
 
 /** Awaits the promise with a timeout, so that a test fails instead of hanging. */
 export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
@@ -80,7 +42,7 @@ export async function until(done: () => boolean, what: string, act: () => void =
 /** Creates the HTTP application on a fake node, without sockets. */
 export function appFixture({ token, ...options }: Partial<AppOptions> & { readonly token?: string } = {}) {
   const node = new FakeNodeService();
-  const clock = new FixtureClock();
+  const clock = new ManualClock(Date.UTC(2026, 0, 2, 3, 4, 5));
   const metrics = new HttpMetrics();
   const access = openAccess(node, clock, token);
   const app = createApp({ clock, metrics, access, version: "1.2.3", ...options });

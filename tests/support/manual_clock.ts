@@ -39,6 +39,11 @@ export class ManualClock implements Clock {
     return () => this.#timers.delete(timer);
   }
 
+  /** The number of pending timers. A timer that is still pending after shutdown is a leak. */
+  get timerCount(): number {
+    return this.#timers.size;
+  }
+
   /** Returns the due time of the next timer, or undefined if none is set. */
   nextDueMs(): Milliseconds | undefined {
     return this.#first()?.dueMs;

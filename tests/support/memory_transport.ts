@@ -8,7 +8,6 @@ import { fromErrorRecord, NodeError, toErrorRecord } from "../../core/base/error
 import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type {
-  Clock,
   MemberIdentity,
   PeerAddress,
   ServeCall,
@@ -20,6 +19,7 @@ import { frameBytes } from "../../net/peer/wire/frame.ts";
 import { readFrames } from "../../net/peer/wire/frame_reader.ts";
 import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
+import { ManualClock } from "./manual_clock.ts";
 
 /**
  * The first protocol version whose handshake includes the node's address. Older nodes send their address with
@@ -27,56 +27,8 @@ import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
  */
 const SAYS_ADDRESS = 4;
 
-/** A clock that moves only when `advance` is called. */
-export class ManualClock implements Clock {
-  #nowMs = 0;
-  #wallStartMs = 1_700_000_000_000;
-  #timers: { readonly atMs: number; readonly order: number; readonly callback: () => void }[] = [];
-  #order = 0;
-
-  nowMs(): Milliseconds {
-    return this.#nowMs;
-  }
-
-  wallMs(): Milliseconds {
-    return this.#wallStartMs + this.#nowMs;
-  }
-
-  /** Shifts the wall clock without affecting the monotonic clock or timers. */
-  stepWall(byMs: Milliseconds): void {
-    this.#wallStartMs += byMs;
-  }
-
-  after(delayMs: Milliseconds, callback: () => void): () => void {
-    const timer = { atMs: this.#nowMs + Math.max(delayMs, 0), order: ++this.#order, callback };
-    this.#timers.push(timer);
-    return () => {
-      this.#timers = this.#timers.filter((other) => other !== timer);
-    };
-  }
-
-  /**
-   * Fires the due timers in order of due time. Timers with the same due time fire in the order in which they
-   * were set.
-   */
-  advance(byMs: Milliseconds): void {
-    const endMs = this.#nowMs + byMs;
-    while (true) {
-      this.#timers.sort((left, right) => left.atMs - right.atMs || left.order - right.order);
-      const next = this.#timers[0];
-      if (next === undefined || next.atMs > endMs) break;
-      this.#timers.shift();
-      this.#nowMs = Math.max(this.#nowMs, next.atMs);
-      next.callback();
-    }
-    this.#nowMs = endMs;
-  }
-
-  /** The number of pending timers. A timer that is still pending after shutdown is a leak. */
-  get timerCount(): number {
-    return this.#timers.length;
-  }
-}
+/** The simulator's recorded runs depend on this initial wall time. */
+const WALL_START_MS = 1_700_000_000_000;
 
 /**
  * A one-way link between two nodes. A test can change the fields at any time, and the changes apply to later
@@ -101,7 +53,7 @@ export class MemoryNetwork {
   readonly #members = new Map<NodeId, MemoryTransport>();
   readonly #links = new Map<string, MemoryLink>();
 
-  constructor(clock = new ManualClock()) {
+  constructor(clock = new ManualClock(WALL_START_MS)) {
     this.clock = clock;
   }
 

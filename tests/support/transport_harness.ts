@@ -5,7 +5,8 @@ import type { NodeId } from "../../core/base/ids.ts";
 import type { PeerAddress, Random, Transport, TransportHandler } from "../../core/base/ports.ts";
 import { TcpTransport, type TcpTransportOptions } from "../../net/peer/tcp_transport.ts";
 import type { TransportHarness } from "../contracts/transport_contract.ts";
-import { ManualClock, MemoryNetwork } from "./memory_transport.ts";
+import { ManualClock } from "./manual_clock.ts";
+import { MemoryNetwork } from "./memory_transport.ts";
 
 const STEPS_MAX = 5_000;
 

@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { troubleOf } from "../../../tests/support/cluster_trouble.ts";
-import { ManualClock } from "../../../tests/support/memory_transport.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { NodeError } from "../../base/errors.ts";

@@ -1,5 +1,5 @@
 import { deepEqual, notEqual, ok, rejects } from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/memory_transport.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { NODE_IDENTITY_PATH, type NodeIdentity, readNodeIdentity } from "../../log/node_identity.ts";

@@ -2,13 +2,8 @@ import assert from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
-import {
-  FixtureClock,
-  headerOf,
-  request,
-  serverFixture,
-  until,
-} from "../../../tests/support/http_fixture.ts";
+import { headerOf, request, serverFixture, until } from "../../../tests/support/http_fixture.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { ADMIN } from "../../common/principal.ts";
 import { EventStreams, type ServerEvent } from "./event_streams.ts";
 import { type AppDeps, type ClientMatch, Exchange } from "./exchange.ts";
@@ -17,7 +12,7 @@ import { HttpMetrics } from "./metrics.ts";
 
 /** Opens a stream whose producer and token the test controls. */
 function open(httpRequest: HttpRequest = request({})) {
-  const [clock, metrics, node] = [new FixtureClock(), new HttpMetrics(), new FakeNodeService()];
+  const [clock, metrics, node] = [new ManualClock(), new HttpMetrics(), new FakeNodeService()];
   const state = { isAdmitted: true, closes: 0, logged: [] as string[] };
   const pulls: PromiseWithResolvers<readonly ServerEvent[] | undefined>[] = [];
   const admit = () => {

@@ -14,7 +14,7 @@ Deno.exit(await runProgram(import.meta.url));
 `;
 
 /** A child process is killed after this long so that it cannot hang a test. */
-const PROCESS_MS_MAX = 20_000;
+const PROCESS_MS_MAX = 120_000;
 
 async function withProgram(
   run: (

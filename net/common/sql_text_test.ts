@@ -331,12 +331,21 @@ Deno.test("StatementScanner returns the same statements however the input is chu
 
 Deno.test("StatementScanner scans a long statement in linear time", () => {
   const scanner = new StatementScanner();
-  const [row, count] = [`(1, '${"x".repeat(100)}'),\n`, 100_000];
-  const startMs = performance.now();
-  scanner.push("INSERT INTO t VALUES\n");
-  for (let i = 0; i < count; i++) scanner.push(row);
+  const [row, count] = [`(1, '${"x".repeat(100)}'),\n`, 1_000];
+  // The scanner slices its buffer on every push, so the longest sliced string shows how much it copies.
+  const { slice } = String.prototype;
+  let longest = 0;
+  String.prototype.slice = function (this: string, start, end) {
+    longest = Math.max(longest, this.length);
+    return slice.call(this, start, end);
+  };
+  try {
+    scanner.push("INSERT INTO t VALUES\n");
+    for (let i = 0; i < count; i++) scanner.push(row);
+  } finally {
+    String.prototype.slice = slice;
+  }
+  assert.ok(longest >= row.length && longest < 2 * row.length, `the buffer grew to ${longest} characters`);
   const [statement] = scanner.push("(2, '');");
   strictEqual(statement?.text.length, 21 + count * row.length + 7);
-  // A quadratic implementation takes minutes.
-  assert.ok(performance.now() - startMs < 10_000);
 });

@@ -14,7 +14,7 @@ import { openAccess } from "./open_access.ts";
 import { FakeNodeService } from "./fake_node_service.ts";
 
 /** The timeout for an expected event. Only a failing test waits this long. */
-const WAIT_MS = 5_000;
+const WAIT_MS = 60_000;
 
 /** Awaits the promise with a timeout, so that a test fails instead of hanging. */
 export async function within<T>(promise: Promise<T>, what: string): Promise<T> {

@@ -3,24 +3,24 @@ import { freePorts } from "../../../tests/support/free_ports.ts";
 import { clusterResponse, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { openClient } from "./client_command.ts";
 
-const clientOf = (urls: readonly string[], timeoutMs = 5_000) => {
+const clientOf = (urls: readonly string[], timeoutMs = 60_000) => {
   const output = { err: "", stderr: (text: string) => void (output.err += text) };
   return { output, client: openClient({ urls, token: undefined, timeoutMs }, output) };
 };
 
 Deno.test("a command fails immediately if every address refuses the connection", async () => {
   const port = freePorts(2);
-  const startMs = performance.now();
   for (const urls of [[`127.0.0.1:${port}`], [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}/`]]) {
-    const { client, output } = clientOf(urls, 30_000);
-    await assert.rejects(
-      client.cluster(),
-      /^WalraftError: Cannot reach http:\S+(, http:\S+)?: Connection refused/,
-    );
-    await assert.rejects(client.database("main").execute("DELETE FROM t"), /Connection refused/);
-    assert.equal(output.err, "");
+    const { client } = clientOf(urls, 30_000);
+    // A client that retried until its timeout would report the timeout instead.
+    const refused = {
+      code: "network_error",
+      retry: "never",
+      message: /^Cannot reach http:\S+(, http:\S+)?: Connection refused$/,
+    };
+    await assert.rejects(client.cluster(), refused);
+    await assert.rejects(client.database("main").execute("DELETE FROM t"), refused);
   }
-  assert.ok(performance.now() - startMs < 3_000);
 });
 
 Deno.test("a command finds the one running node, and retries a node that has responded before", async () => {

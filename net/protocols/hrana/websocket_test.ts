@@ -57,9 +57,9 @@ Deno.test("a WebSocket closes immediately after the client sends Close", async (
   const close = [0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
   for (const isKnown of [false, true]) {
     const client = new Waiting(close);
-    const startMs = performance.now();
     const codes: number[] = [];
-    await acceptWebSocket(
+    let isClosed = false;
+    acceptWebSocket(
       request({ target: "/", headers: HEADERS }),
       client,
       new ReceivedMessages(new ClientMemory()),
@@ -67,8 +67,9 @@ Deno.test("a WebSocket closes immediately after the client sends Close", async (
         if (isKnown) onKnown();
         socket.once("close", (code: number) => codes.push(code));
       },
-    );
-    ok(performance.now() - startMs < 5_000, "the socket closed before the timeout");
+    ).then(() => isClosed = true);
+    for (let turn = 0; turn < 20; turn++) await setImmediate();
+    ok(isClosed, "the socket closed without waiting for a timeout");
     match(client.written, /^HTTP\/1.1 101 /);
     deepStrictEqual(codes, [1000]);
   }

@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok, throws } from "node:assert/strict";
+import { deepStrictEqual, throws } from "node:assert/strict";
 import { RegularExpression } from "./regular_expression.ts";
 
 const PLAIN = { ignoresCase: false, isMultiline: false, dotMatchesNewline: false };
@@ -47,12 +47,16 @@ Deno.test("RegularExpression finds the same matches and groups as RegExp", () =>
 });
 
 Deno.test("RegularExpression avoids exponential time and can be canceled", () => {
-  const start = performance.now();
   const text = `${"a".repeat(20_000)}!`;
   for (const pattern of ["^(a+)+$", "(a|a)*b", "(a?){50}a{50}b", "(.*)*x"]) {
-    deepStrictEqual(new RegularExpression(pattern, PLAIN).find(text, 0, never), undefined, pattern);
+    // The matcher checks for cancellation every 100,000 steps. A quadratic one would check 4,000 times.
+    let checks = 0;
+    deepStrictEqual(
+      new RegularExpression(pattern, PLAIN).find(text, 0, () => ++checks > 100),
+      undefined,
+      pattern,
+    );
   }
-  ok(performance.now() - start < 10_000);
   throws(() => new RegularExpression("(.*)*x", PLAIN).find("a".repeat(1_000_000), 0, () => true), /Timeout/);
 });
 

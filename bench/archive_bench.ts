@@ -7,7 +7,8 @@
 import { parseArgs } from "node:util";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../net/client/mod.ts";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { markdownTable } from "./report.ts";
 import { cpuMs, metricIn } from "./usage.ts";
@@ -43,8 +44,8 @@ export interface ArchiveCost {
 
 export async function benchArchive(options: ArchiveBenchOptions): Promise<ArchiveCost> {
   const { seconds, databases, url, environment } = options;
-  await using plain = await ProcessCluster.start(3, NODE_FLAGS);
-  await using archiving = await ProcessCluster.start(
+  await using plain = await BenchCluster.start(3, NODE_FLAGS);
+  await using archiving = await BenchCluster.start(
     3,
     [...NODE_FLAGS, "--archive", url],
     undefined,

@@ -4,7 +4,8 @@
  *   deno run -A bench/branch_bench.ts [MIB]
  */
 import { connect } from "../net/client/mod.ts";
-import { eventually, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { eventually } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { markdownTable } from "./report.ts";
 import { metricIn } from "./usage.ts";
 
@@ -14,7 +15,7 @@ const FILL = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WH
 const ROUNDS = 3;
 
 const mebibytes = Number(Deno.args[0] ?? 128);
-await using cluster = await ProcessCluster.start(3, ["--log-level", "error", "--retain", "0"]);
+await using cluster = await BenchCluster.start(3, ["--log-level", "error", "--retain", "0"]);
 const leader = await cluster.leader();
 const shop = connect(leader.url, { database: "shop" });
 await shop.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)");

@@ -1,4 +1,5 @@
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { type BenchLine, type Measured, toBenchLine } from "./bench_line.ts";
 import { LoadClient } from "./load_client.ts";
 import type { Load, LoadOutcome } from "./load_process.ts";
@@ -106,7 +107,7 @@ async function startCluster(
   { sizes, flags = [], variant = "", only }: ClusterBenchOptions,
   stack: AsyncDisposableStack,
 ): Promise<Running> {
-  const cluster = stack.use(await ProcessCluster.start(3, [...NODE_FLAGS, ...flags], program));
+  const cluster = stack.use(await BenchCluster.start(3, [...NODE_FLAGS, ...flags], program));
   const leader = await cluster.leader();
   const [follower] = await cluster.followers() as [NodeProcess];
   const index = await prepareTables(leader, sizes.rows);

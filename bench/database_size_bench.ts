@@ -5,7 +5,8 @@
  *   deno run -A bench/database_size_bench.ts [--mib 10,100,1000,2000] [--seconds 3]
  */
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { prepareRequest, runLoad } from "./http_load.ts";
 import { processMemory } from "./process_memory.ts";
 
@@ -38,7 +39,7 @@ export async function benchDatabaseSize(
   onLine: (line: SizeBenchLine) => void = () => {},
 ): Promise<SizeBenchLine[]> {
   const flags = ["--log-level", "error", "--log-bytes", "256MiB", "--cache-bytes", String(cacheBytes)];
-  await using cluster = await ProcessCluster.start(3, flags);
+  await using cluster = await BenchCluster.start(3, flags);
   const leader = await cluster.leader();
   await must(leader, "execute", "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER DEFAULT 0, filler BLOB)");
   const lines: SizeBenchLine[] = [];

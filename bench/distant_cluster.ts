@@ -1,5 +1,6 @@
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { DelayedLink } from "./delayed_link.ts";
 
 /** Three nodes with the same round-trip time between each pair. Clients reach every node without delay. */
@@ -15,7 +16,7 @@ export class DistantCluster {
 
   /** Starts the nodes and creates the table `t (id, v)` in the database `main`. */
   static async start(roundTripMs: number, flags: readonly string[] = []): Promise<DistantCluster> {
-    const processes = await ProcessCluster.empty(["--exit-with-parent", ...flags]);
+    const processes = await BenchCluster.empty(["--exit-with-parent", ...flags]);
     const cluster = new DistantCluster(processes, roundTripMs);
     try {
       for (let i = 0; i < 3; i++) {

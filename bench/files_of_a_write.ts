@@ -6,7 +6,7 @@
  *     deno run -A bench/files_of_a_write.ts [--before PATH]
  */
 import { parseArgs } from "node:util";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { NODE_FLAGS, prepareTables } from "./cluster_lines.ts";
 import { InspectedNode, lead } from "./inspected_node.ts";
 import { versionsOf } from "./versions.ts";
@@ -15,7 +15,7 @@ const INSERTS = 100;
 
 /** Returns the files' paths relative to their source tree. */
 export async function filesOfWrite(program?: string): Promise<string[]> {
-  await using cluster = await ProcessCluster.start(3, NODE_FLAGS, program);
+  await using cluster = await BenchCluster.start(3, NODE_FLAGS, program);
   const first = await cluster.leader();
   await prepareTables(first, 1);
   await using inspected = await InspectedNode.replace(cluster, first);

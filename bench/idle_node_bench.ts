@@ -7,7 +7,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { processMemory, threadUsage } from "./process_memory.ts";
 import { markdownTable } from "./report.ts";
 import { type Version, versionsOf } from "./versions.ts";
@@ -35,7 +35,7 @@ async function benchIdleNodes(
   const processIds = new Map<string, number>();
   for (const { name, program } of versions) {
     for (const size of [1, 3]) {
-      const cluster = running.use(await ProcessCluster.start(size, ["--exit-with-parent"], program));
+      const cluster = running.use(await BenchCluster.start(size, ["--exit-with-parent"], program));
       const leader = await cluster.leader();
       const { status } = await leader.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)");
       if (status !== 200) throw new Error(`Cannot write to ${name}: HTTP status ${status}`);

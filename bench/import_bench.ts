@@ -7,7 +7,8 @@
 import { strictEqual } from "node:assert/strict";
 import { PERMISSIONS, V8_FLAGS } from "../net/cli/self_command.ts";
 import { connect } from "../net/client/mod.ts";
-import { PRESENT_PROGRAM, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { PRESENT_PROGRAM } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { peakResidentBytes } from "./process_memory.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 
@@ -25,7 +26,7 @@ interface Usage {
 }
 
 export async function run({ smoke }: ScenarioOptions): Promise<ScenarioRow[]> {
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  await using cluster = await BenchCluster.start(1, ["--exit-with-parent"]);
   const { directory } = cluster;
   const url = cluster.nodes[0]?.url ?? "";
   const walraft = (command: string, ...args: string[]) =>

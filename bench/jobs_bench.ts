@@ -5,7 +5,7 @@
  *     deno run -A bench/jobs_bench.ts [jobs]
  */
 import { connect, type Database } from "../net/client/mod.ts";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { cpuMs } from "./usage.ts";
 
 const WORKERS = 8;
@@ -13,7 +13,7 @@ const WAITING = 200;
 const PER_CALL = 1_000;
 const jobs = Number(Deno.args[0] ?? 4_000);
 
-await using cluster = await ProcessCluster.start(3);
+await using cluster = await BenchCluster.start(3);
 const urls = cluster.nodes.map(({ url }) => url);
 const open = (): Database => connect(urls).database("main");
 const clients = Array.from({ length: WORKERS }, open);

@@ -1,5 +1,6 @@
 /** Idle resource use, startup time and failover time. */
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { processMemory } from "./process_memory.ts";
 import { cpuMs } from "./usage.ts";
@@ -27,7 +28,7 @@ const WAIT_MS_MAX = 60_000;
 const SETTLE_MS = 2_000;
 
 export async function measureLifecycle(options: LifecycleOptions): Promise<Lifecycle> {
-  await using cluster = await ProcessCluster.start(3, NODE_FLAGS);
+  await using cluster = await BenchCluster.start(3, NODE_FLAGS);
   const leader = await cluster.leader();
   await leader.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)");
   await leader.execute("INSERT INTO t VALUES (1, 0)");

@@ -10,7 +10,8 @@
  * missing databases.
  */
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { LatencyHistogram } from "./http_load.ts";
 import { processMemory, processSeconds } from "./process_memory.ts";
 import { delaysOf } from "./turns_bench.ts";
@@ -55,7 +56,7 @@ const FILL = [{ sql: "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v TE
 export async function* benchManyDatabases(options: ManyBenchOptions): AsyncGenerator<[Step, Figures]> {
   const { kept, flags = [], steps = Object.keys(STEPS) as Step[] } = options;
   const folder = kept?.folder ?? await Deno.makeTempDir({ prefix: "walraft-bench-" });
-  const cluster = new ProcessCluster(folder, ["--log-level", "error", "--exit-with-parent", ...flags]);
+  const cluster = new BenchCluster(folder, ["--log-level", "error", "--exit-with-parent", ...flags]);
   try {
     for (let i = 0; i < 3; i++) addNode(cluster, options).start();
     for (const node of cluster.nodes) await ready(node);

@@ -6,7 +6,8 @@
  *   deno run -A bench/memory_budget_bench.ts [--mib 512] [--databases 1000] [--seconds 30] [--nodes 1]
  */
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { childProcessIds, fileBackedBytes, processMemory } from "./process_memory.ts";
 
 const MIB = 1024 * 1024;
@@ -106,7 +107,7 @@ if (import.meta.main) {
     "0",
     ...(values.unlimited ? [] : ["--memory", `${values.mib}MiB`]),
   ];
-  await using cluster = await ProcessCluster.start(Number(values.nodes), flags);
+  await using cluster = await BenchCluster.start(Number(values.nodes), flags);
   const leader = await cluster.leader();
   let peak = { resident: 0, anonymous: 0, children: [] as number[] };
   let anonymousMax = 0;

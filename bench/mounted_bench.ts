@@ -8,8 +8,8 @@
  * call.
  */
 import { MountedSqlite } from "../tests/grpsqlite/mounted_sqlite.ts";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../tests/support/seeded_random.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 
 const ROWS = 20_000;
 const VERSION = 2;
@@ -29,7 +29,7 @@ async function measure(name: string, mounted: MountedSqlite, statements: readonl
 }
 
 async function measureMounted(count: number): Promise<void> {
-  await using cluster = await ProcessCluster.serving("pages");
+  await using cluster = await BenchCluster.serving("pages");
   const random = new SeededRandom(1);
   for (const node of [await cluster.leader(), (await cluster.followers())[0]!]) {
     const where = node === await cluster.leader() ? "leader" : "follower";

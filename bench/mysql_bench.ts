@@ -5,8 +5,8 @@
  *     deno run -A bench/mysql_bench.ts [seconds]
  */
 import { Command } from "../net/protocols/mysql/packets/protocol.ts";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { PacketClient } from "../tests/mysql/packet_client.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { prepareRequest, runLoad } from "./http_load.ts";
 
 const CONNECTIONS = 16;
@@ -20,7 +20,7 @@ const SELECT = "SELECT id, name FROM person WHERE id = 4711";
 const PACKETS = { [SELECT]: 6, [INSERT]: 1 };
 
 const durationMs = Number(Deno.args[0] ?? 3) * 1_000;
-await using cluster = await ProcessCluster.serving("mysql", 1);
+await using cluster = await BenchCluster.serving("mysql", 1);
 const [node] = cluster.nodes;
 const port = node!.protocolPort;
 const setUp = await PacketClient.connect(port);

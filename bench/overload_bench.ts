@@ -9,7 +9,8 @@
  *   deno run -A bench/overload_bench.ts [--busy 16] [--seconds 30] [--before PATH]
  */
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { childProcessIds, processSeconds } from "./process_memory.ts";
 import { markdownTable } from "./report.ts";
 import { ServerProcesses } from "./server_processes.ts";
@@ -48,7 +49,7 @@ export async function benchOverload(
   seconds: number,
   program?: string,
 ): Promise<OverloadResult> {
-  await using cluster = await ProcessCluster.start(
+  await using cluster = await BenchCluster.start(
     1,
     ["--exit-with-parent", "--log-level", "error"],
     program,

@@ -8,7 +8,8 @@
 import { parseArgs } from "node:util";
 import { connect, type Database, sql } from "../net/client/mod.ts";
 import { bundleModule } from "../net/cli/procedures/bundle_module.ts";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { processSeconds } from "./process_memory.ts";
 import { markdownTable } from "./report.ts";
 import type shop from "./shop_module.ts";
@@ -48,7 +49,7 @@ export async function benchProcedures(
   rounds: number,
   seconds: number,
 ): Promise<readonly { readonly [way in Way]: Cost }[]> {
-  await using cluster = await ProcessCluster.start(3, ["--log-level", "error"]);
+  await using cluster = await BenchCluster.start(3, ["--log-level", "error"]);
   const [node] = cluster.nodes as [NodeProcess];
   const db = connect(node.url, { database: "main" });
   const module = {

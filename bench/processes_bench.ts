@@ -7,7 +7,8 @@
  *     [--connections 64,1] [--rounds 5] [--seconds 2] [--warmup 3] [--cores 8] [--rqlite PATH] [--smoke]
  */
 import { parseArgs } from "node:util";
-import { eventually, ProcessCluster, STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
+import { eventually, STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { NODE_FLAGS, prepareTables, SIZES } from "./cluster_lines.ts";
 import { LoadClient } from "./load_client.ts";
 import { describeMachine, machineText } from "./machine.ts";
@@ -64,7 +65,7 @@ async function openWalraft(
 ): Promise<System> {
   const flags = [...NODE_FLAGS, "--exit-with-parent", `--processes=${count}`];
   if (isSmoke) flags.push(STABLE_LEADER);
-  const cluster = stack.use(await ProcessCluster.start(NODES, flags));
+  const cluster = stack.use(await BenchCluster.start(NODES, flags));
   await prepareTables(await cluster.leader(), rows);
   const all = workloads({ ...SIZES, rows });
   return {

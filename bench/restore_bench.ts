@@ -9,10 +9,11 @@ import { strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { ArchiveSource } from "../net/cli/backup/archive/archive_source.ts";
 import { restore } from "../tests/archive/restore_command.ts";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { capturedContext } from "../tests/support/captured_context.ts";
 import { isLitestreamMissing, litestream } from "../tests/support/litestream.ts";
 import { isMinioMissing, Minio } from "../tests/support/minio.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { whole } from "./report.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 
@@ -41,7 +42,7 @@ export async function run(
   // The modules that detect these programs print a notice if one is missing.
   if (isLitestreamMissing) return [];
   using minio = isMinioMissing ? undefined : await Minio.start();
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  await using cluster = await BenchCluster.start(1, ["--exit-with-parent"]);
   const local = `file://${cluster.directory}/archive/shop`;
   const archives: Archive[] = [{ name: "a directory", url: local, replica: local, environment: {} }];
   if (minio !== undefined) {

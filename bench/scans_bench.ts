@@ -8,7 +8,8 @@ import { deepStrictEqual } from "node:assert/strict";
 import process from "node:process";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { childProcessIds, processSeconds } from "./process_memory.ts";
 import { whole } from "./report.ts";
 import { postToRqlite, startRqlite } from "./rqlite_baseline.ts";
@@ -105,7 +106,7 @@ class Walraft implements System {
 async function startWalraft(name: string, program?: string): Promise<Walraft> {
   return new Walraft(
     name,
-    await ProcessCluster.start(1, ["--exit-with-parent", "--log-level", "error"], program),
+    await BenchCluster.start(1, ["--exit-with-parent", "--log-level", "error"], program),
   );
 }
 

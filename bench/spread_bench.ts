@@ -6,8 +6,9 @@
  */
 import { parseArgs } from "node:util";
 import { bundleModule } from "../net/cli/procedures/bundle_module.ts";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../tests/support/seeded_random.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { prepareRequest, runLoad } from "./http_load.ts";
 import { processSeconds } from "./process_memory.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
@@ -132,7 +133,7 @@ async function measure(
 
 export async function run(options: ScenarioOptions, only = /./): Promise<ScenarioRow[]> {
   const counts = options.smoke ? [3, 10] : [300, 1_000];
-  await using cluster = await ProcessCluster.start(1, ["--log-level", "error"]);
+  await using cluster = await BenchCluster.start(1, ["--log-level", "error"]);
   const node = await cluster.leader();
   await createDatabases(node, Math.max(...counts));
   const rows: ScenarioRow[] = [];

@@ -3,7 +3,8 @@
  * stage counters. The second profiles all of the leader's threads and groups the samples by stage. The runs
  * are separate because profiling slows everything down. Disk sync time is measured on its own.
  */
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { NODE_FLAGS, prepareTables } from "./cluster_lines.ts";
 import { type FunctionTime, hottestFunctions, type Stage, STAGES, timeByStage } from "./cpu_profile.ts";
 import { InspectedNode } from "./inspected_node.ts";
@@ -56,7 +57,7 @@ const HOTTEST = 12;
 
 export async function profileStages(options: ProfileOptions): Promise<StageProfile[]> {
   const syncMs = medianSyncMs(SYNCS);
-  await using cluster = await ProcessCluster.start(3, NODE_FLAGS);
+  await using cluster = await BenchCluster.start(3, NODE_FLAGS);
   const index = await prepareTables(await cluster.leader(), options.sizes.rows);
   await using inspected = await InspectedNode.replace(cluster, cluster.nodes[2] as NodeProcess);
   await using client = new LoadClient();

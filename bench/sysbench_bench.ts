@@ -6,9 +6,9 @@
  *         [--walraft-only] [--first-port PORT] [--smoke]
  */
 import { parseArgs } from "node:util";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { PacketClient } from "../tests/mysql/packet_client.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { isGaleraInstalled, startGalera } from "./galera_cluster.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 import { isOnPath, ServerProcesses } from "./server_processes.ts";
@@ -80,7 +80,7 @@ function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement)
 
 async function measureWalraft(options: SysbenchOptions): Promise<Measurement[]> {
   // On a busy machine, the default timeout can cause an election that leaves sysbench connected to a follower.
-  await using cluster = await ProcessCluster.empty(["--exit-with-parent", "--election-timeout", "5s"]);
+  await using cluster = await BenchCluster.empty(["--exit-with-parent", "--election-timeout", "5s"]);
   for (let i = 0; i < 3; i++) {
     const node = cluster.addNode();
     node.httpPort = options.takePorts(3);

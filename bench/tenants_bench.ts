@@ -6,7 +6,8 @@
  *   deno run -A bench/tenants_bench.ts [--databases 30] [--seconds 3] [--before PATH]
  */
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { LatencyHistogram } from "./http_load.ts";
 import { markdownTable } from "./report.ts";
 import { versionsOf } from "./versions.ts";
@@ -35,7 +36,7 @@ export async function benchTenants(
   seconds: number,
   program?: string,
 ): Promise<{ alone: TenantsResult; beside: TenantsResult }> {
-  await using cluster = await ProcessCluster.start(1, ["--log-level", "error"], program);
+  await using cluster = await BenchCluster.start(1, ["--log-level", "error"], program);
   const [node] = cluster.nodes as [NodeProcess];
   const names = Array.from({ length: databases }, (_, i) => `tenant-${i}`);
   for (const name of [...names, "writes", "asks"]) {

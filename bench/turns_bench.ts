@@ -5,7 +5,8 @@
  *   deno task bench:turns [--mebibytes 1024] [--before PATH]
  */
 import { parseArgs } from "node:util";
-import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { markdownTable } from "./report.ts";
 import { versionsOf } from "./versions.ts";
 
@@ -30,7 +31,7 @@ export async function benchTurns(
   program?: string,
 ): Promise<{ filling: Delays; working: Delays }> {
   const flags = ["--log-level", "error", "--retain", "1h", "--log-bytes", `${Math.ceil(mebibytes * 1.4)}MiB`];
-  await using cluster = await ProcessCluster.start(1, flags, program);
+  await using cluster = await BenchCluster.start(1, flags, program);
   const [node] = cluster.nodes as [NodeProcess];
   await node.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v BLOB)");
   await node.execute("CREATE TABLE small (id INTEGER PRIMARY KEY, n INTEGER)");

@@ -9,7 +9,8 @@ import process from "node:process";
 import { DatabaseSync } from "node:sqlite";
 import { parseArgs } from "node:util";
 import { connect } from "../net/client/mod.ts";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import type { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { BenchCluster } from "./bench_cluster.ts";
 import { processSeconds } from "./process_memory.ts";
 import { whole } from "./report.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
@@ -116,7 +117,7 @@ async function measure(searches: readonly Search[], vector: Uint8Array, seconds:
 
 /** @param sqliteVec the path of the extension, such as `vec0.so` from the npm package sqlite-vec-linux-x64 */
 export async function run({ seconds, smoke }: ScenarioOptions, sqliteVec?: string): Promise<ScenarioRow[]> {
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--log-level", "error"]);
+  await using cluster = await BenchCluster.start(1, ["--exit-with-parent", "--log-level", "error"]);
   const path = `${cluster.directory}/vectors.db`;
   const rows = smoke ? SMOKE_ROWS : ROWS;
   fill(path, vectors().drop(1).take(rows));

@@ -1,13 +1,13 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { connect, isWalraftError } from "../../net/client/mod.ts";
-import { ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 import { deployment } from "../support/module_text.ts";
 
 const FIRST = "the-first-admin";
 
 Deno.test("a database token works on every node, over HTTP and libSQL's protocol, until it is revoked", async () => {
-  await using cluster = await ProcessCluster.start(3, ["--token", FIRST, STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(3, ["--token", FIRST]);
   const urls = cluster.nodes.map(({ url }) => url);
   const admin = connect(urls, { token: FIRST });
   await admin.database("shop").execute("CREATE TABLE item (name TEXT)");
@@ -56,7 +56,7 @@ Deno.test("a database token works on every node, over HTTP and libSQL's protocol
 });
 
 Deno.test("a token restricted to one module can call its procedures on every node, and nothing else", async () => {
-  await using cluster = await ProcessCluster.start(3, ["--token", FIRST, STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(3, ["--token", FIRST]);
   const urls = cluster.nodes.map(({ url }) => url);
   const shop = connect(urls, { token: FIRST, database: "shop" });
   await shop.execute("CREATE TABLE item (name TEXT)");

@@ -1,7 +1,7 @@
 /** Tests listing and canceling statements on a real cluster. */
 import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
 import { type ActivityEntry, connect, type Database } from "../../net/client/mod.ts";
-import { eventually, type NodeProcess, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
@@ -23,7 +23,7 @@ async function find(database: Database, kind: ActivityEntry["kind"], state: stri
 }
 
 Deno.test("a blocking transaction can be found and canceled from any node without affecting others", async () => {
-  await using cluster = await ProcessCluster.start(3, ["--slow-ms", "10", STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(3, ["--slow-ms", "10"]);
   const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
   const [one, two, three] = cluster.nodes.map(({ url }) =>
     connect(url, { database: "main", discover: false })

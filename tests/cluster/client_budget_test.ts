@@ -1,7 +1,7 @@
 import { deepStrictEqual, equal, match } from "node:assert/strict";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { packet, PacketClient } from "../mysql/packet_client.ts";
-import { eventually, type JsonResponse, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { eventually, type JsonResponse, ProcessCluster } from "./process_cluster.ts";
 
 const MIB = 1024 * 1024;
 /** This budget allows 8 MiB of requests and 16 MiB of large results. */
@@ -47,7 +47,7 @@ Deno.test("under --memory, a request or result that does not fit gets an error t
 });
 
 Deno.test("a leader counts forwarded requests against its --memory", async () => {
-  await using cluster = await ProcessCluster.start(1, [...BUDGET, STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(1, BUDGET);
   const follower = cluster.addNode();
   follower.extra.splice(follower.extra.indexOf("--memory"), 2);
   follower.start();

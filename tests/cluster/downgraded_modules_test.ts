@@ -4,7 +4,7 @@ import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { connect } from "../../net/client/mod.ts";
 import { temporaryDirectory } from "../archive/restore_command.ts";
 import { RELEASES, writeOlderProgram } from "./older_program.ts";
-import { eventually, PRESENT_PROGRAM, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
 const MODULES = new URL("../formats/modules/", import.meta.url).pathname;
 
@@ -21,7 +21,7 @@ Deno.test("modules that depend on their caller fail closed on a node of release 
 });
 
 async function downgrade(older: string): Promise<void> {
-  await using cluster = await ProcessCluster.start(2, ["--exit-with-parent", "--readers=1", STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(2, ["--exit-with-parent", "--readers=1"]);
   const [current, other] = [cluster.nodes[0]!, cluster.nodes[1]!];
   type Node = typeof current;
   const dbAt = ({ url }: Node) => connect(url, { discover: false, timeoutMs: 60_000 }).database("main");

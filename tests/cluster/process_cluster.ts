@@ -7,10 +7,13 @@ import { freePorts } from "../support/free_ports.ts";
 export const PRESENT_PROGRAM = new URL("../../main.ts", import.meta.url).pathname;
 const CONDITION_MS_MAX = 60_000;
 /**
- * The option for tests that an unplanned election would fail. A busy machine can stall a node for longer than the
- * default timeout. A longer value would slow down the tests whose nodes all join, because they wait for it once.
+ * The election timeout of a `ProcessCluster` whose options set none. A busy machine can stall a node for longer
+ * than the product's default, and the resulting election would fail most tests. A longer value would slow down
+ * every failover.
  */
 export const STABLE_LEADER = "--election-timeout-ms=3000";
+/** The product's default election timeout, for tests that need a prompt failover. */
+export const PRODUCT_ELECTION_TIMEOUT = "--election-timeout-ms=1000";
 
 export interface JsonResponse {
   readonly status: number;
@@ -248,6 +251,9 @@ export class NodeProcess {
 }
 
 export class ProcessCluster {
+  /** The options that are added unless the given options set an election timeout. */
+  protected static readonly defaultTimeout: readonly string[] = [STABLE_LEADER];
+
   readonly directory: string;
   readonly nodes: NodeProcess[] = [];
   /** Environment variables for nodes that are added later. */
@@ -257,7 +263,8 @@ export class ProcessCluster {
 
   constructor(directory: string, extra: readonly string[], program = PRESENT_PROGRAM) {
     this.directory = directory;
-    this.#extra = extra;
+    const setsTimeout = extra.some((option) => option.startsWith("--election-timeout"));
+    this.#extra = setsTimeout ? extra : [...extra, ...new.target.defaultTimeout];
     this.#program = program;
   }
 
@@ -272,7 +279,7 @@ export class ProcessCluster {
     program = PRESENT_PROGRAM,
     environment: Readonly<Record<string, string>> = {},
   ): Promise<ProcessCluster> {
-    const cluster = await ProcessCluster.empty(extra, program);
+    const cluster = await this.empty(extra, program);
     cluster.environment = environment;
     for (let i = 0; i < size; i++) cluster.addNode();
     for (const node of cluster.nodes) node.start();
@@ -282,7 +289,7 @@ export class ProcessCluster {
 
   /** Starts a cluster in which every node also serves the given protocol. */
   static async serving(protocol: string, size = 3, extra: readonly string[] = []): Promise<ProcessCluster> {
-    const cluster = await ProcessCluster.empty(["--exit-with-parent", ...extra]);
+    const cluster = await this.empty(["--exit-with-parent", ...extra]);
     for (let i = 0; i < size; i++) cluster.addNode().listen(protocol);
     for (const node of cluster.nodes) node.start();
     await cluster.ready();
@@ -291,7 +298,7 @@ export class ProcessCluster {
 
   /** Creates a cluster that has a temporary directory and no nodes. */
   static async empty(extra: readonly string[] = [], program = PRESENT_PROGRAM): Promise<ProcessCluster> {
-    return new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), extra, program);
+    return new this(await Deno.makeTempDir({ prefix: "walraft-test-" }), extra, program);
   }
 
   /** Adds a node without starting it. */

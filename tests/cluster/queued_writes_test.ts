@@ -1,7 +1,7 @@
 /** Tests writes that are acknowledged as soon as they are queued, and the lookup of their outcome by key. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
-import { eventually, type NodeProcess, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const FLAGS = ["--exit-with-parent", "--readers=1"];
 const WRITES_MAX = 200;
@@ -52,7 +52,7 @@ Deno.test("across a failover, each queued write commits or is resent, and applie
 });
 
 Deno.test("every node reports a queued write's failure, and invalid queued writes are rejected immediately", async () => {
-  await using cluster = await ProcessCluster.start(2, [...FLAGS, STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(2, FLAGS);
   const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
   await db.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)");
   await db.queue(["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (1)"], { idempotencyKey: "twice" });

@@ -6,9 +6,9 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { connect } from "../../net/client/client.ts";
 import { RELEASES_TO_0_2, writeOlderProgram } from "./older_program.ts";
 import { walraft } from "./run_walraft.ts";
-import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
-const FLAGS = ["--exit-with-parent", "--readers=1", STABLE_LEADER];
+const FLAGS = ["--exit-with-parent", "--readers=1"];
 const EXECUTE = "/v1/databases/main/execute";
 const BATCH = "/v1/databases/main/batch";
 

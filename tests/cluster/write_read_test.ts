@@ -1,8 +1,8 @@
 import { deepStrictEqual, notStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { eventually, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
+import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 Deno.test("every node of three accepts writes and serves reads at every level", async (test) => {
-  await using cluster = await ProcessCluster.start(3, [STABLE_LEADER]);
+  await using cluster = await ProcessCluster.start(3);
   const [first] = cluster.nodes;
   const created = await first!.execute("CREATE TABLE log (id INTEGER PRIMARY KEY, node TEXT, note TEXT)");
   strictEqual(created.status, 200, JSON.stringify(created.body));

@@ -1,97 +1,16 @@
-import { deepStrictEqual, fail, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
-import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
+import { eventually, ProcessCluster } from "./process_cluster.ts";
 import { TcpProxy } from "./tcp_proxy.ts";
-
-interface Tally {
-  readonly acknowledged: Set<string>;
-  readonly refused: Set<string>;
-  readonly unknown: Set<string>;
-}
-
-/** Writes unique values through all nodes until stopped, and records the outcome of each write. */
-class Writers {
-  readonly tally: Tally = { acknowledged: new Set(), refused: new Set(), unknown: new Set() };
-  readonly #running: Promise<void>[] = [];
-  #stopped = false;
-
-  constructor(cluster: ProcessCluster, count: number) {
-    for (let i = 0; i < count; i++) this.#running.push(this.#run(cluster, i));
-  }
-
-  async #run(cluster: ProcessCluster, writer: number): Promise<void> {
-    for (let i = 0; !this.#stopped; i++) {
-      const value = `${writer}-${i}`;
-      const running = cluster.running;
-      const node = running[(writer + i) % running.length] as NodeProcess;
-      try {
-        const { status, body } = await node.request("POST", "/v1/databases/main/execute", {
-          sql: "INSERT INTO t (v) VALUES (?1)",
-          params: [value],
-          timeout_ms: 10_000,
-        });
-        if (status === 200) this.tally.acknowledged.add(value);
-        else if (body.error.may_have_committed) this.tally.unknown.add(value);
-        else this.tally.refused.add(value);
-      } catch {
-        this.tally.unknown.add(value);
-      }
-    }
-  }
-
-  async acknowledgedReaches(count: number): Promise<void> {
-    const target = this.tally.acknowledged.size + count;
-    await eventually(
-      `${count} more writes are acknowledged`,
-      () => Promise.resolve(this.tally.acknowledged.size >= target),
-    );
-  }
-
-  async stop(): Promise<Tally> {
-    this.#stopped = true;
-    await Promise.all(this.#running);
-    return this.tally;
-  }
-}
-
-/**
- * Checks that acknowledged writes exist exactly once, rejected writes are absent, and all nodes have
- * identical bytes.
- */
-async function checkAll(cluster: ProcessCluster, tally: Tally): Promise<void> {
-  const files: Uint8Array[] = [];
-  for (const node of cluster.running) {
-    const read = await node.query("SELECT v, count(*) AS n FROM t GROUP BY v");
-    strictEqual(read.status, 200, JSON.stringify(read.body));
-    const counts = new Map<string, number>(read.body.rows);
-    for (const value of tally.acknowledged) {
-      if (counts.get(value) !== 1) {
-        fail(`${value} was acknowledged; ${node.name} has it ${counts.get(value) ?? 0} times`);
-      }
-    }
-    for (const value of tally.refused) {
-      ok(!counts.has(value), `${value} was rejected, but ${node.name} has it`);
-    }
-    for (const [value, count] of counts) {
-      ok(count === 1, `${value} appears ${count} times`);
-      ok(tally.acknowledged.has(value) || tally.unknown.has(value), `${value} was never written`);
-    }
-    files.push(await node.backup());
-  }
-  for (const file of files) {
-    deepStrictEqual(Buffer.compare(file, files[0]!), 0, "same bytes at the same index");
-  }
-}
+import { checkWrites, Writers, WRITERS_TABLE } from "./writers.ts";
 
 /** How long a node waits for an unresponsive peer. The wait ends early if a new leader replaces that peer. */
 const SILENCE_MS = 5_000;
 
-const CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)";
-
 Deno.test("kill -9 of the leader during concurrent writes loses and duplicates nothing (promises 1, 4, 5)", async () => {
   await using cluster = await ProcessCluster.start(3);
-  await cluster.nodes[0]!.execute(CREATE);
-  const writers = new Writers(cluster, 8);
+  await cluster.nodes[0]!.execute(WRITERS_TABLE);
+  await using writers = new Writers(cluster, 8);
   for (let round = 0; round < 3; round++) {
     await writers.acknowledgedReaches(200);
     const leader = await cluster.leader();
@@ -102,12 +21,12 @@ Deno.test("kill -9 of the leader during concurrent writes loses and duplicates n
   }
   const tally = await writers.stop();
   ok(tally.acknowledged.size > 1_000);
-  await checkAll(cluster, tally);
+  await checkWrites(cluster, tally);
 });
 
 Deno.test("when the leader hangs, retryable writes succeed before its connections time out", async () => {
   await using cluster = await ProcessCluster.start(3);
-  await cluster.nodes[0]!.execute(CREATE);
+  await cluster.nodes[0]!.execute(WRITERS_TABLE);
   const database = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
   await database.execute("INSERT INTO t (v) VALUES ('before')");
   const leader = await cluster.leader();
@@ -131,24 +50,24 @@ Deno.test("when the leader hangs, retryable writes succeed before its connection
 
 Deno.test("acknowledged writes survive a simultaneous kill -9 of all nodes (promise 1)", async () => {
   await using cluster = await ProcessCluster.start(3);
-  await cluster.nodes[0]!.execute(CREATE);
-  const writers = new Writers(cluster, 8);
+  await cluster.nodes[0]!.execute(WRITERS_TABLE);
+  await using writers = new Writers(cluster, 8);
   await writers.acknowledgedReaches(500);
   const stopped = writers.stop();
   await Promise.all(cluster.nodes.map((node) => node.kill()));
   const tally = await stopped;
   for (const node of cluster.nodes) node.start();
   await cluster.ready();
-  await checkAll(cluster, tally);
+  await checkWrites(cluster, tally);
 });
 
 Deno.test("a follower catches up after missing a thousand entries", async () => {
   await using cluster = await ProcessCluster.start(3);
-  await cluster.nodes[0]!.execute(CREATE);
+  await cluster.nodes[0]!.execute(WRITERS_TABLE);
   const [away] = await cluster.followers();
   await away!.kill();
   const before = (await (await cluster.leader()).request("GET", "/v1/cluster")).body.tip;
-  const writers = new Writers(cluster, 2);
+  await using writers = new Writers(cluster, 2);
   await eventually(
     "1,000 entries are in the log",
     async () => (await (await cluster.leader()).request("GET", "/v1/cluster")).body.tip >= before + 1_000,
@@ -156,19 +75,19 @@ Deno.test("a follower catches up after missing a thousand entries", async () => 
   const tally = await writers.stop();
   away!.start();
   await cluster.ready();
-  await checkAll(cluster, tally);
+  await checkWrites(cluster, tally);
 });
 
 Deno.test("five nodes tolerate two failures, and reject writes and linearizable reads after three", async () => {
   await using cluster = await ProcessCluster.start(5);
-  await cluster.nodes[0]!.execute(CREATE);
-  const writers = new Writers(cluster, 4);
+  await cluster.nodes[0]!.execute(WRITERS_TABLE);
+  await using writers = new Writers(cluster, 4);
   await writers.acknowledgedReaches(100);
   await (await cluster.leader()).kill();
   await (await cluster.followers())[0]!.kill();
   await writers.acknowledgedReaches(100);
   const tally = await writers.stop();
-  await checkAll(cluster, tally);
+  await checkWrites(cluster, tally);
 
   const [third, ...rest] = cluster.running;
   await third!.kill();
@@ -198,8 +117,8 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
   }
   try {
     await cluster.ready();
-    await cluster.nodes[0]!.execute(CREATE);
-    const writers = new Writers(cluster, 6);
+    await cluster.nodes[0]!.execute(WRITERS_TABLE);
+    await using writers = new Writers(cluster, 6);
     await writers.acknowledgedReaches(100);
     const leader = await cluster.leader();
     // The leader can still connect to the other nodes, but they cannot connect to the leader. This one-way
@@ -224,7 +143,7 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     );
     await cluster.ready();
     const tally = await writers.stop();
-    await checkAll(cluster, tally);
+    await checkWrites(cluster, tally);
   } finally {
     for (const proxy of proxies) proxy.close();
   }

@@ -23,29 +23,33 @@ import type {
 } from "./call_types.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
 
+/**
+ * The method names for a write. They share one handler. Each later name exists so that an
+ * older leader, which does not know the name, rejects the write instead of running it incorrectly.
+ */
+export const WRITE_METHODS = [
+  "write",
+  // Uses a protocol-specific response format or carries client state. Version 0.1 would execute the write
+  // differently or never respond.
+  "write_for_protocol",
+  // Runs a batch with foreign keys off and then checks for violations, which version 0.1 would skip, or uses
+  // a response format that would crash the SQLite instance in version 0.1.
+  "write_since_0_2",
+  // Is a dry run, which versions before 0.3 would commit.
+  "write_since_0_3",
+  // Has `mustExist`, which older nodes would ignore.
+  "write_existing",
+] as const;
+
+export type WriteMethod = typeof WRITE_METHODS[number];
+
+type WriteMethods = Record<
+  WriteMethod,
+  { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse }
+>;
+
 /** The request and response types of each method. Every call also carries its remaining timeout. */
-export interface GroupMethods {
-  write: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
-  /**
-   * A write that uses a protocol-specific response format or carries client state. Version 0.1 would execute
-   * such a write differently or never respond. It does not know this method name, so it rejects the write
-   * instead.
-   */
-  write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
-  /**
-   * A write that needs either of two features from version 0.2. The first feature runs a batch with foreign
-   * keys off and then checks for violations; version 0.1 would skip the check. The second is a new response
-   * format, which would crash the SQLite instance in version 0.1. Version 0.1 does not know this method name,
-   * so it rejects the write instead.
-   */
-  write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
-  /**
-   * A write with an option added in version 0.3 (dry run). Older versions must reject it rather than ignore
-   * the option.
-   */
-  write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
-  /** A write with `mustExist`, which older nodes would ignore. */
-  write_existing: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
+export interface GroupMethods extends WriteMethods {
   create_database: {
     request: { name: string; mustBeNew: boolean };
     response: { index: LogIndex; created: boolean };

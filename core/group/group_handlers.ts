@@ -6,7 +6,7 @@ import { decodeMembership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
 import type { Driver } from "./driver.ts";
 import type { Group } from "./group.ts";
-import type { GroupHandlers } from "./group_calls.ts";
+import { type GroupHandlers, WRITE_METHODS, type WriteMethod } from "./group_calls.ts";
 import { readEntry, readPage } from "./health/repair.ts";
 import { describeWithHistory } from "./reads/read_path.ts";
 
@@ -19,11 +19,7 @@ export function groupHandlers(group: Group): GroupHandlers {
   const write: GroupHandlers["write"] = (request, timeoutMs, from) =>
     writes.write({ ...request, timeoutMs }, until(timeoutMs), from.id !== nodeId);
   return {
-    write,
-    write_for_protocol: write,
-    write_since_0_2: write,
-    write_since_0_3: write,
-    write_existing: write,
+    ...Object.fromEntries(WRITE_METHODS.map((method) => [method, write])) as Pick<GroupHandlers, WriteMethod>,
     create_database: (request, timeoutMs) =>
       catalog.create(request.name, request.mustBeNew, until(timeoutMs)),
     drop_database: (request, timeoutMs) => group.retirement.drop(request, until(timeoutMs)),

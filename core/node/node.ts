@@ -7,6 +7,7 @@ import { crc32 } from "../codec/crc32.ts";
 import { requireValidName } from "../group/database_name.ts";
 import { markingUndone } from "../group/final_call.ts";
 import type { Group } from "../group/group.ts";
+import type { WriteMethod } from "../group/group_calls.ts";
 import { watchStopped } from "../group/reads/database_watches.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
@@ -101,13 +102,7 @@ const PROTOCOL_FORMATS_0_1: ReadonlySet<string> = new Set([
  */
 function writeMethod(
   { client, format, isDry, isQueued, mustExist }: WriteRequest,
-):
-  | "write_queued"
-  | "write_existing"
-  | "write"
-  | "write_for_protocol"
-  | "write_since_0_2"
-  | "write_since_0_3" {
+): WriteMethod | "write_queued" {
   if (isQueued === true) return "write_queued";
   if (mustExist === true) return "write_existing";
   if (isDry === true) return "write_since_0_3";

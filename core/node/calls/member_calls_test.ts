@@ -3,7 +3,19 @@ import { NodeError } from "../../base/errors.ts";
 import type { Role } from "../../raft/output.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { MemberCalls, RemoteCalls } from "./member_calls.ts";
-import { encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
+import { encodeRequest, type PeerHandlers, type PeerMethod, servePeerCall } from "./peer_calls.ts";
+
+/** Every write method. Type checking fails if one is missing. */
+const WRITES = Object.keys(
+  {
+    write: true,
+    write_for_protocol: true,
+    write_since_0_2: true,
+    write_since_0_3: true,
+    write_existing: true,
+    write_queued: true,
+  } satisfies Record<Extract<PeerMethod, `write${string}`>, true>,
+);
 
 /** Requests a leadership transfer. The fake handlers respond with the id of the node that was called. */
 class Bench {
@@ -51,7 +63,8 @@ class Bench {
 
 function respondWith(leaderId: number): PeerHandlers {
   const respond = () => Promise.resolve({ leaderId });
-  return { transfer: respond, write: respond, snapshot_pages: respond } as unknown as PeerHandlers;
+  const methods = ["transfer", "snapshot_pages", ...WRITES];
+  return Object.fromEntries(methods.map((method) => [method, respond])) as unknown as PeerHandlers;
 }
 
 Deno.test("MemberCalls.atLeader() runs locally on the leader and forwards from a follower", async () => {
@@ -190,11 +203,13 @@ Deno.test("MemberCalls.serve() rejects only large client requests when the reque
       digests: new Uint8Array(bytes),
     }, 1);
   requestBudget.bytes = requestBudget.bytesMax;
-  await rejects(calls.serve({ id: 2 }, "write", bodyOf(100_000)), {
-    code: "queue_full",
-    message: /--memory/,
-  });
-  await calls.serve({ id: 2 }, "write", bodyOf(100));
+  for (const method of WRITES) {
+    await rejects(calls.serve({ id: 2 }, method, bodyOf(100_000)), {
+      code: "queue_full",
+      message: /--memory/,
+    }, method);
+    await calls.serve({ id: 2 }, method, bodyOf(100));
+  }
   await calls.serve({ id: 2 }, "snapshot_pages", bodyOf(100_000));
   strictEqual(requestBudget.bytes, requestBudget.bytesMax);
 });

@@ -13,9 +13,9 @@ import {
   type WireValue,
   writeEndMarker,
   writeRow,
-} from "../net/protocols/dqlite/tuple/tuple.ts";
-import { TupleReader } from "../net/protocols/dqlite/tuple/tuple_reader.ts";
-import { TupleWriter } from "../net/protocols/dqlite/tuple/tuple_writer.ts";
+} from "../net/common/dqlite/tuple/tuple.ts";
+import { TupleReader } from "../net/common/dqlite/tuple/tuple_reader.ts";
+import { TupleWriter } from "../net/common/dqlite/tuple/tuple_writer.ts";
 
 /** Approximate number of rows in one chunk of a large result. */
 const ROWS = 100;

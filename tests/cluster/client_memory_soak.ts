@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { ok } from "node:assert/strict";
 import { LIMITS } from "../../core/base/limits.ts";
-import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import { tupleOf } from "../../net/common/dqlite/parameters.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { GrpcClient } from "../grpsqlite/grpc_client.ts";

@@ -1,7 +1,7 @@
 /** Tests walraft's call extension at the message level, using a raw protocol client. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import type { CallStatement, ReadRequest, WriteRequest } from "../../net/protocols/dqlite/call.ts";
-import { type Parameter, tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import type { CallStatement, ReadRequest, WriteRequest } from "../../net/common/dqlite/call.ts";
+import { type Parameter, tupleOf } from "../../net/common/dqlite/parameters.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 

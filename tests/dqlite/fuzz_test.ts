@@ -1,12 +1,12 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { LIMITS } from "../../core/base/limits.ts";
-import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
-import { type Request, RequestType } from "../../net/protocols/dqlite/request.ts";
-import { ResponseType } from "../../net/protocols/dqlite/response.ts";
-import { decodeResponse } from "../../net/protocols/dqlite/response_codec.ts";
-import { writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
-import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
+import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import { type Request, RequestType } from "../../net/common/dqlite/request.ts";
+import { ResponseType } from "../../net/common/dqlite/response.ts";
+import { decodeResponse } from "../../net/common/dqlite/response_codec.ts";
+import { writeRequest } from "../../net/common/dqlite/request_codec.ts";
+import { TupleWriter } from "../../net/common/dqlite/tuple/tuple_writer.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { WireClient } from "./wire_client.ts";

@@ -1,9 +1,9 @@
 /** Tests the dqlite responses of inline queries, which run on the main thread instead of in an executor. */
 import { deepStrictEqual, fail, ok, strictEqual } from "node:assert/strict";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
-import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
-import type { Request } from "../../net/protocols/dqlite/request.ts";
-import { ResponseType } from "../../net/protocols/dqlite/response.ts";
+import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import type { Request } from "../../net/common/dqlite/request.ts";
+import { ResponseType } from "../../net/common/dqlite/response.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 

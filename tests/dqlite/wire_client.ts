@@ -1,15 +1,15 @@
 /** A raw dqlite client that sends exactly the messages that a test specifies. */
 import { fail } from "node:assert/strict";
-import { FrameReader } from "../../net/protocols/dqlite/frame_reader.ts";
-import type { Frame } from "../../net/protocols/dqlite/frame.ts";
-import { encodeHandshake, type ProtocolVersion } from "../../net/protocols/dqlite/handshake.ts";
-import { type Parameter, tupleOf } from "../../net/protocols/dqlite/parameters.ts";
-import type { Request } from "../../net/protocols/dqlite/request.ts";
-import { writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
-import type { Response, ResponseKind } from "../../net/protocols/dqlite/response.ts";
-import { decodeResponse } from "../../net/protocols/dqlite/response_codec.ts";
-import type { Tuple } from "../../net/protocols/dqlite/tuple/tuple.ts";
-import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
+import { FrameReader } from "../../net/common/dqlite/frame_reader.ts";
+import type { Frame } from "../../net/common/dqlite/frame.ts";
+import { encodeHandshake, type ProtocolVersion } from "../../net/common/dqlite/handshake.ts";
+import { type Parameter, tupleOf } from "../../net/common/dqlite/parameters.ts";
+import type { Request } from "../../net/common/dqlite/request.ts";
+import { writeRequest } from "../../net/common/dqlite/request_codec.ts";
+import type { Response, ResponseKind } from "../../net/common/dqlite/response.ts";
+import { decodeResponse } from "../../net/common/dqlite/response_codec.ts";
+import type { Tuple } from "../../net/common/dqlite/tuple/tuple.ts";
+import { TupleWriter } from "../../net/common/dqlite/tuple/tuple_writer.ts";
 
 type ResponseOf<K extends ResponseKind> = Extract<Response, { kind: K }>;
 

@@ -6,7 +6,7 @@ import type { SqlDatabase } from "../../net/client/database.ts";
 import { sql } from "../../net/client/values/sql_tag.ts";
 import { isWalraftError } from "../../net/client/walraft_error.ts";
 import { WireDatabase, type WireOptions } from "../../net/client/wire/wire_database.ts";
-import { ResponseType } from "../../net/protocols/dqlite/response.ts";
+import { ResponseType } from "../../net/common/dqlite/response.ts";
 import { createApp } from "../../net/server/http/app.ts";
 import { HttpMetrics } from "../../net/server/http/metrics.ts";
 import { HttpServer } from "../../net/server/http/server.ts";

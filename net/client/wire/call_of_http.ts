@@ -11,11 +11,11 @@ import type {
   ErrorResponse,
   HeadResponse,
   Outcome,
-} from "../../protocols/dqlite/call.ts";
-import type { Failure } from "../../protocols/dqlite/failure.ts";
-import { FailureCode, isRetriedByClients } from "../../protocols/dqlite/failure_codes.ts";
-import { type Parameter, tupleOf } from "../../protocols/dqlite/parameters.ts";
-import type { Response as Message } from "../../protocols/dqlite/response.ts";
+} from "../../common/dqlite/call.ts";
+import type { Failure } from "../../common/dqlite/failure.ts";
+import { FailureCode, isRetriedByClients } from "../../common/dqlite/failure_codes.ts";
+import { type Parameter, tupleOf } from "../../common/dqlite/parameters.ts";
+import type { Response as Message } from "../../common/dqlite/response.ts";
 
 /** A request body from the HTTP client. See `net/server/api/schemas.ts`. */
 interface Body {

@@ -1,11 +1,11 @@
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
-import { FrameReader } from "../../protocols/dqlite/frame_reader.ts";
-import { encodeHandshake } from "../../protocols/dqlite/handshake.ts";
-import type { Request } from "../../protocols/dqlite/request.ts";
-import { writeRequest } from "../../protocols/dqlite/request_codec.ts";
-import type { Response as Result } from "../../protocols/dqlite/response.ts";
-import { decodeResponse } from "../../protocols/dqlite/response_codec.ts";
-import { TupleWriter } from "../../protocols/dqlite/tuple/tuple_writer.ts";
+import { FrameReader } from "../../common/dqlite/frame_reader.ts";
+import { encodeHandshake } from "../../common/dqlite/handshake.ts";
+import type { Request } from "../../common/dqlite/request.ts";
+import { writeRequest } from "../../common/dqlite/request_codec.ts";
+import type { Response as Result } from "../../common/dqlite/response.ts";
+import { decodeResponse } from "../../common/dqlite/response_codec.ts";
+import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
 
 /** The socket operations that a connection needs. `Deno.Conn` implements it. */
 export interface WireSocket {

@@ -13,12 +13,12 @@ import {
   type HelloRequest,
   type ReadRequest,
   type WriteRequest,
-} from "./call.ts";
-import { FailureError } from "./failure.ts";
-import { FAILURE } from "./failure_codes.ts";
-import { parametersOf } from "./parameters.ts";
-import { writeResponse } from "./response_codec.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
+} from "../../common/dqlite/call.ts";
+import { FailureError } from "../../common/dqlite/failure.ts";
+import { FAILURE } from "../../common/dqlite/failure_codes.ts";
+import { parametersOf } from "../../common/dqlite/parameters.ts";
+import { writeResponse } from "../../common/dqlite/response_codec.ts";
+import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
 
 const RESPONSE = { format: "dqlite_call", rowShape: "arrays" } as const;
 

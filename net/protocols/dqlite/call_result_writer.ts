@@ -1,10 +1,10 @@
 import type { ResultColumn, ResultWriter } from "../../../core/sql/results/result_writer.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { DqliteResultWriter } from "./result_writer.ts";
-import { writeOutcomeOf } from "./call_codec.ts";
-import { beginFrame, endFrame } from "./frame.ts";
-import { ResponseType } from "./response.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
+import { writeOutcomeOf } from "../../common/dqlite/call_codec.ts";
+import { beginFrame, endFrame } from "../../common/dqlite/frame.ts";
+import { ResponseType } from "../../common/dqlite/response.ts";
+import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
 
 /**
  * Encodes the response to a call. Each statement produces one outcome. If the statement has result columns,

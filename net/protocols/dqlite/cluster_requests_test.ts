@@ -3,10 +3,10 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { Result } from "./result.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
-import { FailureError } from "./failure.ts";
-import { failureOf } from "./failure_codes.ts";
-import { Role } from "./request.ts";
-import type { Response } from "./response.ts";
+import { FailureError } from "../../common/dqlite/failure.ts";
+import { failureOf } from "../../common/dqlite/failure_codes.ts";
+import { Role } from "../../common/dqlite/request.ts";
+import type { Response } from "../../common/dqlite/response.ts";
 
 class Wire {
   readonly cluster = new NodeCluster(1);

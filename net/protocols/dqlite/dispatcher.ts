@@ -4,10 +4,10 @@ import type { ClientMemory } from "../../server/service/client_memory.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
 import { CallRequests } from "./call_requests.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
-import { FailureError } from "./failure.ts";
-import { FAILURE } from "./failure_codes.ts";
-import type { ProtocolVersion } from "./handshake.ts";
-import type { Request } from "./request.ts";
+import { FailureError } from "../../common/dqlite/failure.ts";
+import { FAILURE } from "../../common/dqlite/failure_codes.ts";
+import type { ProtocolVersion } from "../../common/dqlite/handshake.ts";
+import type { Request } from "../../common/dqlite/request.ts";
 import { SqlRequests } from "./sql_requests.ts";
 
 /** The value that dqlite sends. Clients ignore it. */

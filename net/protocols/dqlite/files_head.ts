@@ -1,7 +1,7 @@
 import { assert } from "../../../core/base/assert.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
-import { FRAME_HEAD_BYTES, writeHead } from "./frame.ts";
-import { ResponseType } from "./response.ts";
+import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
+import { FRAME_HEAD_BYTES, writeHead } from "../../common/dqlite/frame.ts";
+import { ResponseType } from "../../common/dqlite/response.ts";
 
 export interface FileSize {
   readonly name: string;

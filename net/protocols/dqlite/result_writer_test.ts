@@ -1,10 +1,10 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { addValues, encodeRows, plainColumns } from "../../../tests/support/encode_rows.ts";
-import { ValueType } from "./tuple/tuple.ts";
-import { FrameReader } from "./frame_reader.ts";
-import { tupleOf } from "./parameters.ts";
-import type { RowsResponse } from "./response.ts";
-import { decodeResponse } from "./response_codec.ts";
+import { ValueType } from "../../common/dqlite/tuple/tuple.ts";
+import { FrameReader } from "../../common/dqlite/frame_reader.ts";
+import { tupleOf } from "../../common/dqlite/parameters.ts";
+import type { RowsResponse } from "../../common/dqlite/response.ts";
+import { decodeResponse } from "../../common/dqlite/response_codec.ts";
 import { DqliteResultWriter } from "./result_writer.ts";
 
 function decodePart(part: Uint8Array): RowsResponse {

@@ -11,7 +11,7 @@ import { MessageStream, type MessageStreamLimits, STREAM_LIMITS } from "../../co
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { ADDRESS_NAME } from "./cluster_requests.ts";
 import { DqliteConnection, type DqliteConnectionDeps } from "./connection.ts";
-import { FrameReader } from "./frame_reader.ts";
+import { FrameReader } from "../../common/dqlite/frame_reader.ts";
 
 type ServerLimits = MessageStreamLimits & { readonly connectionCountMax: number };
 

@@ -4,14 +4,14 @@ import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter, StatementOutcome } from "../../../core/sql/values.ts";
-import type { Tuple } from "./tuple/tuple.ts";
+import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
 import { Session } from "../../server/service/session.ts";
 import { UNNAMED_COLUMN } from "./result_writer.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
-import { FailureError } from "./failure.ts";
-import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
-import { parametersOf } from "./parameters.ts";
+import { FailureError } from "../../common/dqlite/failure.ts";
+import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "../../common/dqlite/failure_codes.ts";
+import { parametersOf } from "../../common/dqlite/parameters.ts";
 import type {
   ExecRequest,
   ExecSqlRequest,
@@ -21,7 +21,7 @@ import type {
   QueryRequest,
   QuerySqlRequest,
   Unsigned,
-} from "./request.ts";
+} from "../../common/dqlite/request.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
 

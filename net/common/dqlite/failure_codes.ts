@@ -4,7 +4,7 @@
  * if nothing was written.
  */
 import { ERROR_CODES, type ErrorCode, type ErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
-import { MessageError } from "../../common/tcp/message_stream.ts";
+import { MessageError } from "../tcp/message_stream.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { type Failure, FailureError } from "./failure.ts";
 

@@ -1,4 +1,4 @@
-import { FIRST_PLACE, formatPosition, parsePosition } from "../base/change_position.ts";
+import { FIRST_PLACE, formatPosition, parsePosition } from "../sql/changes/change_position.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { SqlPool } from "../executor/pool.ts";

@@ -1,4 +1,4 @@
-import { parsePosition } from "../base/change_position.ts";
+import { parsePosition } from "../sql/changes/change_position.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";

@@ -1,5 +1,5 @@
 /** Serves the change feed on top of history holds, with the help of other nodes if this one lacks the history. */
-import { parsePosition } from "../base/change_position.ts";
+import { parsePosition } from "../sql/changes/change_position.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, NodeId } from "../base/ids.ts";
 import type { Group } from "../group/group.ts";

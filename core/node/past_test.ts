@@ -4,7 +4,7 @@ import { addRows, ArchivingCluster, failStore, TABLE } from "../../tests/support
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { LIMITS } from "../base/limits.ts";
-import { CREATE_QUOTAS } from "../base/quota_table.ts";
+import { CREATE_QUOTAS } from "../service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { RestoreAsOfOptions, RestoreAsOfResponse } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";

@@ -4,7 +4,7 @@ import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
-import { CREATE_QUOTAS } from "../base/quota_table.ts";
+import { CREATE_QUOTAS } from "../service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { Message } from "../raft/message.ts";
 import type { Transaction, TransactionOptions } from "../service/sql.ts";

@@ -6,7 +6,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Member, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { type ErrorCode, NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
-import { CREATE_QUOTAS } from "../base/quota_table.ts";
+import { CREATE_QUOTAS } from "../service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 
 const MIB = 1024 * 1024;

@@ -7,7 +7,7 @@ import {
   FIND_MIGRATIONS,
   inMigration,
   SELECT_MIGRATIONS,
-} from "../../core/base/migration_table.ts";
+} from "../../core/sql/procedures/built_in/migration_table.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
 import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";

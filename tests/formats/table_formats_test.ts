@@ -1,6 +1,6 @@
 /** Golden files for system tables created by released versions, and for the fork report. */
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { SELECT_QUOTAS } from "../../core/base/quota_table.ts";
+import { SELECT_QUOTAS } from "../../core/service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import { FORK_REPORT_PATH, readForkReport, writeForkReport } from "../../core/group/health/fork_report.ts";
 import { Tokens } from "../../net/server/service/tokens.ts";

@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
-import { CREATE_QUOTAS } from "../../core/base/quota_table.ts";
+import { CREATE_QUOTAS } from "../../core/service/quota_table.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import { CALLS_V2, SERVICE_V2 } from "../../net/protocols/grpsqlite/messages_v2.ts";

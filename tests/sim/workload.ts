@@ -1,6 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
-import { ALL_DATABASES, CREATE_QUOTAS } from "../../core/base/quota_table.ts";
+import { ALL_DATABASES, CREATE_QUOTAS } from "../../core/service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { QueryRequest } from "../../core/service/sql.ts";

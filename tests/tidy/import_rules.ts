@@ -5,7 +5,9 @@
 
 const STORAGE = "core/codec/ core/log/ core/pages/";
 const SQL = `${STORAGE} core/sql/`;
-const GROUP = `${SQL} core/raft/ core/executor/ core/archive/ core/group/ type:core/service/`;
+/** The parts of the service contract that a group needs at run time. */
+const CONTRACT = "core/service/quota_table.ts core/service/undone_name.ts";
+const GROUP = `${SQL} core/raft/ core/executor/ core/archive/ core/group/ type:core/service/ ${CONTRACT}`;
 const SERVER = "core/service/ core/sql/ net/common/ net/server/service/ net/server/api/ net/server/http/";
 
 /**

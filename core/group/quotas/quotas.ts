@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
-import { ALL_DATABASES, type QuotaRow, SELECT_QUOTAS } from "../../base/quota_table.ts";
+import { ALL_DATABASES, type QuotaRow, SELECT_QUOTAS } from "../../service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";

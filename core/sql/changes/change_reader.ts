@@ -1,4 +1,4 @@
-import { type ChangePlace, formatPosition, invalidPosition } from "../../base/change_position.ts";
+import { type ChangePlace, formatPosition, invalidPosition } from "./change_position.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";

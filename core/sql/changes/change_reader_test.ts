@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { formatPosition, parsePosition } from "../../base/change_position.ts";
+import { formatPosition, parsePosition } from "./change_position.ts";
 import { ComparedDatabase } from "../diff/compared_database.ts";
 import type { PageSource } from "../page_source.ts";
 import { enginesOf } from "../wasm/load_engine.ts";

@@ -6,7 +6,7 @@
 import { z } from "zod";
 import type { Unsigned64 } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
-import { ALL_DATABASES } from "../../../core/base/quota_table.ts";
+import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import type { AsOf, ReadLevel } from "../../../core/service/sql.ts";
 import type { SqlParameters } from "../../../core/sql/values.ts";
 import {

@@ -1,7 +1,7 @@
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import { ALL_DATABASES } from "../../../core/base/quota_table.ts";
+import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { ReadLevel, Sql } from "../../../core/service/sql.ts";

@@ -4,7 +4,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
-import { CREATE_QUOTAS } from "../../../core/base/quota_table.ts";
+import { CREATE_QUOTAS } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";

@@ -5,7 +5,7 @@ import {
   inMigration,
   type MigrationList,
   migrationList,
-} from "../../../base/migration_table.ts";
+} from "./migration_table.ts";
 import type { ModuleHost, SystemTables, UserStatement } from "./built_in.ts";
 
 const MODULES = "sqlite_walraft_modules";

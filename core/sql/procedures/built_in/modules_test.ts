@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { errorOf, SqlDatabase } from "../../../../tests/support/sql_database.ts";
-import { ADD_MIGRATION, CREATE_MIGRATIONS } from "../../../base/migration_table.ts";
+import { ADD_MIGRATION, CREATE_MIGRATIONS } from "./migration_table.ts";
 import { BUILT_IN } from "./built_in.ts";
 
 const ITEM = "CREATE TABLE item(id INTEGER PRIMARY KEY, stock)";

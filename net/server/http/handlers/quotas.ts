@@ -1,4 +1,4 @@
-import { CREATE_QUOTAS, type QuotaRow, SELECT_QUOTAS } from "../../../../core/base/quota_table.ts";
+import { CREATE_QUOTAS, type QuotaRow, SELECT_QUOTAS } from "../../../../core/service/quota_table.ts";
 import {
   AS_ROWS,
   isNothingSet,

@@ -1,6 +1,6 @@
 /** Positions in a database's change feed. Programs store them, so every released form must stay readable. */
-import { NodeError } from "./errors.ts";
-import type { LogIndex } from "./ids.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex } from "../../base/ids.ts";
 
 /**
  * A place inside the difference between two indexes. It refers to b-tree pages, which are identical on all

@@ -1,4 +1,4 @@
-import type { ErrorDetails } from "./errors.ts";
+import type { ErrorDetails } from "../../../base/errors.ts";
 
 /** The table that records a database's applied migrations. Clients and module deployments both use this table. */
 const TABLE = "applied_migration";

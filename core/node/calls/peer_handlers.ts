@@ -3,7 +3,7 @@ import type { Quarantine } from "../../executor/quarantine.ts";
 import type { Group } from "../../group/group.ts";
 import { groupHandlers, requireLeadership, withCertificate } from "../../group/group_handlers.ts";
 import type { Activities } from "../activities.ts";
-import { readOwnChanges } from "../held_feed.ts";
+import { readOwnChanges } from "../changes/held_feed.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { EmbeddedReplicas } from "../replicas/embedded_replicas.ts";
 import { beganWithFirstRelease } from "../start/first_release.ts";

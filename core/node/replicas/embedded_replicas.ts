@@ -9,7 +9,7 @@ import { presentAsView, presentAsWal } from "../../pages/database_header.ts";
 import type { FramesRequest, FramesResponse, Replicas } from "../../service/replicas.ts";
 import type { MemberCalls } from "../calls/member_calls.ts";
 import { isUnknownCall } from "../calls/peer_calls.ts";
-import { lastChangeAt, viewIndexOf } from "../change_feed.ts";
+import { lastChangeAt, viewIndexOf } from "../changes/change_feed.ts";
 import type { SettingsAccess } from "../settings_access.ts";
 import { advance, GENERATION_FRAMES, isComplete, locate, type Mark } from "./generation.ts";
 import { GenerationStore } from "./generation_store.ts";

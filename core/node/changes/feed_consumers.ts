@@ -1,10 +1,10 @@
-import { parsePosition } from "../sql/changes/change_position.ts";
-import { NodeError } from "../base/errors.ts";
-import type { LogIndex, Milliseconds } from "../base/ids.ts";
-import { LIMITS } from "../base/limits.ts";
-import { RecentMap } from "../base/recent_map.ts";
-import { SETTINGS_DATABASE } from "../base/settings.ts";
-import type { Group } from "../group/group.ts";
+import { parsePosition } from "../../sql/changes/change_position.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { RecentMap } from "../../base/recent_map.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import type { Group } from "../../group/group.ts";
 import {
   advanceConsumer,
   DELETE_RETIRED,
@@ -15,11 +15,11 @@ import {
   renewLease,
   SELECT_CONSUMERS,
   toHold,
-} from "../group/holds/hold_table.ts";
-import { describeDatabase } from "../group/reads/read_path.ts";
-import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
-import type { Consumer } from "../service/consumers.ts";
-import type { SettingsAccess } from "./settings_access.ts";
+} from "../../group/holds/hold_table.ts";
+import { describeDatabase } from "../../group/reads/read_path.ts";
+import type { ChangesRequest, ChangesResponse } from "../../service/changes.ts";
+import type { Consumer } from "../../service/consumers.ts";
+import type { SettingsAccess } from "../settings_access.ts";
 
 type StoredConsumer = Hold & { readonly position: LogIndex };
 

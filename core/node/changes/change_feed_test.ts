@@ -1,14 +1,14 @@
 /** Tests the change feed end to end, through the client and the HTTP API. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import type { Change, ChangesOptions, Database } from "../../net/client/mod.ts";
-import { fetchFrom } from "../../net/embedded/app_fetch.ts";
-import { Changes } from "../../net/server/api/response_schemas.ts";
-import { createApp } from "../../net/server/http/app.ts";
-import { ChangeWaits } from "../../net/server/service/change_waits.ts";
-import { ClientCluster } from "../../tests/support/client_cluster.ts";
-import { NodeCluster } from "../../tests/support/node_cluster.ts";
-import { openAccess } from "../../tests/support/open_access.ts";
-import { LIMITS } from "../base/limits.ts";
+import type { Change, ChangesOptions, Database } from "../../../net/client/mod.ts";
+import { fetchFrom } from "../../../net/embedded/app_fetch.ts";
+import { Changes } from "../../../net/server/api/response_schemas.ts";
+import { createApp } from "../../../net/server/http/app.ts";
+import { ChangeWaits } from "../../../net/server/service/change_waits.ts";
+import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import { LIMITS } from "../../base/limits.ts";
 
 const SCHEMA = ["CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "CREATE TABLE other (a)"];
 

@@ -1,11 +1,11 @@
 /** Serves the change feed on top of history holds, with the help of other nodes if this one lacks the history. */
-import { parsePosition } from "../sql/changes/change_position.ts";
-import { NodeError } from "../base/errors.ts";
-import type { LogIndex, NodeId } from "../base/ids.ts";
-import type { Group } from "../group/group.ts";
-import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
-import type { MemberCalls } from "./calls/member_calls.ts";
-import { isUnknownCall } from "./calls/peer_calls.ts";
+import { parsePosition } from "../../sql/changes/change_position.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, NodeId } from "../../base/ids.ts";
+import type { Group } from "../../group/group.ts";
+import type { ChangesRequest, ChangesResponse } from "../../service/changes.ts";
+import type { MemberCalls } from "../calls/member_calls.ts";
+import { isUnknownCall } from "../calls/peer_calls.ts";
 import { readChanges } from "./change_feed.ts";
 import type { FeedConsumers } from "./feed_consumers.ts";
 

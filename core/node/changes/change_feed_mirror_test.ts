@@ -1,12 +1,12 @@
 /** Mirrors a database into native SQLite through the client, the HTTP API and the change feed. */
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import type { Database } from "../../net/client/mod.ts";
-import { randomWrite, schemaChange, WORKLOAD_SCHEMA } from "../../tests/support/change_workload.ts";
-import { ClientCluster } from "../../tests/support/client_cluster.ts";
-import { FeedMirror } from "../../tests/support/feed_mirror.ts";
-import { NodeCluster } from "../../tests/support/node_cluster.ts";
-import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import type { Database } from "../../../net/client/mod.ts";
+import { randomWrite, schemaChange, WORKLOAD_SCHEMA } from "../../../tests/support/change_workload.ts";
+import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { FeedMirror } from "../../../tests/support/feed_mirror.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 
 /** Set the environment variable to try other seeds. */
 const SEED = Number(Deno.env.get("SEED") ?? 1);

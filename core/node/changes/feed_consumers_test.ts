@@ -1,10 +1,10 @@
 /** Tests named consumers and the history that they hold, on full nodes that retain nothing by default. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
-import type { LogIndex, NodeId } from "../base/ids.ts";
-import { LIMITS } from "../base/limits.ts";
-import { SETTINGS_DATABASE } from "../base/settings.ts";
-import type { Consumer } from "../service/consumers.ts";
+import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
+import type { LogIndex, NodeId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import type { Consumer } from "../../service/consumers.ts";
 
 const MS = 10_000;
 const MIB = 1024 * 1024;

@@ -1,14 +1,14 @@
-import { FIRST_PLACE, formatPosition, parsePosition } from "../sql/changes/change_position.ts";
-import { NodeError } from "../base/errors.ts";
-import type { LogIndex } from "../base/ids.ts";
-import type { SqlPool } from "../executor/pool.ts";
-import { fromBytes } from "../codec/frames.ts";
-import type { GroupOptions } from "../group/group_options.ts";
-import type { ReadPath } from "../group/reads/read_path.ts";
-import type { Database, View } from "../pages/database.ts";
-import type { ChangesRequest, ChangesResponse, ResetReason } from "../service/changes.ts";
-import type { ChangesPart } from "../sql/changes/change_reader.ts";
-import { encodeChanges } from "../sql/changes/encode_changes.ts";
+import { FIRST_PLACE, formatPosition, parsePosition } from "../../sql/changes/change_position.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex } from "../../base/ids.ts";
+import type { SqlPool } from "../../executor/pool.ts";
+import { fromBytes } from "../../codec/frames.ts";
+import type { GroupOptions } from "../../group/group_options.ts";
+import type { ReadPath } from "../../group/reads/read_path.ts";
+import type { Database, View } from "../../pages/database.ts";
+import type { ChangesRequest, ChangesResponse, ResetReason } from "../../service/changes.ts";
+import type { ChangesPart } from "../../sql/changes/change_reader.ts";
+import { encodeChanges } from "../../sql/changes/encode_changes.ts";
 
 export interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store"> {
   readonly reads: ReadPath;

@@ -1,12 +1,12 @@
 /** Tests the change feed through the client, on nodes that retain nothing and checkpoint every change. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import type { Change, ChangesOptions } from "../../net/client/mod.ts";
-import { ClientCluster } from "../../tests/support/client_cluster.ts";
-import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
-import { openAccess } from "../../tests/support/open_access.ts";
-import type { NodeId } from "../base/ids.ts";
-import { LIMITS } from "../base/limits.ts";
-import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
+import type { Change, ChangesOptions } from "../../../net/client/mod.ts";
+import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import type { NodeId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { ChangesRequest, ChangesResponse } from "../../service/changes.ts";
 
 const REQUEST = { database: "main", changesMax: 100, format: "json", timeoutMs: 10_000 } as const;
 

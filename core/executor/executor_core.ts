@@ -299,27 +299,27 @@ export class ExecutorCore {
       if (nowMs >= deadlineMs) {
         throw new NodeError("timeout", "Query timed out while waiting for an executor; try again");
       }
-      if (job.pages !== undefined) {
+      if (job.kind === "pages") {
         const { pages, databaseId, viewIndex } = job;
         const bytes = pages.kind === "code"
           ? await readers.pagesWithCode(databaseId, viewIndex, pages)
           : readers.withPages(databaseId, viewIndex, (source) => runPagesJob(pages, source, disk));
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
-      if (job.diff !== undefined) {
+      if (job.kind === "diff") {
         const deps = { ...this.#options, cancel: this.#cancel, readers, disk, deadlineMs };
         const bytes = await runDiffJob(job.diff, job.format, deps);
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
       const session = readers.session(job.databaseId) ?? await this.#openReader(readers, job.databaseId);
-      if (job.changes !== undefined) {
+      if (job.kind === "changes") {
         const deps = { clock: this.#options.clock, cancel: this.#cancel, readers, session, deadlineMs };
         return {
           ok: true,
           value: { format: job.format, count: 0, bytes: runChangesJob(job.changes, job, deps) },
         };
       }
-      if (job.live !== undefined) {
+      if (job.kind === "live") {
         const context = { ...job, session, deadlineMs, prepareCalls: () => this.#prepareCalls(session) };
         const bytes = await this.#live.run(job.live, context);
         return { ok: true, value: { format: job.format, count: 0, bytes } };

@@ -6,7 +6,8 @@ import type { Database, LogHold, View } from "../pages/database.ts";
 import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 import type { ReadLane } from "./costs.ts";
 import type {
-  ReadJob,
+  ReadJobFields,
+  ReadTask,
   TransactionMessage,
   TransactionResults,
   WriteMessage,
@@ -24,12 +25,12 @@ export interface InlineQuery {
   readonly wallMs?: Milliseconds | undefined;
 }
 
-/** A query that any executor can run. */
-export interface PoolQuery
-  extends InlineQuery, Pick<ReadJob, "pages" | "diff" | "changes" | "live" | "caller"> {
+/** A query or other read job that any executor can run. */
+export type PoolQuery = PoolQueryFields & ReadTask;
+
+interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller"> {
   /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
-  readonly isDescribed?: boolean | undefined;
   /** The deadline on the node's clock. It covers both waiting and running. */
   readonly deadlineMs: Milliseconds;
   readonly signal?: CancelSignal | undefined;
@@ -88,7 +89,7 @@ export interface QueryJob {
   readonly lane: ReadLane;
   /** The estimated CPU time of a long query. If it is undefined, a long query must run alone. */
   readonly expectedMs: Milliseconds | undefined;
-  readonly job: Omit<ReadJob, "runMsMax">;
+  readonly job: Omit<ReadJobFields, "runMsMax"> & ReadTask;
   readonly tokenId: string | undefined;
   readonly queuedMs: Milliseconds;
   readonly deadlineMs: Milliseconds;
@@ -143,7 +144,7 @@ export function worksOf(job: Job): Work[] {
   return work.requests.map(({ statements, caller }) => ({ database: database.name, statements, caller }));
 }
 
-export function workOf(database: Database, query: Statement & Pick<ReadJob, "pages" | "live">): Work {
-  const isStatement = query.pages === undefined && (query.live?.lane ?? "long") === "long";
+export function workOf(database: Database, query: Statement & ReadTask): Work {
+  const isStatement = query.kind === "live" ? query.live.lane === "long" : query.kind !== "pages";
   return { database: database.name, statements: isStatement ? [query] : [] };
 }

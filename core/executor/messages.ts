@@ -22,7 +22,9 @@ import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { KeyTableName } from "../sql/writer/key_table.ts";
 import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 
-export interface ReadJob {
+export type ReadJob = ReadJobFields & ReadTask;
+
+export interface ReadJobFields {
   readonly jobId: number;
   readonly databaseId: DatabaseId;
   readonly viewIndex: LogIndex;
@@ -33,21 +35,30 @@ export interface ReadJob {
   readonly rowShape: RowShape;
   /** The time limit, measured from the message's arrival. It includes time spent waiting behind other queries. */
   readonly runMsMax: Milliseconds;
-  /** If set, the job processes pages instead of running a query, and the result format is ignored. */
-  readonly pages?: PagesJob | undefined;
-  /** If set, the job compares two databases instead of running a query. */
-  readonly diff?: DiffJob | undefined;
-  /** If set, the job reads the change feed instead of running a query. */
-  readonly changes?: ChangesJob | undefined;
-  /** If set, the job runs these live queries, and `sql` only describes it. */
-  readonly live?: LiveJob | undefined;
+  /** The time that SQL date functions return. Defaults to the current time. */
+  readonly wallMs?: Milliseconds | undefined;
+}
+
+/** What a read job does. Only a query runs the job's `sql`; for the other kinds, `sql` is a description. */
+export type ReadTask =
+  | QueryTask
+  /** Processes pages. The result format is ignored. */
+  | { readonly kind: "pages"; readonly pages: PagesJob }
+  /** Compares two databases. */
+  | { readonly kind: "diff"; readonly diff: DiffJob }
+  /** Reads the change feed. */
+  | { readonly kind: "changes"; readonly changes: ChangesJob }
+  /** Runs live queries. */
+  | { readonly kind: "live"; readonly live: LiveJob };
+
+export interface QueryTask {
+  /** A query has no tag, which keeps the most frequent message small. */
+  readonly kind?: undefined;
   /**
    * If true, the statement is only compiled, and its parameters and columns are returned
    * (`statement_description.ts`).
    */
   readonly isDescribed?: boolean | undefined;
-  /** The time that SQL date functions return. Defaults to the current time. */
-  readonly wallMs?: Milliseconds | undefined;
 }
 
 export interface PageAtIndex {

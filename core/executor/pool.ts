@@ -191,7 +191,7 @@ export class SqlPool {
     const isOnProbation = quarantine.admit(work);
     this.#scheduleCheck();
     // Page jobs read pages for backups and for other nodes, so the quota does not apply to them.
-    const percent = query.pages === undefined ? this.#options.executorPercent?.(database) : undefined;
+    const percent = query.kind === "pages" ? undefined : this.#options.executorPercent?.(database);
     try {
       const run = (): Promise<EncodedFields> => {
         this.#requireRunning();
@@ -282,14 +282,14 @@ export class SqlPool {
       "file" in side ? side : { databaseId: side.database.id, viewIndex: side.index };
     const diff = { sides: [toSide(from), toSide(to)], task } as const;
     const otherViews = [from, to].flatMap((side) => "file" in side ? [] : [side]);
-    const query = { sql: "diff", parameters: [], rowShape: "arrays", diff, otherViews, ...options } as const;
-    return fromBytes((await this.read(owner, query)).bytes) as EncodedDiff;
+    const query = { sql: "diff", parameters: [], rowShape: "arrays", otherViews, ...options } as const;
+    return fromBytes((await this.read(owner, { ...query, kind: "diff", diff })).bytes) as EncodedDiff;
   }
 
   async #runPagesJob(view: View, pages: PagesJob, sql = WHOLE_PAGES[pages.kind]): Promise<Uint8Array> {
     const deadlineMs = this.#options.clock.nowMs() + LIMITS.statementMsMax;
     const response = { parameters: [], format: "pages", rowShape: "arrays", deadlineMs } as const;
-    return (await this.read(view, { sql, pages, ...response })).bytes;
+    return (await this.read(view, { kind: "pages", pages, sql, ...response })).bytes;
   }
 
   get #slots(): ExecutorSlot[] {

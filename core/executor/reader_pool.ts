@@ -86,9 +86,9 @@ export class ReaderPool {
       };
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
-      const isAlone = isOnProbation || query.diff !== undefined;
-      const lane = isAlone ? "long" : query.live?.lane ?? this.#costs.laneOf(query.sql);
-      const isEstimated = lane === "long" && !isAlone && query.pages === undefined;
+      const isAlone = isOnProbation || query.kind === "diff";
+      const lane = isAlone ? "long" : query.kind === "live" ? query.live.lane : this.#costs.laneOf(query.sql);
+      const isEstimated = lane === "long" && !isAlone && query.kind !== "pages";
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
@@ -123,7 +123,7 @@ export class ReaderPool {
     const isCold = slot.isNew || (slot.isCold && !slot.isWarmFor(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
     if (!isCold || cpuMs < (expectedMs ?? 0)) this.#costs.record(job.sql, cpuMs);
     if (expectedMs !== undefined) slot.countRun(job.sql);
-    if (job.pages !== undefined) return;
+    if (job.kind === "pages") return;
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
   }
 
@@ -138,7 +138,7 @@ export class ReaderPool {
     );
     const waiting = this.#waiting.all().map((read) => ({ ...read, startedMs: undefined }));
     return [...running, ...waiting]
-      .filter(({ job, view }) => job.pages === undefined && view.database.name === database)
+      .filter(({ job, view }) => job.kind !== "pages" && view.database.name === database)
       .map(({ job, tokenId, queuedMs, startedMs }) => ({
         subject: job,
         tokenId,

@@ -264,7 +264,9 @@ export class ExecutorSlot {
    * recur every few seconds.
    */
   get isPacking(): boolean {
-    return this.jobs.every((job) => job.kind === "query" && job.job.pages?.kind === "pack");
+    return this.jobs.every((job) =>
+      job.kind === "query" && job.job.kind === "pages" && job.job.pages.kind === "pack"
+    );
   }
 
   /** Whether the executor has an open transaction, which must not be kept waiting. */

@@ -135,7 +135,7 @@ export class SettingsReader<Row> {
       this.#changes.collect();
       this.#changes.forgetThrough(index);
       const live = { lane: "long", queries: [{ ...query, timeoutMs: READ_MS_MAX }] } as const;
-      const { bytes } = await pool.read(view, { ...query, deadlineMs, live });
+      const { bytes } = await pool.read(view, { ...query, deadlineMs, kind: "live", live });
       const outcome = (fromBytes(bytes) as LiveOutcomes).outcomes[0]!;
       if ("error" in outcome) throw fromErrorRecord(outcome.error);
       // A query in the long lane is never interrupted.

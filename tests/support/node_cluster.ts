@@ -395,7 +395,9 @@ function gateFor(
 
 function statementsOf(message: MessageToExecutor): readonly Statement[] {
   if (message.kind === "read") {
-    return message.jobs.flatMap((job): readonly Statement[] => job.live?.queries ?? [job]);
+    return message.jobs.flatMap((job): readonly Statement[] =>
+      job.kind === "live" ? job.live.queries : [job]
+    );
   }
   if (message.kind === "write") return message.requests.flatMap(({ statements }) => statements);
   return message.kind === "transaction" && message.step.kind === "run" ? [message.step.statement] : [];

@@ -15,7 +15,7 @@ import { FeedCursor } from "../../core/pages/feed.ts";
 import type { PageCorruption } from "../../core/pages/page_corruption.ts";
 import { PageStore } from "../../core/pages/page_store.ts";
 import { EntryType } from "../../core/raft/message.ts";
-import type { MessageFromExecutor, PagesJob, ReadJob, WriteResults } from "../../core/executor/messages.ts";
+import type { MessageFromExecutor, PagesJob, ReadTask, WriteResults } from "../../core/executor/messages.ts";
 import { unpackResponses } from "../../core/executor/packed_results.ts";
 import { enginesOf } from "../../core/sql/wasm/load_engine.ts";
 import { ExecutorCore } from "../../core/executor/executor_core.ts";
@@ -162,14 +162,14 @@ export class StoreFixture {
 
   /** Runs a page-level job on the executor. */
   async runPagesJob(view: View, pages: PagesJob): Promise<Uint8Array> {
-    return await this.#run(view, { sql: "", pages });
+    return await this.#run(view, { sql: "", kind: "pages", pages });
   }
 
   async runLiveJob(view: View, live: LiveJob): Promise<readonly LiveOutcome[]> {
-    return (fromBytes(await this.#run(view, { sql: "", live })) as LiveOutcomes).outcomes;
+    return (fromBytes(await this.#run(view, { sql: "", kind: "live", live })) as LiveOutcomes).outcomes;
   }
 
-  async #run(view: View, what: Pick<ReadJob, "sql" | "pages" | "live">): Promise<Uint8Array> {
+  async #run(view: View, what: { readonly sql: string } & ReadTask): Promise<Uint8Array> {
     const { database } = view;
     this.#reader ??= new FeedCursor(database, "published");
     await this.#executor.handle({

@@ -210,6 +210,7 @@ export class LiveDatabase {
     try {
       view = reads.openView(this.#name);
       const query = {
+        kind: "live",
         sql,
         parameters,
         caller,

@@ -147,17 +147,18 @@ Deno.test("a slow live query is paced, delays no fast one, and is stopped when i
   const { pool } = cluster.node(1).member;
   const read = pool.read.bind(pool);
   const slowSql = "SELECT count(*), 'slow' FROM a";
-  const slowJobs: PoolQuery[] = [];
+  const slowJobs: (PoolQuery & { kind: "live" })[] = [];
   const fastMs = [150];
   // The slow query is interrupted in a shared job. Alone, it reports one second of CPU time, and its
   // rerun never ends. The fast query's first run reports a time that includes compilation.
   pool.read = async (view, query) => {
-    const isSlow = query.live?.queries[0]?.sql === slowSql;
-    if (!isSlow && query.live?.lane !== "unknown") return await read(view, query);
+    if (query.kind !== "live") return await read(view, query);
+    const isSlow = query.live.queries[0]?.sql === slowSql;
+    if (!isSlow && query.live.lane !== "unknown") return await read(view, query);
     if (isSlow && slowJobs.push(query) === 3) await new Promise(() => {});
     const fields = await read(view, query);
     const [outcome] = (fromBytes(fields.bytes) as LiveOutcomes).outcomes;
-    const isInterrupted = isSlow && query.live?.lane !== "long";
+    const isInterrupted = isSlow && query.live.lane !== "long";
     const cpuMs = isSlow ? 1_000 : fastMs.pop() ?? 0;
     const outcomes = [isInterrupted ? { cpuMs: 100, alone: true } : { ...outcome, cpuMs }];
     return { ...fields, bytes: toBytes({ outcomes }) };
@@ -167,7 +168,7 @@ Deno.test("a slow live query is paced, delays no fast one, and is stopped when i
   for (let count = 1; count <= 18; count++) {
     await cluster.change("INSERT INTO a (v) VALUES (1)");
     deepStrictEqual(fast.rows, [[count]]);
-    if (count === 10) deepStrictEqual(slowJobs.map(({ live }) => live?.lane), ["unknown", "long"]);
+    if (count === 10) deepStrictEqual(slowJobs.map(({ live }) => live.lane), ["unknown", "long"]);
   }
   deepStrictEqual([slow.rows, slowJobs.length], [[[0, "slow"]], 3]);
   slow.stop();

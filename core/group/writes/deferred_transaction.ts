@@ -4,7 +4,8 @@ import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { digestOf } from "../../codec/page_digest.ts";
 import type { SqlPool } from "../../executor/pool.ts";
-import type { PoolQuery } from "../../executor/job.ts";
+import type { InlineQuery, PoolQuery } from "../../executor/job.ts";
+import type { QueryTask } from "../../executor/messages.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
@@ -262,7 +263,7 @@ export class DeferredTransaction implements Transaction {
   }
 }
 
-type SeenQuery = Omit<PoolQuery, "deadlineMs" | "signal" | "tokenId">;
+type SeenQuery = InlineQuery & Pick<PoolQuery, "caller"> & QueryTask;
 
 /**
  * Records digests of a transaction's query results, to check later whether the queries still return the same

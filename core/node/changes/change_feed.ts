@@ -52,6 +52,7 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
   const older = from === 0 ? undefined : database.openView(viewIndexOf(database, from));
   try {
     const { bytes } = await pool.read(newer, {
+      kind: "changes",
       sql: older !== undefined && versionsBetween(older, newer) <= FEW_VERSIONS ? "few changes" : "changes",
       changes: { from, to, place: partial?.place, tables, changesMax, olderIndex: older?.index },
       otherViews: older && [older],

@@ -126,7 +126,7 @@ for (const added of ["fast", "slow"]) {
       const { pool } = fixture.cluster.node(1).member;
       const read = pool.read.bind(pool);
       pool.read = async (view, query) => {
-        if (query.live?.queries[0]?.sql.includes("slow")) await fixture.sleep(2_500);
+        if (query.kind === "live" && query.live.queries[0]?.sql.includes("slow")) await fixture.sleep(2_500);
         return await read(view, query);
       };
       await fixture.cluster.execute("CREATE TABLE t (v)", "other");

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { rotating } from "../support/rotation.ts";
 import { loadCore } from "./core_copy.ts";
 import { Explorer } from "./explorer.ts";
 import { reportLines } from "./path_report.ts";
@@ -33,7 +34,7 @@ for (const scope of SCOPES) {
   });
 }
 
-for (const { name, scope, budget, lost, depthMax, edit, finds } of PLANTED_BUGS) {
+for (const { name, scope, budget, lost, depthMax, edit, finds } of rotating("explorer", PLANTED_BUGS, 6)) {
   Deno.test(`explore finds in ${scope}: ${name}`, async () => {
     const named = scopeNamed(scope);
     const planted = { ...named, budget: { ...named.budget, ...budget }, lost: lost ?? named.lost };

@@ -1,10 +1,11 @@
 import { ok } from "node:assert/strict";
+import { rotating } from "../support/rotation.ts";
 import { CANARIES } from "./canaries.ts";
 import { canaryRuns, replayCanary, searchCanary, SEEDS_MAX } from "./plant_canary.ts";
 
 const runs = canaryRuns();
 
-for (const canary of CANARIES) {
+for (const canary of rotating("canaries", CANARIES, 5)) {
   Deno.test(`The simulator detects a planted bug: ${canary.name}`, async () => {
     const run = runs.get(canary.name);
     if (run !== undefined) {

@@ -1,9 +1,10 @@
 import { deepStrictEqual } from "node:assert/strict";
+import { isRotating, rotatingSeeds } from "../support/rotation.ts";
 import { simulateClones } from "./clone_simulation.ts";
-import { simulateAll } from "./simulation.ts";
+import { simulate, simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS } from "./swarm.ts";
 
-/** The seeds are fixed. Use `deno task sim` to try new ones. */
+/** The seeds of a full run. A rotating run tries new ones. */
 const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
 
 /**
@@ -38,14 +39,27 @@ const FEATURES = [
   "archive file of a deposed leader",
 ];
 
-Deno.test("simulate(): a fixed set of seeds passes and reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
-  const counts = await simulateAll(SEEDS);
+Deno.test("simulate(): a seed is reproducible", async () => {
+  // The first seed generates a plan with an archive, and the second has a recorded plan.
+  for (const seed of [45, 5030]) {
+    const [first, second] = [await simulate(seed), await simulate(seed)];
+    deepStrictEqual(second, first);
+  }
+});
+
+Deno.test("simulate(): the seeds pass, and a full run reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
+  // `sim_test.ts` runs seeds 1 to 4.
+  const early = Array.from({ length: 12 }, (_, i) => 5 + i);
+  const counts = await simulateAll(rotatingSeeds("simulator", [...early, ...SEEDS], 60));
+  if (isRotating) return;
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
 });
 
-Deno.test("simulateClone(): a fixed set of seeds passes and reaches every outcome", async () => {
-  deepStrictEqual([...await simulateClones(SEEDS.slice(0, 40))].sort(), [
+Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome", async () => {
+  const outcomes = await simulateClones(rotatingSeeds("clones", SEEDS.slice(0, 40), 10));
+  if (isRotating) return;
+  deepStrictEqual([...outcomes].sort(), [
     "copy kept out",
     "copy took over",
     "copy wrote first",

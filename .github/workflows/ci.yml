@@ -31,7 +31,11 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - if: github.ref_type != 'tag'
+        run: .ci/run
+      # The release job depends on this one, so a release requires every test.
+      - if: github.ref_type == 'tag'
+        run: .ci/run --full
 
   build:
     runs-on: ubuntu-24.04

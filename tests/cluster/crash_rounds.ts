@@ -2,7 +2,7 @@
  * The crash test. It kills the processes of a loaded cluster at random times and compares the data with a
  * reference model.
  *
- *   deno task crash [--rounds 100] [--seed N] [--connections 8] [--serving-rounds N]
+ *   deno run -A tests/cluster/crash_rounds.ts [--rounds 100] [--seed N] [--connections 8] [--serving-rounds N]
  *
  * A seed reproduces the sequence of faults, but their exact timing depends on the machine. On failure, the
  * data directories and server logs are kept, and the error gives their location.
@@ -154,7 +154,7 @@ class CrashRun {
       `Crash test with seed ${seed} failed in round ${this.#round} of ${rounds}: ${said}\n` +
         `round plan: ${JSON.stringify(this.#plan)}\n` +
         `data directories and server logs: ${this.#cluster.directory}\n` +
-        `to reproduce: deno task crash --rounds ${rounds} --serving-rounds ${servingRounds} --seed ${seed}`,
+        `to reproduce: deno run -A tests/cluster/crash_rounds.ts --rounds ${rounds} --serving-rounds ${servingRounds} --seed ${seed}`,
       { cause },
     );
   }

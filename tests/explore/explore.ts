@@ -1,4 +1,4 @@
-/** The `deno task explore` command, which explores scopes and prints state counts by depth. */
+/** The explorer's command line, which explores scopes and prints state counts by depth. */
 import { parseArgs } from "node:util";
 import { loadCore } from "./core_copy.ts";
 import { type Exploration, Explorer } from "./explorer.ts";

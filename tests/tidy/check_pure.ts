@@ -1,5 +1,5 @@
 /**
- * `deno task check:pure`: type-checks the pure directories with `pure.json`, which declares neither Deno nor
+ * Part of `deno task check`: type-checks the pure directories with `pure.json`, which declares neither Deno nor
  * timers. Files are listed individually because `deno check` cannot exclude a directory's tests.
  */
 import { isTest } from "./import_rules.ts";

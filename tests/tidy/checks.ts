@@ -160,7 +160,7 @@ export const testsRun: Check = (files) => {
   return [...files].filter(([path, text]) =>
     path.endsWith("_soak_test.ts") || (/\bDeno\.test\(/.test(text) && path.endsWith(".ts") && !run.has(path))
   ).map(([path]) =>
-    `${path}: name it x_test.ts for \`deno task test\`, or x_soak.ts for \`deno task soak\` when it is a long search`
+    `${path}: name it x_test.ts, or x_soak.ts if it is a long search, so that a tier runs it`
   );
 };
 

@@ -57,7 +57,7 @@ const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "net/console/": /^(preact|uplot|@codemirror|@lezer)/,
 };
 
-/** Whether `deno task test` (`x_test.ts`) or `deno task soak` (`x_soak.ts`) runs the file. */
+/** Whether the file holds tests (`x_test.ts`) or a long search (`x_soak.ts`). */
 export function isTestRun(path: string): boolean {
   return /_(test|soak)\.ts$/.test(path);
 }

@@ -12,7 +12,7 @@ const SKIPPED_DIRECTORIES: ReadonlySet<string> = new Set([
 ]);
 /** Text files are selected by name, because a binary golden file could happen to be valid UTF-8. */
 const TEXT_EXTENSIONS =
-  /\.(tsx?|js|json|md|txt|sh|html|css|lock|yml)$|\/?(LICENSE|run|pre-push|\.gitignore)$/;
+  /\.(m?[jt]sx?|json|md|txt|sh|html|css|lock|yml)$|\/?(LICENSE|run|install|pre-push|\.gitignore)$/;
 
 export async function repositoryFiles(): Promise<RepositoryFiles> {
   const files = new Map<string, string>();

@@ -86,7 +86,7 @@ const RULES: readonly TidyRule[] = [
     complaint: /^no test cites promise 6/,
   },
   {
-    name: "every test is run by `deno task test` or `deno task soak`",
+    name: "every test is in a file that a tier runs",
     check: checks.testsRun,
     broken: {
       "core/a_test.ts": `import "../tests/contracts/a.ts"; Deno.test("a", () => {});`,
@@ -117,7 +117,7 @@ const RULES: readonly TidyRule[] = [
   {
     name: "tasks named in pages exist",
     check: checks.tasksExist(Object.keys(project.tasks)),
-    broken: { "README.md": "`deno task ok`, `npx -y deno@2.9.6 task gone`" },
+    broken: { "README.md": "`deno task test`, `npx -y deno@2.9.6 task gone`" },
     complaint: /^README\.md: "deno@2\.9\.6 task gone" is not a task/,
   },
   {

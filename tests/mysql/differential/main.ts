@@ -1,4 +1,4 @@
-/** `deno task mysql:diff`: compares walraft with MySQL 8 and MariaDB. Exits with 1 if any statement fails. */
+/** Compares walraft with MySQL 8 and MariaDB. Exits with 1 if any statement fails. */
 import { Command, InvalidArgumentError } from "commander";
 import { compare } from "./compare.ts";
 
@@ -7,7 +7,7 @@ function integer(text: string): number {
   return Number(text);
 }
 
-const { seed, shrink, statements, ...servers } = new Command("deno task mysql:diff")
+const { seed, shrink, statements, ...servers } = new Command("deno run -A tests/mysql/differential/main.ts")
   .option("--seed <n>", "random seed", integer, 1)
   .option("--statements <n>", "number of statements", integer, 2_000)
   .option("--shrink <n>", "maximum number of failures to shrink and print", integer, 30)

@@ -1,0 +1,43 @@
+/** Reads a job's JUnit report, and builds the commands that replay its failures. */
+import type { Job } from "./jobs.ts";
+
+export interface TestResult {
+  readonly name: string;
+  /** The file that calls `Deno.test`. For a contract, this is not the test file. */
+  readonly file: string;
+  readonly seconds: number;
+  readonly outcome: "passed" | "failed" | "skipped";
+}
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: "&", apos: "'", gt: ">", lt: "<", quot: '"' };
+const TEST_CASE = /<testcase name="([^"]*)" classname="([^"]*)" time="([\d.]+)"[^>]*>(.*?)<\/testcase>/gs;
+
+/** Returns the tests in a report. Steps are omitted, because a failed step also fails its test. */
+export function parseReport(xml: string): TestResult[] {
+  const results: TestResult[] = [];
+  for (const [, escaped = "", file = "", seconds, body = ""] of xml.matchAll(TEST_CASE)) {
+    const name = escaped.replace(/&(\w+);/g, (entity, key) => ENTITIES[key] ?? entity);
+    if (name.includes(" > ") && results.some((test) => name.startsWith(`${test.name} > `))) continue;
+    const outcome = /<(failure|error)\b/.test(body)
+      ? "failed"
+      : body.includes("<skipped")
+      ? "skipped"
+      : "passed";
+    results.push({ name, file: file.replace(/^\.\//, ""), seconds: Number(seconds), outcome });
+  }
+  return results;
+}
+
+/**
+ * Returns a shell command that runs a test again with the same seeds and releases.
+ * @param test undefined if the job failed outside a test, for example while loading a file
+ */
+export function replayCommand(job: Job, test: TestResult | undefined, rotation: string | undefined): string {
+  const files = test !== undefined && job.files.includes(test.file) ? [test.file] : job.files;
+  return [
+    "deno task test",
+    ...files,
+    ...rotation === undefined ? [] : ["--rotation", rotation],
+    ...test === undefined ? [] : [`--filter='${test.name.replaceAll("'", "'\\''")}'`],
+  ].join(" ");
+}

@@ -1,0 +1,53 @@
+/** Assigns every test file to a tier. `tests/README.md` describes the tiers. */
+
+export const TIERS = ["first", "ci", "full"] as const;
+export type Tier = typeof TIERS[number];
+
+export interface Placement {
+  readonly tier: Tier;
+  /**
+   * - `together`: loaded in one isolate with other files, which saves loading the source and SQLite again.
+   * - `alone`: a process of its own, because the file is long, or starts nodes or other programs.
+   * - `background`: the same at a low priority. The file must not depend on real time.
+   */
+  readonly runs: "together" | "alone" | "background";
+}
+
+const FIRST: Placement = { tier: "first", runs: "together" };
+const CI: Placement = { tier: "ci", runs: "alone" };
+
+/** The first pattern that matches a file's path applies. */
+const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
+  [/^(core|tests\/explore|tests\/sim)\/.*_soak\.ts$/, { tier: "ci", runs: "background" }],
+  [/^(bench|tests\/(build|cluster|grpsqlite))\/.*_soak\.ts$/, CI],
+  [/^tests\/cluster\/main_job_test\.ts$/, { tier: "first", runs: "alone" }],
+  [/^tests\/clients\/apps\/.*_test\.ts$/, { tier: "full", runs: "alone" }],
+  [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
+  [/^tests\/dqlite\/(go_dqlite|wire_cluster)_test\.ts$/, CI],
+  // These tests are quick, but they need Git, MinIO or other programs.
+  [/^bench\/.*_test\.ts$/, { tier: "ci", runs: "together" }],
+  [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, { tier: "ci", runs: "together" }],
+  [/^(core|net)\/.*_test\.ts$/, FIRST],
+  [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
+  [/^tests\/(sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
+];
+
+/** These files run a second time, with two serving processes per node. */
+export const SERVING_FILES: readonly string[] = [
+  "tests/cluster/access_test.ts",
+  "tests/cluster/activity_test.ts",
+  "tests/cluster/calls_test.ts",
+  "tests/cluster/limits_test.ts",
+  "tests/cluster/write_options_test.ts",
+  "tests/cluster/write_read_test.ts",
+];
+
+/** Whether the file's name marks it as a test. This includes the names that Deno itself would run. */
+export function isTestFile(path: string): boolean {
+  return /(^|[/_.])(test|soak)\.m?[jt]sx?$/.test(path);
+}
+
+/** Returns undefined if the file belongs to no tier. */
+export function placementOf(path: string): Placement | undefined {
+  return PLACEMENTS.find(([pattern]) => pattern.test(path))?.[1];
+}

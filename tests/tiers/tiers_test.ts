@@ -1,0 +1,71 @@
+import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
+import { reachableFrom } from "../tidy/import_graph.ts";
+import { repositoryFiles } from "../tidy/repository_files.ts";
+import { jobsOf, selectFiles } from "./jobs.ts";
+import { parseReport, replayCommand } from "./report.ts";
+import { isTestFile, SERVING_FILES } from "./tiers.ts";
+
+const files = await repositoryFiles();
+const all = [...files.keys()];
+
+Deno.test("the first and the full tier together run every test file once", () => {
+  const jobs = (["first", "full"] as const).flatMap((tier) => jobsOf(selectFiles(all, [], tier)));
+  deepStrictEqual(
+    jobs.flatMap((job) => job.files).sort(),
+    [...all.filter(isTestFile), ...SERVING_FILES].sort(),
+  );
+});
+
+Deno.test("selectFiles() rejects a test file that belongs to no tier", () => {
+  for (
+    const file of ["tests/new/a_test.ts", "net/a_soak.ts", "net/a_test.tsx", "core/a.test.ts", "test.js"]
+  ) {
+    throws(
+      () => selectFiles([...all, file], ["core/raft"], undefined),
+      { message: /^No tier includes / },
+      file,
+    );
+  }
+});
+
+Deno.test("selectFiles() selects a directory's tests, and a soak only by its name or tier", () => {
+  const some = ["core/a.ts", "core/a_soak.ts", "core/a_test.ts", "tests/cluster/b_test.ts"];
+  deepStrictEqual(selectFiles(some, [], undefined), ["core/a_test.ts"]);
+  deepStrictEqual(selectFiles(some, ["core", "tests/cluster"], undefined), some.slice(2));
+  deepStrictEqual(selectFiles(some, ["core/a_soak.ts"], undefined), ["core/a_soak.ts"]);
+  deepStrictEqual(selectFiles(some, ["core"], "ci"), ["core/a_soak.ts"]);
+  throws(() => selectFiles(some, ["core", "cor"], undefined), /Found no tests in cor;/);
+});
+
+Deno.test("the first tier needs no program that CI installs", () => {
+  const needy = selectFiles(all, [], "first").filter((file) =>
+    reachableFrom([file], files).has("tests/support/installed_program.ts")
+  );
+  ok(files.has("tests/support/installed_program.ts"));
+  deepStrictEqual(needy, []);
+});
+
+Deno.test("a failed step is reported once, with a command that replays its test", () => {
+  const tests = parseReport(`
+    <testcase name="a node&apos;s log" classname="./core/b_test.ts" time="0.028" line="1" col="6">
+      <failure message="1 test step failed">1 test step failed.</failure>
+    </testcase>
+    <testcase name="1 &gt; 0" classname="./core/a_test.ts" time="1.500" line="3" col="6">
+    </testcase>
+    <testcase name="MinIO" classname="./tests/contracts/store.ts" time="0.000" line="2" col="6">
+      <skipped/>
+    </testcase>
+    <testcase name="a node&apos;s log &gt; step" classname="./core/b_test.ts" time="0.002" line="1" col="47">
+      <failure message="Uncaught Error">Error</failure>
+    </testcase>`);
+  deepStrictEqual(tests.map(({ outcome }) => outcome), ["failed", "passed", "skipped"]);
+  const job = jobsOf(["core/a_test.ts", "core/b_test.ts"])[0]!;
+  strictEqual(
+    replayCommand(job, tests[0], "e607fefe"),
+    `deno task test core/b_test.ts --rotation e607fefe --filter='a node'\\''s log'`,
+  );
+  strictEqual(
+    replayCommand(job, tests[2], undefined),
+    "deno task test core/a_test.ts core/b_test.ts --filter='MinIO'",
+  );
+});

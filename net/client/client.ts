@@ -43,7 +43,10 @@ import { toNodeUrl, Topology } from "./calls/topology.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
 
 export interface ClientOptions {
-  /** The timeout for a call, including all retries, in milliseconds. Default: 30,000. */
+  /**
+   * The timeout for a call, including all retries, in milliseconds. Default: 30,000, or 600,000 for `backup`
+   * and `restore`.
+   */
   readonly timeoutMs?: number;
   /**
    * The timeout for a single attempt, in milliseconds. Defaults to the call's remaining time. The client
@@ -240,6 +243,7 @@ export class Client {
     }
   }
 
+  /** Drops a database. */
   async dropDatabase(name: string, options: CallOptions = {}): Promise<{ index: number }> {
     checkOptions("dropDatabase", options);
     const path = `/v1/databases/${encodeURIComponent(name)}`;
@@ -323,6 +327,7 @@ export class Client {
     await this.#change("POST", `/v1/cluster/members/${id}`, toMemberChangeBody(change), options, "always");
   }
 
+  /** Removes a node from the cluster. */
   async removeMember(id: number, options: CallOptions = {}): Promise<void> {
     checkOptions("removeMember", options);
     await this.#change("DELETE", `/v1/cluster/members/${id}`, undefined, options);
@@ -371,6 +376,7 @@ export class Client {
     return toTokenInfos(await this.#read("/v1/tokens", options));
   }
 
+  /** Revokes a token by its ID. */
   async revokeToken(id: string, options: CallOptions = {}): Promise<void> {
     await this.#change("DELETE", `/v1/tokens/${encodeURIComponent(id)}`, undefined, options);
   }

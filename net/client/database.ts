@@ -176,7 +176,7 @@ export class Database {
   }
 
   /**
-   * Returns a query's rows now and whenever they change: `for await (const rows of db.live(sql`…`))`. A slow
+   * Returns a query's rows now and whenever they change: `for await (const rows of db.live(query))`. A slow
    * loop receives only the latest rows. If a node fails, the query continues on another node.
    */
   live(

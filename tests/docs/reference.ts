@@ -1,11 +1,14 @@
 /** Generates `docs/reference/` from the code. Run it with `deno task docs`; `reference_test.ts` fails when the pages are stale. */
 import { ok } from "node:assert/strict";
+import { z } from "zod";
 import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
+import { BUILT_IN, type BuiltInProcedure } from "../../core/sql/procedures/built_in/built_in.ts";
 import { COMMANDS } from "../../net/cli/commands.ts";
 import { formatDuration, formatSize } from "../../net/cli/options/amount.ts";
 import { HTTP_STATUS } from "../../net/common/error_body.ts";
 import { ROUTES } from "../../net/server/api/routes.ts";
+import { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "../../net/server/api/schemas.ts";
 import { temporaryDirectory } from "../archive/restore_command.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { runCommand } from "../support/run_command.ts";
@@ -17,6 +20,8 @@ export async function referencePages(): Promise<Record<string, string>> {
   return {
     "commands.md": await commandsPage(),
     "routes.md": routesPage(),
+    "client.md": await clientPage(),
+    "procedures.md": proceduresPage(),
     "errors.md": errorsPage(),
     "metrics.md": await metricsPage(),
     "limits.md": await limitsPage(),
@@ -36,12 +41,31 @@ function table(header: readonly string[], rows: readonly (readonly string[])[]):
 const code = (text: string): string => `\`${text}\``;
 
 async function commandsPage(): Promise<string> {
-  const help = async (...words: string[]) =>
-    `\`\`\`text\n${(await runCommand(...words, "--help")).out}\`\`\``;
-  const parts = [await help(), COMMANDS.map(({ name }) => `[${name}](#${name})`).join(" · ")];
-  for (const { name } of COMMANDS) parts.push(`## ${name}`, await help(name));
+  const help = async (...words: string[]) => (await runCommand(...words, "--help")).out;
+  const block = (text: string) => `\`\`\`text\n${text}\`\`\``;
+  const [, shared = ""] = CONNECTION_OPTIONS.exec(await help("status")) ?? [];
+  const sharedOptions = new Set(optionsIn(shared).map(oneLine));
+  const parts = [
+    block(await help()),
+    COMMANDS.map(({ name }) => `[${name}](#${name})`).join(" · "),
+    "## Connection options",
+    "Every command that connects to a node accepts these options. Its own section lists only those that differ.",
+    block(shared),
+  ];
+  for (const { name } of COMMANDS) {
+    const text = (await help(name)).replace(CONNECTION_OPTIONS, (_, options: string) => {
+      const own = optionsIn(options).filter((option) => !sharedOptions.has(oneLine(option)));
+      return `Connection options: see above${own.length === 0 ? "" : ", except"}\n${own.join("")}`;
+    });
+    parts.push(`## ${name}`, block(text));
+  }
   return page("Commands", parts);
 }
+
+const CONNECTION_OPTIONS = /^Connection options:\n((?: .*\n)+)/m;
+const optionsIn = (lines: string): string[] => lines.split(/^(?= {2}-)/m);
+/** Removes the alignment and wrapping, which differ between commands. */
+const oneLine = (option: string): string => option.replace(/\s+/g, " ");
 
 function routesPage(): string {
   const rows = ROUTES.map(({ method, path, needs, idempotencyKey, summary }) => [
@@ -55,7 +79,105 @@ function routesPage(): string {
     "The Access column gives the lowest [permission or role](../security.md) that a token needs; `token` means any valid token, although an identity provider's token cannot read cluster or database information. " +
     "The Key column marks the routes that accept an `Idempotency-Key` header.",
     table(["Route", "Access", "Key", "Description"], rows),
+    "In the response to a restore, branch or rollback, `shows` identifies the last change included; its `time` is null if unknown. " +
+    "If `damaged_files` lists archive files, later changes may be missing. Raise `timeout_ms` for a large database.",
+    "## Request fields",
+    `Most routes also accept \`timeout_ms\`: ${LIMITS.requestMsDefault} by default, and at most ${LIMITS.requestMsMax}.`,
+    ...ROUTES.flatMap(({ method, path, request, query }) => {
+      const schema = query ? QUERY_SCHEMAS[query] : request && REQUEST_SCHEMAS[request];
+      const fields = schema ? fieldList(schema) : "";
+      return fields === ""
+        ? []
+        : [`### ${method} ${path}`, `In the ${query ? "query string" : "body"}:`, fields];
+    }),
   ]);
+}
+
+type JsonSchema = z.core.JSONSchema.JSONSchema;
+
+function fieldList(schema: z.ZodType): string {
+  const { properties = {}, required = [] } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
+  const fields = Object.entries(properties as Record<string, JsonSchema>);
+  return fields.filter(([name]) => name !== "timeout_ms").map(([name, field]) => {
+    const { maximum = Infinity, items, description } = field;
+    const itemFields = Object.keys((items as JsonSchema | undefined)?.properties ?? {});
+    const facts = [
+      required.includes(name) && "required",
+      field.enum?.map((value) => code(String(value))).join(", ") ?? [field.type ?? []].flat().join(" or "),
+      itemFields.length > 0 && `items have ${itemFields.map(code).join(", ")}`,
+      maximum < Number.MAX_SAFE_INTEGER && `at most ${maximum}`,
+      field.default !== undefined && `default: ${code(JSON.stringify(field.default))}`,
+    ].filter(Boolean).join("; ");
+    return `- ${code(name)}${facts === "" ? "" : ` (${facts})`}${description ? `: ${description}` : ""}`;
+  }).join("\n");
+}
+
+/** The documented declarations: a heading, a file in `net/client`, and the name of a class or interface. */
+const CLIENT_SECTIONS = [
+  ["Connection options", "client.ts", "ClientOptions"],
+  ["Database methods", "database.ts", "Database"],
+  ["Client methods", "client.ts", "Client"],
+  ["Options of every call", "values/row_types.ts", "CallOptions"],
+  ["Query options", "values/row_types.ts", "QueryOptions"],
+  ["Write options", "values/row_types.ts", "WriteOptions"],
+  ["Batch options", "values/row_types.ts", "ForeignKeyOptions"],
+  ["Backup options", "values/row_types.ts", "BackupOptions"],
+  ["Checkpoint options", "values/row_types.ts", "CheckpointOptions"],
+  ["Job options", "procedures/procedure_types.ts", "JobOptions"],
+  ["Worker options", "jobs/job_worker.ts", "JobWorkerOptions"],
+  ["Change feed options", "changes.ts", "ChangesOptions"],
+] as const;
+
+async function clientPage(): Promise<string> {
+  const parts = [
+    "See [TypeScript client](../typescript.md) for examples. The package's type declarations have the full signatures.",
+  ];
+  for (const [heading, file, name] of CLIENT_SECTIONS) {
+    const source = await Deno.readTextFile(new URL(`../../net/client/${file}`, import.meta.url));
+    const body = new RegExp(`^export (?:class|interface) ${name}\\b.*?^}`, "ms").exec(source)?.[0];
+    ok(body !== undefined, `net/client/${file} does not declare ${name}`);
+    const members = docComments(body).filter(([member]) => member !== "constructor");
+    const rows = members.map(([member, comment]) => [code(member), comment]);
+    parts.push(`## ${heading}`, table(["Name", "Description"], rows));
+  }
+  return page("Client methods and options", parts);
+}
+
+/** Returns the name and the doc comment, without its tags, of each documented member in `source`. */
+function docComments(source: string): [name: string, comment: string][] {
+  const members = source.matchAll(/\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(?:readonly |async |get )?(\w+)[?:(<]/g);
+  return [...members].map(([, comment = "", name = ""]) => [
+    name,
+    comment.replace(/\* @[^]*/, "").replace(/(?:\n\s*\*? ?)+/g, " ").trim(),
+  ]);
+}
+
+function proceduresPage(): string {
+  const rows = Object.entries(BUILT_IN).flatMap(([module, procedures]) =>
+    Object.entries(procedures).flatMap(([name, procedure]) =>
+      procedure.summary === undefined
+        ? []
+        : [[code(`${module}.${name}`), inputFields(procedure).map(code).join(", "), procedure.summary]]
+    )
+  );
+  return page("Built-in procedures", [
+    "Every database has these [procedures](../procedures.md), so any language can use jobs and the cache, with `CALL` or over HTTP. " +
+    "Unknown input fields are rejected. Retrying `jobs.done`, `jobs.fail` or `jobs.retry` is harmless.",
+    table(["Procedure", "Input fields", "Description"], rows),
+  ]);
+}
+
+/** Reads the accepted fields from the error that a procedure throws for an input that is not an object. */
+function inputFields(procedure: BuiltInProcedure): string[] {
+  let message = "";
+  try {
+    procedure.run(undefined as never, 0, undefined as never);
+  } catch (error) {
+    message = String(error);
+  }
+  const found = /must be (?:empty|an object with any of these fields: ([\w, ]+))/.exec(message);
+  ok(found !== null, `Cannot find the input fields in "${message}"`);
+  return found[1]?.split(", ") ?? [];
 }
 
 function errorsPage(): string {
@@ -105,9 +227,9 @@ async function limitsPage(): Promise<string> {
   const comments = new Map<string, string>();
   for await (const file of Deno.readDir(directory)) {
     const source = await Deno.readTextFile(new URL(file.name, directory));
-    for (const [, comment = "", name = ""] of source.matchAll(/\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(\w+):/g)) {
+    for (const [name, comment] of docComments(source)) {
       ok(!comments.has(name), `LIMITS.${name} is defined twice`);
-      comments.set(name, comment.replace(/\n\s*\* ?/g, " ").trim());
+      comments.set(name, comment);
     }
   }
   const rows = Object.entries(LIMITS).map(([name, value]) => {

@@ -49,15 +49,18 @@ export interface ProcedureJobs {
 }
 
 export interface JobOptions {
-  /** Jobs with a higher priority are taken first. Default: 0. */
+  /** From -10 to 10. Jobs with a higher priority are taken first. Default: 0. */
   readonly priority?: number;
+  /** The earliest start, as a delay in milliseconds. */
   readonly delayMs?: number;
+  /** The earliest start, as a time. */
   readonly runAt?: Date;
+  /** The number of retries after a failure, with delays of 1, 4, 16, … seconds, up to one hour. Default: 10. */
   readonly retries?: number;
   /**
    * A deduplication key. If a job with the same name and key exists, no job is added. Instead, the existing
    * job gets the new data, due time and options. If the existing job is running, it runs again at the new due
-   * time.
+   * time. A job that is already due keeps its place in the queue, unless the replacement specifies a time.
    */
   readonly unique?: string;
 }

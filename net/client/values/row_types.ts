@@ -62,6 +62,7 @@ export interface CallOptions {
 }
 
 export interface QueryOptions extends CallOptions {
+  /** The consistency level. Defaults to the level of the client. */
   readonly level?: ReadLevel;
   /**
    * At level `index`, the minimum log index to read at. Defaults to the highest index that this client has

@@ -71,6 +71,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/databases",
     needs: "token",
     summary: "List databases in name order. To paginate, set `limit` and pass the last name as `after`. " +
+      "A page shorter than `limit` is the last. Databases created or dropped meanwhile may be omitted. " +
       "With `level=stale`, the node responds from its own state and needs no leader",
     query: "ListQuery",
     status: 200,
@@ -104,7 +105,7 @@ export const ROUTES: readonly Route[] = [
     method: "GET",
     path: DATABASE,
     needs: "call",
-    summary: "Describe a database",
+    summary: "Describe a database. `history_time` and `history_index` give the oldest readable state",
     status: 200,
     response: "Database",
     errors: [...LEADER, "database_not_found"],
@@ -237,7 +238,7 @@ export const ROUTES: readonly Route[] = [
     id: "diff",
     path: `${DATABASE}/diff`,
     summary: "Compare the schema and rows of a database with another database or point in time. " +
-      "Requires `read` permission on both databases",
+      "Requires `read` permission on both databases. A long value is listed as an object with `begins` and `bytes`",
     request: "DiffRequest",
     response: "Diff",
   },
@@ -246,7 +247,7 @@ export const ROUTES: readonly Route[] = [
     id: "diff_all",
     path: `${DATABASE}/diff-all`,
     summary: "Stream a complete diff as newline-delimited JSON: first a `Diff` without rows, " +
-      "then all differing rows in lines with `table` and `rows`",
+      "then all differing rows in lines with `table` and `rows`. A stream with fewer rows than it counted has failed",
     request: "DiffAllRequest",
     response: "application/x-ndjson",
   },
@@ -256,7 +257,7 @@ export const ROUTES: readonly Route[] = [
     path: `${DATABASE}/backup`,
     needs: "read",
     summary: "Download a consistent backup as a SQLite file, either current or `as_of` a point in time. " +
-      "With `level=stale`, the node sends its own copy and needs no leader",
+      "With `level=stale`, the node sends its own copy and needs no leader. An interrupted download cannot be resumed",
     query: "BackupQuery",
     status: 200,
     response: "application/vnd.sqlite3",
@@ -278,7 +279,7 @@ export const ROUTES: readonly Route[] = [
     method: "GET",
     path: "/v1/links/{link}",
     needs: "link",
-    summary: "Download a backup through a single-use link. A HEAD request does not consume the link",
+    summary: "Download a backup through a single-use link, on any node. HEAD does not consume the link",
     status: 200,
     response: "application/vnd.sqlite3",
     errors: [...LEADER, ...PAST],
@@ -310,7 +311,8 @@ export const ROUTES: readonly Route[] = [
     method: "DELETE",
     path: `${DATABASE}/activity/{id}`,
     needs: "write",
-    summary: "Cancel a running or waiting statement, or roll back a transaction, on any node",
+    summary: "Cancel a running or waiting statement, or roll back a transaction, on any node. " +
+      "The `outcome` is `cancelled`, `stopping`, or `logged` if it is too late",
     status: 200,
     response: "CancelAnswer",
     errors: ["timeout"],

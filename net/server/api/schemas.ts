@@ -352,7 +352,11 @@ export const SetCompatibilityRequestBody = z.strictObject({
 /** Path and query values are validated by the same rules as bodies. */
 export const DatabasePath = z.strictObject({ database: DatabaseName });
 export const TimeoutQuery = z.strictObject({ timeout_ms: TimeoutMs });
-export const CheckpointQuery = TimeoutQuery.extend({ mode: z.enum(["passive", "full"]).default("passive") });
+export const CheckpointQuery = TimeoutQuery.extend({
+  mode: z.enum(["passive", "full"]).default("passive").describe(
+    "full waits for older queries and discards retained history",
+  ),
+});
 const LevelQuery = z.strictObject({
   level: z.enum(["linearizable", "stale"]).default("linearizable"),
 });
@@ -370,8 +374,9 @@ export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: Poi
 /** A call's options go in the query string, because the whole body is the procedure's input. */
 export const CallQuery = TimeoutQuery.extend({
   ...LEVEL,
-  /** How long `jobs.take` and `jobs.next` wait for a job. */
-  wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).optional(),
+  wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).optional().describe(
+    "How long jobs.take and jobs.next wait for a job",
+  ),
   /** Runs the call on the leader and rolls it back, like `dry_run` on `execute`. */
   dry_run: z.enum(["true", "false"]).optional(),
   json: z.enum(["tagged", "plain"]).optional().describe(
@@ -382,11 +387,10 @@ export const CallQuery = TimeoutQuery.extend({
 
 export const RestoreQuery = TimeoutQuery.extend({
   if_unchanged_since: Index.optional(),
-  /**
-   * Marks the database as a copy of the data that a rollback replaced. The copy's timers are paused, and
-   * database name patterns such as `customer-*` skip the copy.
-   */
-  undone: z.enum(["true", "false"]).optional(),
+  undone: z.enum(["true", "false"]).optional().describe(
+    "Marks the database as a copy that a rollback kept, like the undone flag in the list of databases. " +
+      "Its timers are paused, and patterns such as customer-* skip it",
+  ),
 });
 
 export const HistoryQuery = z.strictObject({
@@ -411,7 +415,8 @@ export const ChangesQuery = TimeoutQuery.extend({
   table: z.string().optional().describe("Selects a table, and may be repeated. Default: all tables."),
   limit: z.int().min(1).max(LIMITS.changesMax).default(LIMITS.changesDefault),
   wait_ms: z.int().min(0).max(LIMITS.changeWaitMsMax).default(0).describe(
-    "How long to wait for a write if there was none after the position.",
+    "How long to wait for a write if there was none after the position. " +
+      "The response is empty if the write changed no selected row.",
   ),
   consumer: z.string().optional().describe(
     "Reads as a named consumer, which needs write permission. after then defaults to the consumer's position, and " +

@@ -20,6 +20,8 @@ export interface BuiltInModule {
 }
 
 export interface BuiltInProcedure {
+  /** The description in the reference. Procedures that only walraft calls have none. */
+  readonly summary?: string;
   /** Marks a read-only procedure, which any node can run. */
   readonly reads?: true;
   /**

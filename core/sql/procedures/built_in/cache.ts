@@ -25,6 +25,7 @@ const LAST_CHARACTER = "\u{10FFFF}";
 
 export const CACHE: BuiltInModule = {
   get: {
+    summary: "Returns a value, or null if it is missing or expired",
     reads: true,
     run(tables, input) {
       const key = parseKey(fieldsOf(input, ["key"]));
@@ -34,6 +35,7 @@ export const CACHE: BuiltInModule = {
     },
   },
   set: {
+    summary: "Stores a value",
     run(tables, input) {
       const fields = fieldsOf(input, ["key", "value", "ttl_ms"]);
       const key = parseKey(fields);
@@ -58,6 +60,7 @@ export const CACHE: BuiltInModule = {
     },
   },
   delete: {
+    summary: "Removes a key, the keys with a prefix such as `user:*`, or all keys (`*`)",
     run(tables, input) {
       const { keys } = fieldsOf(input, ["keys"]);
       if (typeof keys !== "string" || keys.slice(0, -1).includes("*")) {
@@ -85,6 +88,7 @@ export const CACHE: BuiltInModule = {
     },
   },
   touch: {
+    summary: "Marks keys as recently used, which `cache.get` does not do",
     run(tables, input) {
       const { keys } = fieldsOf(input, ["keys"]);
       if (!Array.isArray(keys) || keys.length > LIMITS.jobsPerCallMax) {
@@ -97,6 +101,7 @@ export const CACHE: BuiltInModule = {
     },
   },
   limit: {
+    summary: "Sets the size of the database's cache",
     run(tables, input) {
       const bytes = numberOf(fieldsOf(input, ["bytes"]), "bytes", undefined, 1);
       tables.open(CACHE_TABLE);

@@ -7,6 +7,7 @@ import { fieldsOf } from "./job_input.ts";
  */
 export function cleanupProcedure(all: readonly SystemTable[]): BuiltInProcedure {
   return {
+    summary: "Drops empty `sqlite_walraft_…` tables",
     run(tables, input) {
       fieldsOf(input, []);
       for (const table of all) tables.close(table);

@@ -49,6 +49,7 @@ const TAKE = ["names", "count", "lease_ms", "lease", "again"];
  */
 export const JOBS: BuiltInModule = {
   add: {
+    summary: "Adds a job, or several as a list in `jobs`",
     run(tables, input) {
       const jobs = newJobsOf(tables, input);
       if (jobs.length > 0) tables.open(JOB_TABLE);
@@ -57,8 +58,13 @@ export const JOBS: BuiltInModule = {
       return hasJobList(input) ? { ids } : { id: ids[0] };
     },
   },
-  take: { isRetryable: true, run: takeJobs },
+  take: {
+    summary: "Leases due jobs, each with an `id` and a `lease`",
+    isRetryable: true,
+    run: takeJobs,
+  },
   next: {
+    summary: "Reports how many jobs are due, without taking them",
     reads: true,
     run(tables, input) {
       const fields = fieldsOf(input, TAKE);
@@ -77,6 +83,7 @@ export const JOBS: BuiltInModule = {
     },
   },
   extend: {
+    summary: "Renews the leases of one job or a list in `jobs`, and reports those that were lost",
     isRetryable: true,
     run(tables, input) {
       const jobs = jobsOf(input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
@@ -85,9 +92,18 @@ export const JOBS: BuiltInModule = {
       return { lost: lost.map(({ id }) => id) };
     },
   },
-  done: { isRetryable: true, run: finishJob },
-  fail: { isRetryable: true, run: failJob },
+  done: {
+    summary: "Completes and removes a job",
+    isRetryable: true,
+    run: finishJob,
+  },
+  fail: {
+    summary: "Records a failed attempt",
+    isRetryable: true,
+    run: failJob,
+  },
   retry: {
+    summary: "Returns a leased job or, without `lease`, requeues failed jobs by `id` or `names`",
     isRetryable: true,
     run(tables, input) {
       const isHandedBack = (input as Fields | null)?.lease !== undefined;
@@ -111,6 +127,7 @@ export const JOBS: BuiltInModule = {
     },
   },
   remove: {
+    summary: "Removes the jobs that match all given filters",
     run(tables, input) {
       const removed = changeEach(
         tables,
@@ -121,8 +138,13 @@ export const JOBS: BuiltInModule = {
       return removed;
     },
   },
-  count: { reads: true, run: countJobs },
+  count: {
+    summary: "Counts waiting, running and failed jobs by name",
+    reads: true,
+    run: countJobs,
+  },
   list: {
+    summary: "Lists the jobs that match all given filters",
     reads: true,
     run(tables, input) {
       const fields = fieldsOf(input, [...FILTER, "count"]);

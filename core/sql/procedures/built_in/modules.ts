@@ -67,14 +67,15 @@ export const MODULES: BuiltInModule = {
     },
   },
   list: {
+    summary: "Lists the deployed modules",
     reads: true,
     run(tables, input) {
       fieldsOf(input, []);
       return tables.all(`SELECT ${SHOWN} FROM ${TABLE} ORDER BY name`).map(describe);
     },
   },
-  /** Like `list`, but returns one module and includes its code. */
   show: {
+    summary: "Returns one module, with its code",
     reads: true,
     run(tables, input, host) {
       const name = nameIn(input, "show");
@@ -83,8 +84,8 @@ export const MODULES: BuiltInModule = {
       return { ...describe(module), code: host.unpack(module.code, name) };
     },
   },
-  /** Removes a module without reverting its migrations. */
   remove: {
+    summary: "Removes a module without reverting its migrations",
     run(tables, input) {
       const name = nameIn(input, "remove");
       if (tables.run(`DELETE FROM ${TABLE} WHERE name = ?`, name) === 0) throw notFound(name, "remove");

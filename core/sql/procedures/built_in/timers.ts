@@ -84,6 +84,7 @@ export const TIMERS: BuiltInModule = {
     },
   },
   list: {
+    summary: "Lists the timers, each with its next due time and the error of its last run",
     reads: true,
     run(tables, input) {
       fieldsOf(input, []);

@@ -71,9 +71,9 @@ export interface GroupOptions extends GroupFiles {
   /** Called when the leader or the membership changes and a leader is known. Duplicate calls are possible. */
   readonly onLeader: (leader: NodeId) => void;
   /** Reports whether any database has system tables. Resolves once the value is recorded in the data directory. */
-  readonly onSystemTables: (areReachable: boolean) => Promise<void>;
+  readonly onSystemTables: (areInUse: boolean) => Promise<void>;
   /** Reports whether the group's files contain rollback or branch data that older versions cannot read. */
-  readonly onGatedEntries: (areReachable: boolean) => void;
+  readonly onGatedEntries: (areInUse: boolean) => void;
   /** Called when the process must exit. Nothing may be acknowledged afterward. */
   readonly onFatal: (error: Error) => void;
 }

@@ -84,8 +84,8 @@ export class NodeRuntime implements TransportHandler {
         recorded.update(others);
       },
       onLeader: (leader) => this.#onLeader(leader),
-      onSystemTables: (areReachable) => recorded.setSystemTables(areReachable),
-      onGatedEntries: (areReachable) => recorded.setGatedEntries(areReachable),
+      onSystemTables: (areInUse) => recorded.setSystemTables(areInUse),
+      onGatedEntries: (areInUse) => recorded.setGatedEntries(areInUse),
       onFatal,
     });
     const { driver, known, quorum, quotas, reads, versions, writes, options: { store, log } } = group;

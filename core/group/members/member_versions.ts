@@ -71,21 +71,21 @@ export class MemberVersions {
 
   /**
    * Returns the reason why system tables cannot be created now, or undefined if all nodes support them.
-   * @param areReachable whether some database already has a system table. An older version cannot start in
+   * @param isInUse whether some database already has a system table. An older version cannot start in
    * that case, so nodes of unknown version are assumed to support system tables.
    */
-  systemTablesRejection(areReachable: boolean): string | undefined {
-    return this.#rejection("procedures", RUNS_PROCEDURES, areReachable);
+  systemTablesRejection(isInUse: boolean): string | undefined {
+    return this.#rejection("procedures", RUNS_PROCEDURES, isInUse);
   }
 
   /**
    * Returns the reason why rollback and branch entries cannot be logged now, or undefined if all nodes can
    * read them.
-   * @param areReachable whether the log already has such an entry. All nodes confirmed their support before
+   * @param isInUse whether the log already has such an entry. All nodes confirmed their support before
    * that entry was logged, so nodes of unknown version are assumed to support it.
    */
-  featureGateRejection(areReachable: boolean): string | undefined {
-    return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);
+  featureGateRejection(isInUse: boolean): string | undefined {
+    return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, isInUse);
   }
 
   /**

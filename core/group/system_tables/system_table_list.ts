@@ -55,7 +55,7 @@ export interface SystemTableListDeps extends ModuleCodeDeps {
    * Reports whether any database has system tables. If so, older versions must not open this node's data
    * directory.
    */
-  readonly onSystemTables: (areReachable: boolean) => Promise<void>;
+  readonly onSystemTables: (areInUse: boolean) => Promise<void>;
 }
 
 /**
@@ -93,13 +93,13 @@ export class SystemTableList {
       onFailed: (facts) => deps.events.event("own_tables_unreadable", facts),
       use: (rows) => {
         this.#first = rows[0]?.[0];
-        return deps.onSystemTables(this.areReachable);
+        return deps.onSystemTables(this.areInUse);
       },
     });
   }
 
   /** Whether any database has a system table, as far as this node knows. */
-  get areReachable(): boolean {
+  get areInUse(): boolean {
     return this.#first !== undefined;
   }
 
@@ -118,7 +118,7 @@ export class SystemTableList {
     if (database === SETTINGS_DATABASE) {
       return `the database ${SETTINGS_DATABASE} is reserved for the cluster's settings`;
     }
-    return this.#deps.versions.systemTablesRejection(this.areReachable);
+    return this.#deps.versions.systemTablesRejection(this.areInUse);
   }
 
   /** Returns the reasons why a module with contract 2 may not be deployed now, or undefined if it may. */
@@ -154,7 +154,7 @@ export class SystemTableList {
   keep(database: string, names: readonly string[], committed: Promise<LogIndex>): void {
     if (database === SETTINGS_DATABASE) this.#known.clear();
     committed.then(() => this.onChanged(database, names), () => {});
-    if (!this.areReachable || this.#lists(database, names)) return void committed.catch(() => {});
+    if (!this.areInUse || this.#lists(database, names)) return void committed.catch(() => {});
     this.#inTurn(database, async () => {
       await committed;
       this.#known.delete(database);

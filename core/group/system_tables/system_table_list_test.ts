@@ -85,7 +85,7 @@ Deno.test("the leader removes stale rows from the list", async () => {
   const settings = { database: SETTINGS_DATABASE };
   await cluster.finish(cluster.write(1, "INSERT INTO own_tables VALUES ('gone', 'modules')", settings));
   deepStrictEqual(await listed(cluster), [["gone", "modules"], ["main", "jobs"]]);
-  await cluster.until(() => !cluster.node(1).member.group.systemTables.areReachable, 25);
+  await cluster.until(() => !cluster.node(1).member.group.systemTables.areInUse, 25);
   deepStrictEqual(await listed(cluster), []);
   // Job ids are never reused.
   await call(cluster, 1, "jobs.add", `{"name":"mail","data":1}`);

@@ -25,7 +25,7 @@ export interface CatalogChangesDeps {
   readonly writers: DatabaseWriters;
   readonly clock: Clock;
   readonly quotas: Quotas;
-  readonly systemTables: Pick<SystemTableList, "addFrom" | "keep" | "areReachable" | "carryOver">;
+  readonly systemTables: Pick<SystemTableList, "addFrom" | "keep" | "areInUse" | "carryOver">;
   /** Whether the first write to an unknown name creates the database. */
   readonly createDatabases: boolean;
 }
@@ -81,7 +81,7 @@ export class CatalogChanges {
     if ((expectedId ?? database.id) !== database.id) {
       throw new NodeError("timeout", `Cannot drop database ${name}: another request replaced it; try again`);
     }
-    if (name === SETTINGS_DATABASE && this.#deps.systemTables.areReachable) throw settingsNeeded();
+    if (name === SETTINGS_DATABASE && this.#deps.systemTables.areInUse) throw settingsNeeded();
     const dropped = this.#proposeDrop(database.id);
     // Append immediately, so that no write can follow the drop and be acknowledged.
     this.#log.appendProposed();

@@ -31,7 +31,7 @@ interface ReadTimers {
 const NO_TIMERS: ReadTimers = { timers: [], index: 0 };
 
 /** The result of checking a database's timers. */
-export interface Look {
+export interface TimerCheck {
   /** The log index at which the timers were read. */
   readonly index: LogIndex;
   /** Whether a timer has run since that index. */
@@ -63,7 +63,7 @@ export class DueTimers {
    * Runs the due timers sequentially, since a database has only one writer.
    * @throws NodeError if a timer could not run for a reason unrelated to its procedure
    */
-  async run(database: string, hasCron: boolean): Promise<Look> {
+  async run(database: string, hasCron: boolean): Promise<TimerCheck> {
     const { clock } = this.#deps;
     const crons = hasCron ? await this.#timersOf(database, SELECT_CRON) : NO_TIMERS;
     const intervals = await this.#timersOf(database, SELECT);
@@ -117,10 +117,10 @@ export class DueTimers {
     const about = { database, timer: `${module}.${procedure}` };
     const lateMs = Math.round(this.#deps.clock.wallMs() - timer.due_ms);
     if (lateMs >= LATE_MS) this.#events.event("timer_late", { ...about, lateMs });
-    const failure = await this.#failureOf(database, timer);
+    const failure = await this.#runProcedure(database, timer);
     if (failure !== undefined) {
       // Record the failed run as done. A retry would fail again and delay the other timers.
-      await this.#take(database, timer, failure);
+      await this.#claimRun(database, timer, failure);
       this.failedCount++;
       if (failedBefore === null) this.#events.event("timer_failed", { ...about, error: failure });
     }
@@ -131,26 +131,26 @@ export class DueTimers {
    * Runs the procedure.
    * @returns its error message, or undefined if it succeeded
    */
-  async #failureOf(database: string, timer: Timer, isSecond = false): Promise<string | undefined> {
+  async #runProcedure(database: string, timer: Timer, isRetry = false): Promise<string | undefined> {
     try {
-      await this.#take(database, timer, undefined);
+      await this.#claimRun(database, timer, undefined);
       return undefined;
     } catch (error) {
-      if (!(error instanceof NodeError) || error.retry !== "never" || hasGone(error)) throw error;
+      if (!(error instanceof NodeError) || error.retry !== "never" || isClaimedOrRemoved(error)) throw error;
       // Retry once, because the executor may have been lost for an unrelated reason.
-      if (error.code !== "engine_failed" || isSecond) return error.message;
-      return await this.#failureOf(database, timer, true);
+      if (error.code !== "engine_failed" || isRetry) return error.message;
+      return await this.#runProcedure(database, timer, true);
     }
   }
 
   /**
-   * Claims the scheduled run.
+   * Claims the scheduled run and calls the procedure, in one transaction.
    * @param error if set, this failure is recorded instead of running the procedure
    */
-  async #take(database: string, timer: Timer, error: string | undefined): Promise<void> {
+  async #claimRun(database: string, timer: Timer, error: string | undefined): Promise<void> {
     const { module, procedure, moment } = timer;
-    const taken = JSON.stringify({ module, procedure, moment, error });
-    const fire = { sql: callText("timers", "fire"), parameters: [taken] };
+    const claim = JSON.stringify({ module, procedure, moment, error });
+    const fire = { sql: callText("timers", "fire"), parameters: [claim] };
     const call = { sql: callText(module, procedure), parameters: ["null"] };
     const timeoutMs = LIMITS.requestMsDefault;
     const statements = error === undefined ? [fire, call] : [fire];
@@ -164,7 +164,7 @@ export class DueTimers {
 }
 
 /** Whether the run was already claimed or the timer was removed. */
-function hasGone({ code, details }: NodeError): boolean {
+function isClaimedOrRemoved({ code, details }: NodeError): boolean {
   return code === "not_found" && details.statement_index === 0;
 }
 

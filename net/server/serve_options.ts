@@ -60,7 +60,7 @@ export interface StartWarning {
   readonly facts: Readonly<Record<string, string>>;
 }
 
-/** A listener for a client protocol other than HTTP. `net/node/start_node.ts` lists the protocols. */
+/** A listener for a client protocol other than HTTP. `net/node/protocol_servers.ts` lists the protocols. */
 export interface ProtocolListener extends HostPort {
   readonly protocol: string;
   /** The HOST:PORT advertised to clients. */
@@ -101,13 +101,3 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly isOlderDirectory: boolean;
   readonly warnings: readonly StartWarning[];
 }
-
-/**
- * The name of a marker file. If the file exists, version 0.1 created the data directory. Version 0.1 does not
- * write the marker; later versions add it when they start in such a directory.
- */
-export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
-export const OLDER_DIRECTORY_TEXT =
-  `This data directory was created by walraft 0.1. The node therefore accepts unsafe options that later versions reject,
-and logs old_folder_accepted at each start. After you correct those options, delete this file to enforce the checks.
-`;

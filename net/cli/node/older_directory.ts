@@ -4,7 +4,8 @@
  * and logs a warning each time it starts.
  */
 import { UsageError } from "../../common/usage_error.ts";
-import { OLDER_DIRECTORY_MARK, type StartWarning } from "../../server/serve_options.ts";
+import { OLDER_DIRECTORY_MARK } from "../../server/older_directory_mark.ts";
+import type { StartWarning } from "../../server/serve_options.ts";
 
 /**
  * Whether a data directory was created by version 0.1 and is still exempt from the stricter checks.

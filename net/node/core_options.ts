@@ -1,0 +1,129 @@
+/** Translates a node's options into those of the core, with the real disk, transport and executors. */
+import { setImmediate } from "node:timers";
+import type { NewMember } from "../../core/service/cluster.ts";
+import { NodeRemovedError } from "../../core/group/members/removal_check.ts";
+import type { ConsoleEvents } from "../../core/host/console_events.ts";
+import { DenoDisk } from "../../core/host/deno_disk.ts";
+import { ExecutorFile } from "../../core/host/executor/executor_file.ts";
+import { executorProcesses } from "../../core/host/executor/executor_process.ts";
+import { containerMemoryBytes } from "../../core/host/process_memory.ts";
+import type { SystemClock } from "../../core/host/system_clock.ts";
+import { SystemRandom } from "../../core/host/system_random.ts";
+import { recognizeFirstRelease, usualEngine } from "../../core/node/start/first_release.ts";
+import type { OpenNodeOptions } from "../../core/node/open_node.ts";
+import { type EngineName, UTF16_ENGINE } from "../../core/sql/engine.ts";
+import type { InlineWorkOptions } from "../../core/executor/local_executor.ts";
+import { executorBudget } from "../../core/executor/executor_memory.ts";
+import { executorCountMax } from "../../core/executor/pool.ts";
+import { scriptFile } from "../../core/sql/procedures/script_file.ts";
+import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
+import { SQL_ADDITIONS } from "./sql_additions.ts";
+import { memorySharesOf, poolSizes, sessionBytesOf } from "../server/node_memory.ts";
+import type { ServeOptions } from "../server/serve_options.ts";
+import type { ServingPlan } from "../server/serving/serving_plan.ts";
+import type { ChildSettings } from "../server/shared_port.ts";
+import { formatHostPort } from "../common/host_port.ts";
+import { callOnce } from "../peer/call_once.ts";
+import type { MemberTls } from "../peer/member_tls.ts";
+import { TcpTransport } from "../peer/tcp_transport.ts";
+
+const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
+
+export async function nodeOptions(
+  entry: string,
+  options: ServeOptions,
+  plan: ServingPlan,
+  addresses: NewMember,
+  clock: SystemClock,
+  events: ConsoleEvents,
+  tls: MemberTls | undefined,
+): Promise<OpenNodeOptions & { readonly children: ChildSettings }> {
+  const random = new SystemRandom();
+  const shown = { secrets: options.clusterSecrets, tls, allowOldMembers: options.allowOldMembers };
+  const memory = memorySharesOf(options);
+  const budget = memory && executorBudget(memory);
+  const containerBytes = containerMemoryBytes();
+  const { readerCount, cacheBytes } = poolSizes(options, containerBytes);
+  const sessionBytesMax = sessionBytesOf(options, { readerCount, cacheBytes }, containerBytes);
+  const cacheKib = Math.floor(cacheBytes / 1024);
+  const disk = new DenoDisk(options.dataDirectory);
+  await recognizeFirstRelease(disk, events);
+  const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
+  const engine = (): EngineName => options.engine ?? usualEngine(disk, speaksDqlite);
+  const file = new ExecutorFile(options.dataDirectory, 2 * executorCountMax(readerCount + 1) + plan.countMax);
+  const children = { program: entry, file, engine, cacheKib, sessionBytesMax };
+  return {
+    children,
+    disk,
+    clock,
+    endOfTurn: setImmediate,
+    random,
+    events,
+    addresses,
+    join: options.bootstrap ? [addresses.raftAddress] : options.join,
+    openTransport: (serveBefore) => {
+      const transport = new TcpTransport({ ...shown, clock, random, events, serveBefore });
+      transport.listen(formatHostPort(options.raft));
+      return transport;
+    },
+    callOnce: (address, method, body, timeoutMs) =>
+      callOnce(address, method, body, { ...shown, timeoutMs, clock }),
+    startExecutor: executorProcesses({
+      program: entry,
+      file,
+      dataDirectory: options.dataDirectory,
+      limits: { ...budget?.limits, cacheKib },
+      sessionBytesMax,
+      budget,
+      engine,
+      engineFiles: engineFiles(),
+      scriptFile: scriptFile(),
+      log: [options.logLevel, options.logFormat],
+    }),
+    inlineWork: { ...inlineWork(engine, cacheKib), sessionBytesMax },
+    readerCount,
+    memory,
+    electionTimeoutMs: options.electionTimeoutMs,
+    heartbeatMs: options.heartbeatMs,
+    leaseMs: options.leaseMs,
+    checkpointBytes: options.checkpointBytes ?? CHECKPOINT_BYTES_DEFAULT,
+    checkpointAgeMs: options.checkpointAgeMs,
+    retainMs: options.retainMs,
+    logBytesMax: options.logBytes,
+    createDatabases: options.createDatabases,
+    slowMs: options.slowMs,
+    memoryBytes: () => Deno.memoryUsage().rss,
+    onFatal: fatal(events, options),
+  };
+}
+
+/**
+ * Configures inline execution of SQL on the main thread. The engine is loaded lazily, because most nodes do
+ * not need it at startup.
+ */
+function inlineWork(engine: () => EngineName, cacheKib: number): InlineWorkOptions {
+  const load: InlineWorkOptions["load"] = async () => {
+    const [{ ExecutorCore }, { loadEngineAside }] = await Promise.all([
+      import("../../core/executor/executor_core.ts"),
+      import("../../core/sql/wasm/load_engine.ts"),
+    ]);
+    const usual = await loadEngineAside(engine());
+    const own = {
+      engineFor: (isUtf16: boolean) => isUtf16 ? loadEngineAside(UTF16_ENGINE) : usual,
+      ...SQL_ADDITIONS,
+    };
+    return (options) => new ExecutorCore({ ...options, ...own });
+  };
+  return { cacheKib, load };
+}
+
+/**
+ * Returns the handler for fatal errors. It exits immediately, so that the node acknowledges no more writes,
+ * including writes in progress (promise 1).
+ */
+export function fatal(events: ConsoleEvents, { removedExitCode }: ServeOptions): (error: Error) => void {
+  return (error) => {
+    events.event("fatal", { reason: error.message });
+    Deno.exit(error instanceof NodeRemovedError ? removedExitCode : 1);
+  };
+}

@@ -1,0 +1,79 @@
+/** Loads a node's admin token, JWT keys and TLS certificates. */
+import type { ConsoleEvents } from "../../core/host/console_events.ts";
+import type { SystemClock } from "../../core/host/system_clock.ts";
+import type { ServeOptions } from "../server/serve_options.ts";
+import { UsageError } from "../common/usage_error.ts";
+import type { AccessDeps } from "../server/service/access.ts";
+import { AdminTokenFile } from "../server/service/admin_tokens.ts";
+import type { SignedTokens } from "../server/service/signed_tokens.ts";
+import type { MemberTls } from "../peer/member_tls.ts";
+import type { TlsFiles } from "../common/tcp/credentials.ts";
+import type { PortTls } from "../common/tcp/tls_connection.ts";
+
+export function adminToken(
+  { token, tokenFile }: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): string | AdminTokenFile | undefined {
+  return tokenFile === undefined ? token : new AdminTokenFile(tokenFile, clock, events);
+}
+
+const SIGNED_TOKEN_ADVICE =
+  "a token signed with a key of --jwt-key-file that has no p or id claim has access to every database, as in libSQL; " +
+  "do not use a key that also signs login tokens";
+
+/** Loads the JWT library only if `--jwt-key-file` or an identity provider is set. */
+export async function tokenVerifiers(
+  options: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<Pick<AccessDeps, "signed" | "provider">> {
+  const signed = await signedTokens(options, clock, events);
+  if (options.provider === undefined) return { signed };
+  const { openProvider } = await import("../server/service/provider/open_provider.ts");
+  return { signed, provider: await openProvider(options.provider, clock, events) };
+}
+
+async function signedTokens(
+  { jwtKeyFile }: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<SignedTokens | undefined> {
+  if (jwtKeyFile === undefined) return undefined;
+  const { readKeys, SignedTokens } = await import("../server/service/signed_tokens.ts");
+  try {
+    const keys = readKeys(await Deno.readTextFile(jwtKeyFile));
+    events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });
+    return new SignedTokens(keys, clock);
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new UsageError(`Cannot use ${jwtKeyFile} for --jwt-key-file: ${reason}`, { cause });
+  }
+}
+
+/**
+ * @returns a function that returns a protocol's TLS settings. If TLS is not configured, that function returns
+ * undefined.
+ */
+export async function openTls(
+  { tls: files, insecure }: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<(protocol: string) => PortTls | undefined> {
+  if (files === undefined) return () => undefined;
+  const { ServerTls } = await import("../common/tcp/server_tls.ts");
+  const server = new ServerTls({ files, clock, events });
+  return (protocol) => ({ server, allowsClear: insecure.includes(protocol) });
+}
+
+export async function openMemberTls(
+  files: TlsFiles | undefined,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<MemberTls | undefined> {
+  if (files === undefined) return undefined;
+  const { MemberTls } = await import("../peer/member_tls.ts");
+  const origin = "--raft-tls";
+  const origins = { certificate: origin, key: origin, authority: origin };
+  return new MemberTls({ files, origins, clock, events });
+}

@@ -94,7 +94,7 @@ if (import.meta.main) {
     console.log(runText(run));
     if (json !== undefined) await Deno.writeTextFile(json, JSON.stringify(run, undefined, 2) + "\n");
     if (chart !== undefined) {
-      await Deno.writeTextFile(chart, rateChart(run.lines, machineText(run.machine), run.scenarios));
+      await Deno.writeTextFile(chart, rateChart(run.lines, machineText(run.machine)));
     }
     if (run.scenarios.some(({ failure }) => failure !== null)) Deno.exitCode = 1;
   }

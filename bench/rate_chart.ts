@@ -1,6 +1,5 @@
-import { type Bar, barChart, type BarPanel, type Series, shortened, type TargetPanel } from "./bar_chart.ts";
+import { type Bar, barChart, type BarPanel, type Series, shortened } from "./bar_chart.ts";
 import type { BenchLine } from "./bench_line.ts";
-import type { ScenarioResult } from "./scenarios.ts";
 
 /**
  * The connection count to chart. If a workload was not measured at this count, the closest measured count is
@@ -27,43 +26,15 @@ const GROUPS: readonly Group[] = [
       "read_stale_follower",
     ],
   },
+  { title: "Point reads per second, over dqlite's protocol", workloads: ["read_wire_leader"] },
   { title: "Bulk writes: rows per second", workloads: ["batch", "bulk"] },
 ];
 
-/**
- * Draws one panel per kind of workload, comparing walraft with the baselines from the same run. The
- * scenario results that have a target follow, each drawn against that target.
- */
-export function rateChart(
-  lines: readonly BenchLine[],
-  foot: string,
-  scenarios: readonly ScenarioResult[] = [],
-): string {
+/** Draws one panel per kind of workload, comparing walraft with the baselines from the same run. */
+export function rateChart(lines: readonly BenchLine[], foot: string): string {
   const panels = GROUPS.map((group): BarPanel => ({ title: group.title, bars: barsOf(group, lines) }));
-  const title = "One benchmark run: durable rates on three nodes, and scenarios against their targets";
-  return barChart(
-    title,
-    [
-      ...panels.filter(({ bars }) => bars.some(({ series }) => series === "own")),
-      ...scenarios.map(targetPanel).filter(({ targets }) => targets.length > 0),
-    ],
-    foot,
-  );
-}
-
-function targetPanel({ title, rows, failure }: ScenarioResult): TargetPanel {
-  if (failure !== null) {
-    return { title, targets: [{ label: "The scenario failed", detail: failure, isMet: false }] };
-  }
-  const targets = rows.filter(({ isMet }) => isMet !== null).map((
-    { workload, measured, target, ratio, isMet },
-  ) => ({
-    label: workload,
-    detail: `${measured} (target: ${target})`,
-    ratio,
-    isMet,
-  }));
-  return { title, targets };
+  const measured = panels.filter(({ bars }) => bars.some(({ series }) => series === "own"));
+  return barChart("Durable rates on three nodes, next to other systems in the same run", measured, foot);
 }
 
 function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
@@ -95,12 +66,9 @@ function isBetter(line: BenchLine, than: BenchLine): boolean {
   return Math.abs(line.connections - CONNECTIONS) < Math.abs(than.connections - CONNECTIONS);
 }
 
-function label(line: BenchLine, withTitle: boolean): string {
-  if (line.system !== "walraft") return line.system;
-  const title = withTitle
-    ? line.title.replace("point read, ", "")
-    : `walraft, ${line.connections} connections`;
-  return shortened(title, 38);
+function label({ system, title, connections }: BenchLine, withTitle: boolean): string {
+  const name = system === "walraft" && withTitle ? title.replace("point read, ", "") : system;
+  return `${shortened(name, 38)}, ${connections} ${connections === 1 ? "connection" : "connections"}`;
 }
 
 function seriesOf(system: string): Series {

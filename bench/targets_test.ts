@@ -86,5 +86,6 @@ Deno.test("rateChart: draws proportional bars in panels, escapes text and suppor
   deepStrictEqual(bars.map(([, series]) => series), ["own", "native", "other"]);
   const [own = 0, native = 0] = bars.map(([, , width]) => Number(width));
   ok(Math.abs(native / own - 7_000 / 12_000) < 0.01, `${native} of ${own}`);
+  ok(svg.includes(">node:sqlite FULL, 1 connection<"));
   ok(svg.includes("a &lt; b &amp; c") && svg.includes("prefers-color-scheme: dark"));
 });

@@ -7,6 +7,7 @@ import { CANARIES } from "../sim/canaries.ts";
 import { canaryRuns } from "../sim/plant_canary.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
+import { MANUAL_BYTES_MAX, manualIsShort, noCommitHashes } from "./manual_checks.ts";
 import { plainEnglish } from "./plain_english.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import pure from "./pure.json" with { type: "json" };
@@ -107,6 +108,18 @@ const RULES: readonly TidyRule[] = [
     check: plainEnglish,
     broken: { "core/a.ts": `// Reconnects ${"an" + "ew"}.`, "README.md": "The node reconnects." },
     complaint: /^comments have 5000 retired phrases per 10,000 words.*core\/a\.ts:1/s,
+  },
+  {
+    name: "the manual stays within its size limit",
+    check: manualIsShort,
+    broken: { "docs/a.md": "a".repeat(MANUAL_BYTES_MAX), "docs/b.md": "é", "docs/reference/c.md": "c" },
+    complaint: /^docs\/\*\.md have 190002 bytes/,
+  },
+  {
+    name: "the manual names releases, not commits",
+    check: noCommitHashes,
+    broken: { "docs/a.md": "Since `365f2a9a`: ed25519, 86400000, defaced", "CHANGELOG.md": "e607fefe" },
+    complaint: /^docs\/a\.md: 365f2a9a /,
   },
   {
     name: "file names are descriptive and in snake_case",

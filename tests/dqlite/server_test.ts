@@ -280,6 +280,17 @@ Deno.test("multiple statements in one request run in order and share the paramet
   strictEqual((await client.values("EXPLAIN INSERT INTO t VALUES (1, 1)")).length > 3, true);
 });
 
+Deno.test("PRAGMA foreign_keys applies with a comment, but not with trailing tokens", async () => {
+  await using wire = await WireNode.start();
+  const client = await wire.connect();
+  await client.expect("database", { kind: "open", name: "test.db", flags: 0, vfs: "volatile" });
+  await client.run("CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t)");
+  await client.failure("PRAGMA foreign_keys = off junk junk");
+  match((await client.failure("INSERT INTO t VALUES (1, 9)"))[1], /FOREIGN KEY constraint failed/);
+  await client.run("PRAGMA foreign_keys = /* x */ OFF");
+  strictEqual((await client.run("INSERT INTO t VALUES (1, 9)")).changes, 1);
+});
+
 Deno.test("Dump returns an SQLite database file and an empty WAL", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();

@@ -37,6 +37,18 @@ Deno.test("USE keeps the foreign key, autocommit, read-only and limit settings",
   });
 });
 
+Deno.test("PRAGMA foreign_keys applies with a comment, but not with trailing tokens", async () => {
+  await withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE t (id INT PRIMARY KEY, parent INT, FOREIGN KEY (parent) REFERENCES t (id))",
+    );
+    ok("error" in await client.query("PRAGMA foreign_keys = off junk junk"));
+    const response = await client.query("INSERT INTO t VALUES (1, 9)");
+    strictEqual("error" in response && response.error, 1452);
+    await client.run("PRAGMA foreign_keys = /* x */ OFF", "INSERT INTO t VALUES (1, 9)");
+  });
+});
+
 Deno.test("sql_safe_updates rejects writes without a WHERE or LIMIT", async () => {
   await withClient(async (client) => {
     await client.run(

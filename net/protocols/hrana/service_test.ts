@@ -505,6 +505,22 @@ Deno.test("HranaService describes transaction control and the foreign key switch
   await cluster.close();
 });
 
+Deno.test("HranaService applies PRAGMA foreign_keys with a comment, but not with trailing tokens", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t)");
+  const node = cluster.node(1);
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const client = new TestClient(cluster, service);
+  const execute = (sql: string): Promise<string> => client.ask([{ type: "execute", stmt: { sql } }]);
+  match(await execute("PRAGMA foreign_keys = off junk junk"), /"type":"error"/);
+  match(await execute("INSERT INTO t VALUES (1, 9)"), /FOREIGN KEY constraint failed/);
+  match(await execute("PRAGMA foreign_keys = /* x */ OFF"), /"type":"ok"/);
+  match(await execute("INSERT INTO t VALUES (1, 9)"), /"affected_row_count":1/);
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
 Deno.test("HranaService describes transaction control itself if an older leader cannot", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));

@@ -1,4 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
+import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
@@ -70,8 +71,6 @@ export interface StatementDescription {
 }
 
 const NONE: TransactionState = { kind: "none" };
-const SET_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*(?:=|\()\s*['"]?(\w+)/i;
-const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
 /**
  * A query that calls these functions runs on the writer. The functions return per-client state, and only the
@@ -232,7 +231,7 @@ export class Session {
     signal?: CancelSignal,
   ): Promise<StatementDescription> {
     // The session handles these statements itself, and the executors' connections reject them.
-    if (!/^(?:read|call|write)$/.test(kind) || SET_FOREIGN_KEYS.test(text)) {
+    if (!/^(?:read|call|write)$/.test(kind) || foreignKeysSwitch(text) !== undefined) {
       return { isReadOnly: kind !== "begin_immediate", isExplain: false, parameters: [], columns: [] };
     }
     // Never compile a PRAGMA inside the transaction. Some PRAGMAs take effect during compilation and could
@@ -295,11 +294,9 @@ export class Session {
    * @returns whether the statement was such a PRAGMA
    */
   #set(text: string): boolean {
-    const value = SET_FOREIGN_KEYS.exec(text)?.[1];
-    if (value === undefined) return false;
-    if (this.#state.kind === "none") {
-      this.#client = { ...this.#client, foreignKeys: SWITCHED_ON.test(value) };
-    }
+    const setting = foreignKeysSwitch(text);
+    if (setting === undefined) return false;
+    if (this.#state.kind === "none") this.#client = { ...this.#client, foreignKeys: setting === "on" };
     return true;
   }
 

@@ -82,6 +82,27 @@ Deno.test("Session: PRAGMA foreign_keys applies per client, including in transac
     await rejects(one.run("INSERT INTO b VALUES (10)"), sqliteCode(787));
   }));
 
+Deno.test("Session: PRAGMA foreign_keys may contain comments, but no trailing tokens", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (a)");
+  const client = new Client(cluster, 1);
+  const settings = [
+    ["PRAGMA foreign_keys = /* ON */ OFF", 0],
+    ["PRAGMA foreign_keys = 1.0", 1],
+    [`pragma main . foreign_keys ("no") -- ${"long ".repeat(10_000)}`, 0],
+    ["PRAGMA/**/foreign_keys -- OFF\n = 'yes'", 1],
+  ] as const;
+  for (const [sql, value] of settings) {
+    deepStrictEqual((await client.describe(sql)).columns, []);
+    await client.run(sql);
+    deepStrictEqual(await client.run("PRAGMA foreign_keys"), [[value]]);
+  }
+  await rejects(client.describe("PRAGMA foreign_keys = off junk junk"), NodeError);
+  await rejects(client.run("PRAGMA foreign_keys = off junk junk"), NodeError);
+  deepStrictEqual(await client.run("PRAGMA foreign_keys"), [[1]]);
+  await cluster.close();
+});
+
 Deno.test("Session: changes() and last_insert_rowid() are per client", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE a (id INTEGER PRIMARY KEY, n)");

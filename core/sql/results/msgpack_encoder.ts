@@ -63,6 +63,17 @@ export class MsgpackEncoder implements ValueEncoder {
     this.#out.byte(0xc0);
   }
 
+  boolean(value: boolean): void {
+    this.#out.byte(value ? 0xc3 : 0xc2);
+  }
+
+  /** Writes a uint 64. In contrast, `integer` writes every 64-bit value as an int 64. */
+  uint64(value: bigint): void {
+    this.#number.setUint8(0, 0xcf);
+    this.#number.setBigUint64(1, value);
+    this.#out.append(this.#numberBytes);
+  }
+
   integer(value: number | bigint): void {
     if (typeof value === "bigint") {
       this.#number.setUint8(0, 0xd3);
@@ -153,6 +164,11 @@ export class MsgpackEncoder implements ValueEncoder {
 
   moveTailTo(position: number, middle: number): void {
     this.#out.moveTailTo(position, middle);
+  }
+
+  /** Returns the output without copying it. The result is valid only until the encoder is used again. */
+  view(): Uint8Array {
+    return this.#out.bytes.subarray(0, this.#out.length);
   }
 
   take(): Uint8Array {

@@ -153,3 +153,9 @@ Deno.test("a bigint beyond 64 bits keeps its digits", () => {
   }
   for (const value of [2n ** 64n - 1n, -(2n ** 63n)]) assert.equal(encodeMsgpack(value).length, 9);
 });
+
+Deno.test("nonnegative 64-bit integers have the uint 64 tag", () => {
+  assert.equal(encodeMsgpack(2 ** 32 - 1).toHex(), "ceffffffff");
+  assert.equal(encodeMsgpack(2 ** 32).toHex(), "cf0000000100000000");
+  assert.equal(encodeMsgpack(1n).toHex(), "cf0000000000000001");
+});

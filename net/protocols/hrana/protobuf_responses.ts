@@ -1,98 +1,10 @@
 /**
  * Transcodes JSON responses to Protocol Buffers. Because every response starts as JSON, the two formats stay
- * consistent. Transcoding also works for responses from nodes that support only JSON.
+ * consistent. Transcoding also works for responses from nodes that support only JSON. The tables mirror those
+ * in `protobuf_requests.ts`.
  */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import type { HranaError } from "./errors.ts";
 import type { Value } from "./messages.ts";
-
-interface Column {
-  readonly name: string | null;
-  readonly decltype: string | null;
-}
-
-interface Outcome {
-  readonly affected_row_count: number;
-  readonly last_insert_rowid: string | null;
-}
-
-interface StmtResult extends Outcome {
-  readonly cols: readonly Column[];
-  /** An index into `WrittenRows.lists`, or an empty array if there are no rows. */
-  readonly rows: number | readonly [];
-}
-
-interface BatchResult {
-  readonly step_results: readonly (StmtResult | null)[];
-  readonly step_errors: readonly (HranaError | null)[];
-}
-
-interface DescribeResult {
-  readonly params: readonly { readonly name: string | null }[];
-  readonly cols: readonly Column[];
-  readonly is_explain: boolean;
-  readonly is_readonly: boolean;
-}
-
-type Entry =
-  | { readonly type: "step_begin"; readonly step: number; readonly cols: readonly Column[] }
-  | Outcome & { readonly type: "step_end" }
-  | { readonly type: "step_error"; readonly step: number; readonly error: HranaError }
-  | { readonly type: "row"; readonly row: readonly Value[] }
-  | { readonly type: "error"; readonly error: HranaError };
-
-type Response =
-  | { readonly type: "execute"; readonly result: StmtResult }
-  | { readonly type: "batch"; readonly result: BatchResult }
-  | { readonly type: "describe"; readonly result: DescribeResult }
-  | { readonly type: "get_autocommit"; readonly is_autocommit: boolean }
-  | { readonly type: "fetch_cursor"; readonly entries: readonly Entry[]; readonly done: boolean }
-  | { readonly type: "close" | "sequence" | "store_sql" | "close_sql" }
-  | { readonly type: "open_stream" | "close_stream" | "open_cursor" | "close_cursor" };
-
-interface Head {
-  readonly baton: string | null;
-  readonly base_url: string | null;
-}
-
-type PipelineResponse = Head & {
-  readonly results: readonly (
-    | { readonly type: "ok"; readonly response: Response }
-    | { readonly type: "error"; readonly error: HranaError }
-  )[];
-};
-
-type SocketResponse =
-  | { readonly type: "hello_ok" }
-  | { readonly type: "hello_error"; readonly error: HranaError }
-  | { readonly type: "response_ok"; readonly request_id: number; readonly response: Response }
-  | { readonly type: "response_error"; readonly request_id: number; readonly error: HranaError };
-
-/** Field numbers of the response types, which differ between HTTP and WebSockets. */
-const HTTP_RESPONSES: Readonly<Record<string, number>> = {
-  close: 1,
-  execute: 2,
-  batch: 3,
-  sequence: 4,
-  describe: 5,
-  store_sql: 6,
-  close_sql: 7,
-  get_autocommit: 8,
-};
-const SOCKET_RESPONSES: Readonly<Record<string, number>> = {
-  open_stream: 2,
-  close_stream: 3,
-  execute: 4,
-  batch: 5,
-  open_cursor: 6,
-  close_cursor: 7,
-  fetch_cursor: 8,
-  sequence: 9,
-  describe: 10,
-  store_sql: 11,
-  close_sql: 12,
-  get_autocommit: 13,
-};
 
 /**
  * A JSON response and its rows, which are already transcoded. The rows are handled separately because parsing
@@ -104,155 +16,190 @@ interface WrittenRows {
   readonly lists: readonly (readonly Uint8Array[])[];
 }
 
-class ResultWriter {
-  readonly #out = new BinaryWriter();
-  readonly #lists: WrittenRows["lists"];
+interface Target {
+  readonly out: BinaryWriter;
+  readonly lists: WrittenRows["lists"];
+}
 
-  constructor(lists: WrittenRows["lists"] = []) {
-    this.#lists = lists;
-  }
+type Json = Readonly<Record<string, unknown>>;
+/** Writes a JSON value as the field with the given number. */
+type Write = (target: Target, field: number, value: unknown) => void;
+/** Writes a JSON object as the contents of a message. */
+type Body = (target: Target, json: Json) => void;
 
-  finish(): Uint8Array {
-    return this.#out.finish();
-  }
+const text: Write = ({ out }, field, value) =>
+  out.tag(field, WireType.LengthDelimited).string(value as string);
+const uint: Write = ({ out }, field, value) => out.tag(field, WireType.Varint).uint64(value as number);
+const sint: Write = ({ out }, field, value) => out.tag(field, WireType.Varint).sint64(value as string);
+const bool: Write = ({ out }, field, value) => out.tag(field, WireType.Varint).bool(value as boolean);
 
-  message(field: number, write: () => void): void {
-    this.#out.tag(field, WireType.LengthDelimited).fork();
-    write();
-    this.#out.join();
-  }
-
-  text(field: number, value: string | null | undefined): void {
-    if (value !== null && value !== undefined) {
-      this.#out.tag(field, WireType.LengthDelimited).string(value);
+/** @param table maps each field number to the field's JSON name and its writer. Null fields are omitted. */
+function fields(table: Readonly<Record<number, readonly [name: string, write: Write]>>): Body {
+  const entries = Object.entries(table).map(([field, [name, write]]) => ({
+    field: Number(field),
+    name,
+    write,
+  }));
+  return (target, json) => {
+    for (const { field, name, write } of entries) {
+      const value = json[name];
+      if (value !== null && value !== undefined) write(target, field, value);
     }
-  }
+  };
+}
 
-  number(field: number, value: number): void {
-    this.#out.tag(field, WireType.Varint).uint64(value);
-  }
+/** A protobuf `oneof`. The table maps the object's `type` to a field number and a writer for the whole object. */
+function choice(table: Readonly<Record<string, readonly [field: number, write: Write]>>): Body {
+  return (target, json) => {
+    const [field = 0, write] = table[json.type as string] ?? [];
+    write?.(target, field, json);
+  };
+}
 
-  bool(field: number, value: boolean): void {
-    this.#out.tag(field, WireType.Varint).bool(value);
-  }
+function nested(body: Body): Write {
+  return (target, field, value) => {
+    target.out.tag(field, WireType.LengthDelimited).fork();
+    body(target, value as Json);
+    target.out.join();
+  };
+}
 
-  head({ baton, base_url: url }: Head): void {
-    this.text(1, baton);
-    this.text(2, url);
-  }
+function message(table: Parameters<typeof fields>[0]): Write {
+  return nested(fields(table));
+}
 
-  error(field: number, { message, code }: HranaError): void {
-    this.message(field, () => {
-      this.text(1, message);
-      this.text(2, code);
-    });
-  }
+function list(write: Write): Write {
+  return (target, field, items) => {
+    for (const item of items as unknown[]) write(target, field, item);
+  };
+}
 
-  #value(value: Value): void {
-    const out = this.#out;
-    switch (value.type) {
-      case "null":
-        return this.message(1, () => {});
-      case "integer":
-        return void out.tag(2, WireType.Varint).sint64(value.value);
-      case "float":
-        return void out.tag(3, WireType.Bit64).double(value.value);
-      case "text":
-        return void out.tag(4, WireType.LengthDelimited).string(value.value);
-      case "blob":
-        return void out.tag(5, WireType.LengthDelimited).bytes(Uint8Array.fromBase64(value.base64));
+/** Writes the non-null items of a list as a map keyed by step number. */
+function bySteps(write: Write): Write {
+  const entry = message({ 1: ["step", uint], 2: ["item", write] });
+  return (target, field, items) => {
+    for (const [step, item] of (items as unknown[]).entries()) {
+      if (item !== null) entry(target, field, { step, item });
     }
-  }
+  };
+}
 
-  row(field: number, row: readonly Value[]): void {
-    this.message(field, () => {
-      for (const value of row) this.message(1, () => this.#value(value));
-    });
-  }
+/** Writes one property of an object instead of the whole object. */
+function only(name: string, write: Write): Write {
+  return (target, field, json) => write(target, field, (json as Json)[name]);
+}
 
-  #columns(field: number, columns: readonly Column[]): void {
-    for (const { name, decltype } of columns) {
-      this.message(field, () => {
-        this.text(1, name);
-        this.text(2, decltype);
-      });
-    }
+/** Rows make up most of a large response, so they are written without tables. */
+const row: Write = ({ out }, field, values) => {
+  out.tag(field, WireType.LengthDelimited).fork();
+  for (const value of values as Value[]) {
+    writeValue(out.tag(1, WireType.LengthDelimited).fork(), value).join();
   }
+  out.join();
+};
 
-  /** @param field the field number of the row count; the rowid uses the next number */
-  #outcome(field: number, { affected_row_count: count, last_insert_rowid: rowid }: Outcome): void {
-    this.number(field, count);
-    if (rowid !== null) this.#out.tag(field + 1, WireType.Varint).sint64(rowid);
+function writeValue(out: BinaryWriter, value: Value): BinaryWriter {
+  switch (value.type) {
+    case "null":
+      return out.tag(1, WireType.LengthDelimited).uint32(0);
+    case "integer":
+      return out.tag(2, WireType.Varint).sint64(value.value);
+    case "float":
+      return out.tag(3, WireType.Bit64).double(value.value);
+    case "text":
+      return out.tag(4, WireType.LengthDelimited).string(value.value);
+    case "blob":
+      return out.tag(5, WireType.LengthDelimited).bytes(Uint8Array.fromBase64(value.base64));
   }
+}
 
-  #result(field: number, result: StmtResult): void {
-    this.message(field, () => {
-      this.#columns(1, result.cols);
-      const rows = typeof result.rows === "number" ? this.#lists[result.rows] : [];
-      for (const chunk of rows ?? []) this.#out.raw(chunk);
-      this.#outcome(3, result);
-    });
-  }
+/** Copies rows that `writeRows` transcoded. A result without rows has an empty array instead of an index. */
+const writtenRows: Write = ({ out, lists }, _field, index) => {
+  if (typeof index === "number") { for (const chunk of lists[index] ?? []) out.raw(chunk); }
+};
 
-  /** Writes the non-null items as a map keyed by step number. */
-  #bySteps<T>(field: number, list: readonly (T | null)[], write: (item: T) => void): void {
-    list.forEach((item, step) => {
-      if (item === null) return;
-      this.message(field, () => {
-        this.number(1, step);
-        write(item);
-      });
-    });
-  }
+const EMPTY = message({});
+const ERROR = message({ 1: ["message", text], 2: ["code", text] });
+const COLUMNS = list(message({ 1: ["name", text], 2: ["decltype", text] }));
+const ROWS = fields({ 2: ["rows", list(row)] });
+const STMT_RESULT = message({
+  1: ["cols", COLUMNS],
+  2: ["rows", writtenRows],
+  3: ["affected_row_count", uint],
+  4: ["last_insert_rowid", sint],
+});
+const BATCH_RESULT = message({
+  1: ["step_results", bySteps(STMT_RESULT)],
+  2: ["step_errors", bySteps(ERROR)],
+});
+const DESCRIBE_RESULT = message({
+  1: ["params", list(message({ 1: ["name", text] }))],
+  2: ["cols", COLUMNS],
+  3: ["is_explain", bool],
+  4: ["is_readonly", bool],
+});
+const CURSOR_HEAD = fields({ 1: ["baton", text], 2: ["base_url", text] });
+const CURSOR_ENTRY = choice({
+  step_begin: [1, message({ 1: ["step", uint], 2: ["cols", COLUMNS] })],
+  step_end: [2, message({ 1: ["affected_row_count", uint], 2: ["last_insert_rowid", sint] })],
+  step_error: [3, message({ 1: ["step", uint], 2: ["error", ERROR] })],
+  row: [4, only("row", row)],
+  error: [5, only("error", ERROR)],
+});
+const EXECUTE = message({ 1: ["result", STMT_RESULT] });
+const BATCH = message({ 1: ["result", BATCH_RESULT] });
+const DESCRIBE = message({ 1: ["result", DESCRIBE_RESULT] });
+const GET_AUTOCOMMIT = message({ 1: ["is_autocommit", bool] });
 
-  response(field: number, response: Response): void {
-    this.message(field, () => {
-      switch (response.type) {
-        case "execute":
-          return this.#result(1, response.result);
-        case "batch":
-          return this.message(1, () => {
-            this.#bySteps(1, response.result.step_results, (result) => this.#result(2, result));
-            this.#bySteps(2, response.result.step_errors, (error) => this.error(2, error));
-          });
-        case "describe":
-          return this.message(1, () => this.#description(response.result));
-        case "get_autocommit":
-          return this.bool(1, response.is_autocommit);
-        case "fetch_cursor":
-          for (const entry of response.entries) this.message(1, () => this.entry(entry));
-          this.bool(2, response.done);
-      }
-    });
-  }
+const STREAM_RESPONSE = nested(choice({
+  close: [1, EMPTY],
+  execute: [2, EXECUTE],
+  batch: [3, BATCH],
+  sequence: [4, EMPTY],
+  describe: [5, DESCRIBE],
+  store_sql: [6, EMPTY],
+  close_sql: [7, EMPTY],
+  get_autocommit: [8, GET_AUTOCOMMIT],
+}));
+const STREAM_RESULT = choice({
+  ok: [1, only("response", STREAM_RESPONSE)],
+  error: [2, only("error", ERROR)],
+});
+const PIPELINE = fields({
+  1: ["baton", text],
+  2: ["base_url", text],
+  3: ["results", list(nested(STREAM_RESULT))],
+});
 
-  #description({ params, cols, is_explain: isExplain, is_readonly: isReadOnly }: DescribeResult): void {
-    for (const { name } of params) this.message(1, () => this.text(1, name));
-    this.#columns(2, cols);
-    this.bool(3, isExplain);
-    this.bool(4, isReadOnly);
-  }
+const SOCKET_RESPONSE = choice({
+  open_stream: [2, EMPTY],
+  close_stream: [3, EMPTY],
+  execute: [4, EXECUTE],
+  batch: [5, BATCH],
+  open_cursor: [6, EMPTY],
+  close_cursor: [7, EMPTY],
+  fetch_cursor: [8, message({ 1: ["entries", list(nested(CURSOR_ENTRY))], 2: ["done", bool] })],
+  sequence: [9, EMPTY],
+  describe: [10, DESCRIBE],
+  store_sql: [11, EMPTY],
+  close_sql: [12, EMPTY],
+  get_autocommit: [13, GET_AUTOCOMMIT],
+});
+const RESPONSE_OK = nested((target, { request_id: id, response }) => {
+  uint(target, 1, id);
+  SOCKET_RESPONSE(target, response as Json);
+});
+const SOCKET_MESSAGE = choice({
+  hello_ok: [1, EMPTY],
+  hello_error: [2, message({ 1: ["error", ERROR] })],
+  response_ok: [3, RESPONSE_OK],
+  response_error: [4, message({ 1: ["request_id", uint], 2: ["error", ERROR] })],
+});
 
-  entry(entry: Entry): void {
-    switch (entry.type) {
-      case "step_begin":
-        return this.message(1, () => {
-          this.number(1, entry.step);
-          this.#columns(2, entry.cols);
-        });
-      case "step_end":
-        return this.message(2, () => this.#outcome(1, entry));
-      case "step_error":
-        return this.message(3, () => {
-          this.number(1, entry.step);
-          this.error(2, entry.error);
-        });
-      case "row":
-        return this.row(4, entry.row);
-      case "error":
-        return this.error(5, entry.error);
-    }
-  }
+function encode(body: Body, json: Json, lists: WrittenRows["lists"] = []): Uint8Array {
+  const out = new BinaryWriter();
+  body({ out, lists }, json);
+  return out.finish();
 }
 
 /**
@@ -285,9 +232,7 @@ async function writeList(text: string, from: number, end: number): Promise<Uint8
   for (let at = from; at < end;) {
     const found = at + TURN_LENGTH < end ? text.indexOf(ROW_END, at + TURN_LENGTH) : -1;
     const to = found < 0 || found > end ? end : found + "}]".length;
-    const writer = new ResultWriter();
-    for (const row of JSON.parse(`[${text.slice(at, to)}]`) as Value[][]) writer.row(2, row);
-    chunks.push(writer.finish());
+    chunks.push(encode(ROWS, { rows: JSON.parse(`[${text.slice(at, to)}]`) }));
     at = to + 1;
     if (at < end) await pause();
   }
@@ -300,17 +245,7 @@ function pause(): Promise<void> {
 
 export async function writePipelineResponse(text: string): Promise<Uint8Array> {
   const { json, lists } = await writeRows(text);
-  const reply = JSON.parse(json) as PipelineResponse;
-  const writer = new ResultWriter(lists);
-  writer.head(reply);
-  for (const result of reply.results) {
-    writer.message(3, () => {
-      if (result.type === "error") return writer.error(2, result.error);
-      const { response } = result;
-      writer.message(1, () => writer.response(HTTP_RESPONSES[response.type]!, response));
-    });
-  }
-  return writer.finish();
+  return encode(PIPELINE, JSON.parse(json), lists);
 }
 
 /**
@@ -321,10 +256,7 @@ export async function writeCursorResponse(lines: readonly string[]): Promise<Uin
   const out = new BinaryWriter();
   let turnLength = 0;
   for (const [i, line] of lines.entries()) {
-    const writer = new ResultWriter();
-    if (i === 0) writer.head(JSON.parse(line) as Head);
-    else writer.entry(JSON.parse(line) as Entry);
-    out.bytes(writer.finish());
+    out.bytes(encode(i === 0 ? CURSOR_HEAD : CURSOR_ENTRY, JSON.parse(line)));
     turnLength += line.length;
     if (turnLength > TURN_LENGTH) await pause().then(() => turnLength = 0);
   }
@@ -338,26 +270,5 @@ export async function writeSocketResponse(text: string): Promise<Uint8Array> {
 }
 
 export function writeSocketResult(json: string, lists: WrittenRows["lists"] = []): Uint8Array {
-  const reply = JSON.parse(json) as SocketResponse;
-  const writer = new ResultWriter(lists);
-  switch (reply.type) {
-    case "hello_ok":
-      writer.message(1, () => {});
-      break;
-    case "hello_error":
-      writer.message(2, () => writer.error(1, reply.error));
-      break;
-    case "response_ok":
-      writer.message(3, () => {
-        writer.number(1, reply.request_id);
-        writer.response(SOCKET_RESPONSES[reply.response.type]!, reply.response);
-      });
-      break;
-    case "response_error":
-      writer.message(4, () => {
-        writer.number(1, reply.request_id);
-        writer.error(2, reply.error);
-      });
-  }
-  return writer.finish();
+  return encode(SOCKET_MESSAGE, JSON.parse(json), lists);
 }

@@ -2,10 +2,11 @@ import type { GroupId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 import type { EncodedFields } from "../sql/values.ts";
+import type { WriteJob } from "../sql/writer/writer_session.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
 import { InlineRunner } from "./inline_runner.ts";
 import type { InlineQuery } from "./job.ts";
-import type { InlineSql, MessageToExecutor, WriteRequestData, WriteResults } from "./messages.ts";
+import type { InlineSql, MessageToExecutor, WriteResults } from "./messages.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 import { TurnBudget } from "./turn_budget.ts";
@@ -237,7 +238,7 @@ export class LocalExecutor implements Executor {
   }
 
   /** Returns the schema version under which the batch may run inline, or undefined if it may not. */
-  schemaOf(database: Database, requests: readonly WriteRequestData[]): number | undefined {
+  schemaOf(database: Database, requests: readonly WriteJob[]): number | undefined {
     let schemaCookie: number | undefined;
     let count = 0;
     for (const { statements, idempotencyKey, isDry } of requests) {
@@ -281,7 +282,7 @@ export class LocalExecutor implements Executor {
    * Keeps a database's writer session off the main thread for a while.
    * @param failed a request that could not finish inline
    */
-  sendAway(database: Database, failed?: WriteRequestData): void {
+  sendAway(database: Database, failed?: WriteJob): void {
     for (const { sql } of failed?.statements ?? []) this.#statements.delete(database, sql);
     this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
   }

@@ -19,8 +19,8 @@ import type { CallTotals } from "../sql/procedures/call_counts.ts";
 import type { ModuleRejection } from "../sql/procedures/built_in/built_in.ts";
 import type { SystemTableUpdate } from "../sql/procedures/system_table_changes.ts";
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
-import type { KeyTableName } from "../sql/writer/key_table.ts";
 import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
+import type { WriteJob } from "../sql/writer/writer_session.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;
 
@@ -108,25 +108,6 @@ export interface ReadMessage extends GroupMessage {
   readonly updates: readonly FeedUpdate[];
 }
 
-export interface WriteRequestData {
-  readonly kind: "execute" | "batch";
-  readonly statements: readonly Statement[];
-  readonly caller?: Caller | undefined;
-  readonly idempotencyKey?: string;
-  /**
-   * The name to use for the table of idempotency keys. All nodes must support the name. Defaults to the name
-   * of the database's existing table.
-   */
-  readonly keyTable?: KeyTableName | undefined;
-  readonly client?: ClientState | undefined;
-  /** See `WriteJob`. */
-  readonly isDry?: boolean | undefined;
-  readonly format: ResultFormat;
-  readonly rowShape: RowShape;
-  /** The time limit, measured from when the request starts running. */
-  readonly runMsMax: Milliseconds;
-}
-
 /** The fields common to all messages for a writer session. */
 interface WriterMessage extends GroupMessage {
   readonly jobId: number;
@@ -148,7 +129,7 @@ interface WriterMessage extends GroupMessage {
 
 export interface WriteMessage extends WriterMessage {
   readonly kind: "write";
-  readonly requests: readonly WriteRequestData[];
+  readonly requests: readonly WriteJob[];
 }
 
 /** One step of an interactive transaction. */

@@ -9,14 +9,7 @@ import { type FeedUpdate, Field, FIELDS } from "../pages/feed.ts";
 import type { LogPageSource } from "../pages/log_page_source.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { storesUtf16 } from "../sql/page_source.ts";
-import type {
-  InlineSql,
-  LackingCode,
-  TransactionMessage,
-  WriteMessage,
-  WriteRequestData,
-  WriteResults,
-} from "./messages.ts";
+import type { InlineSql, LackingCode, TransactionMessage, WriteMessage, WriteResults } from "./messages.ts";
 import type { OpenSession, OpenSessions } from "./open_sessions.ts";
 import { packResponses } from "./packed_results.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
@@ -150,7 +143,7 @@ export class OpenWriters {
   /** Runs a batch, and closes the session if a request crashed it. */
   runBatch(
     databaseId: DatabaseId,
-    requests: readonly WriteRequestData[],
+    requests: readonly WriteJob[],
     batchNumber: number,
     isResponse?: (error: ErrorRecord) => boolean,
   ): BatchResults {

@@ -4,7 +4,6 @@
  */
 import type { PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
-import { ByteReader } from "../codec/byte_reader.ts";
 import { ByteWriter } from "../codec/byte_writer.ts";
 import { crc32 } from "../codec/crc32.ts";
 
@@ -38,29 +37,10 @@ export function sumFile(name: string): string {
   return `db/${name}.sum`;
 }
 
+/** Nothing reads the header, so a corrupt one is harmless. The next checkpoint rewrites it. */
 export function encodeSumsHeader(pageSize: number): Uint8Array {
   const fields = new ByteWriter(CRC_OFFSET).u32(MAGIC).u16(PAGE_SUMS_VERSION).u16(0).u32(pageSize).finish();
   return new ByteWriter(SUMS_HEADER_BYTES).bytes(fields).u32(crc32(fields)).finish();
-}
-
-/**
- * Returns the page size from the header. A corrupt header is harmless, because page reads do not use it and
- * the next checkpoint rewrites it.
- * @throws Error if the header is corrupt or from a newer version
- */
-export function decodeSumsHeader(bytes: Uint8Array): number {
-  const reader = new ByteReader(bytes);
-  const magic = reader.u32("magic");
-  const version = reader.u16("version");
-  reader.u16("zero");
-  const pageSize = reader.u32("page size");
-  if (reader.u32("checksum") !== crc32(bytes.subarray(0, CRC_OFFSET)) || magic !== MAGIC) {
-    throw new Error("Cannot read page checksums: the file header is corrupt");
-  }
-  if (version === PAGE_SUMS_VERSION) return pageSize;
-  throw new Error(
-    `Cannot read page checksums of version ${version}: this program knows version ${PAGE_SUMS_VERSION}; upgrade it`,
-  );
 }
 
 /**

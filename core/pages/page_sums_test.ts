@@ -1,7 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
 import fc from "fast-check";
 import { SimDisk, type SimOperation } from "../../tests/support/sim_disk.ts";
-import { decodeSumsHeader, encodeSumsHeader, PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
+import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
 
 function openDisk(): SimDisk {
   const disk = new SimDisk({ seed: 1 });
@@ -19,17 +19,6 @@ async function write(disk: SimDisk, sums: Iterable<number>): Promise<void> {
   }
   await disk.syncDirectory("db");
 }
-
-Deno.test("decodeSumsHeader() rejects a truncated header or one with any bit flipped", () => {
-  const intact = encodeSumsHeader(65_536);
-  strictEqual(decodeSumsHeader(intact), 65_536);
-  for (let bit = 0; bit < intact.length * 8; bit++) {
-    const corrupt = intact.slice();
-    corrupt[bit >> 3]! ^= 1 << (bit & 7);
-    throws(() => decodeSumsHeader(corrupt), `bit ${bit}`);
-  }
-  throws(() => decodeSumsHeader(intact.subarray(0, 15)));
-});
 
 Deno.test("PageSumReader reads back PageSumWriter's checksums across many blocks", async () => {
   const disk = openDisk();

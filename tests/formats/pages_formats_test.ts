@@ -11,7 +11,7 @@ import {
   encodePages,
   encodeRollback,
 } from "../../core/pages/entry_body.ts";
-import { decodeSumsHeader, PageSumReader } from "../../core/pages/page_sums.ts";
+import { PageSumReader } from "../../core/pages/page_sums.ts";
 import { SimDisk } from "../support/sim_disk.ts";
 
 const DIRECTORY = new URL("./v1/", import.meta.url);
@@ -130,7 +130,6 @@ Deno.test("version 1 page checksums match their golden file and can be read", as
   const kept = Deno.readFileSync(new URL("pages.sum", DIRECTORY));
   const disk = await copyThreePages();
   deepStrictEqual(disk.contentOf("db/main.sum"), kept);
-  strictEqual(decodeSumsHeader(kept), 512);
   const sums = new PageSumReader(disk, "main");
   deepStrictEqual([1, 2, 3, 4].map((pageNumber) => sums.get(pageNumber)), [...CHECKSUMS, undefined]);
 });

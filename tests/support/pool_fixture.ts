@@ -10,7 +10,6 @@ import type {
   TransactionResults,
   TransactionStep,
   WriteMessage,
-  WriteRequestData,
   WriteResults,
 } from "../../core/executor/messages.ts";
 import { packResponses } from "../../core/executor/packed_results.ts";
@@ -19,6 +18,7 @@ import type { ExecutorLost, Running, WriteWork } from "../../core/executor/job.t
 import { SlowStatements } from "../../core/executor/slow_statements.ts";
 import { Quarantine } from "../../core/executor/quarantine.ts";
 import type { MemoryShares } from "../../core/base/memory_budget.ts";
+import type { WriteJob } from "../../core/sql/writer/writer_session.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 export class ScriptedExecutor {
@@ -208,7 +208,7 @@ export class PoolFixture {
 
   write(databaseId: number, sql = "w"): void {
     const statements = [{ sql, parameters: [] }];
-    const requests: WriteRequestData[] = [
+    const requests: WriteJob[] = [
       { kind: "execute", statements, format: "json", rowShape: "arrays", runMsMax: 1_000 },
     ];
     const work = { kind: "write", batchNumber: 1, requests, ...this.#opening(databaseId) } as const;

@@ -7,12 +7,13 @@ import {
   cancelledByOthers,
   type CancelOutcome,
 } from "../../executor/active_statement.ts";
-import type { Outcome, WriteRequestData, WriteResults } from "../../executor/messages.ts";
+import type { Outcome, WriteResults } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import { ExecutorLost } from "../../executor/job.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
+import type { WriteJob } from "../../sql/writer/writer_session.ts";
 import type { BatchTimes, Committed, CommitWaiter, EntryAt } from "./commit_queue.ts";
 import { asNotLogged, describePending, engineLost, type PendingWrite, textOf } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
@@ -56,7 +57,7 @@ export class Batch implements WriteLockHolder {
 
   async #run(): Promise<void> {
     const { database, deps: { pool, versions } } = this.#writer;
-    const requests = this.#writes.map((write) => toRequestData(write, this.#startedMs, versions.keyTable));
+    const requests = this.#writes.map((write) => toWriteJob(write, this.#startedMs, versions.keyTable));
     let results: WriteResults;
     try {
       const running = pool.write(database, { kind: "write", requests, ...this.#writer.sessionWork() });
@@ -222,11 +223,11 @@ function onlyDeletes({ request }: PendingWrite): boolean {
 }
 
 /** Converts a write to the form that is sent to an executor. */
-function toRequestData(
+function toWriteJob(
   { request, deadlineMs }: PendingWrite,
   nowMs: Milliseconds,
   keyTable: KeyTableName | undefined,
-): WriteRequestData {
+): WriteJob {
   const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape } = request;
   const runMsMax = Math.min(LIMITS.statementMsMax, deadlineMs - nowMs);
   const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };

@@ -1,6 +1,7 @@
 import type { ErrorCode } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
+import { sleep } from "../base/sleep.ts";
 import type { ReaderSession } from "../sql/reader_session.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCoreOptions } from "./executor_core.ts";
@@ -22,7 +23,7 @@ export class InlineRunner {
       clock,
       limits: { ...INLINE_SESSION_LIMITS, cacheKib },
       jobToStop: () => 0,
-      shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
+      shared: { guard: this.#guard, nextTurn: () => sleep(clock, 0) },
     };
   }
 

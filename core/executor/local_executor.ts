@@ -1,5 +1,6 @@
 import type { GroupId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../base/ports.ts";
+import { sleep } from "../base/sleep.ts";
 import type { Database } from "../pages/database.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { WriteJob } from "../sql/writer/writer_session.ts";
@@ -206,7 +207,7 @@ export class LocalExecutor implements Executor {
     const { clock } = this.#options;
     try {
       while (!this.#follow(database)) {
-        await new Promise<void>((next) => clock.after(0, next));
+        await sleep(clock, 0);
         if (!this.slot.follows(database)) return;
       }
       await this.#core?.openReader(database);

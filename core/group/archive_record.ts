@@ -3,6 +3,7 @@ import { decodeLocalRecord, encodeLocalRecord, LOCAL_RECORD_PATH } from "../arch
 import type { ArchiveOptions } from "../archive/archive_options.ts";
 import { isDiskFull } from "../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
+import { toError } from "../base/thrown.ts";
 import { DamageError } from "../log/corruption.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { EntryType } from "../raft/message.ts";
@@ -72,7 +73,7 @@ export class ArchiveRecord {
     try {
       await replaceFile(disk, LOCAL_RECORD_PATH, encodeLocalRecord(this.memory.record));
     } catch (error) {
-      if (!isDiskFull(error)) return onFatal(error instanceof Error ? error : new Error(String(error)));
+      if (!isDiskFull(error)) return onFatal(toError(error));
       this.memory.isDirty = true;
       this.#retryMs = clock.nowMs() + RETRY_MS;
     }

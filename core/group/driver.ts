@@ -2,6 +2,7 @@ import { assert } from "../base/assert.ts";
 import { isDiskFull } from "../base/errors.ts";
 import type { LogIndex, NodeId, Term } from "../base/ids.ts";
 import type { EventSink, Transport } from "../base/ports.ts";
+import { toError } from "../base/thrown.ts";
 import type { HardStateFile } from "../log/hard_state.ts";
 import type { Log } from "../log/log.ts";
 import type { PageStore } from "../pages/page_store.ts";
@@ -329,6 +330,6 @@ export class Driver {
     if (this.#failed) return;
     this.#failed = true;
     this.#stopped = true;
-    this.#deps.listener.onFatal(error instanceof Error ? error : new Error(String(error)));
+    this.#deps.listener.onFatal(toError(error));
   }
 }

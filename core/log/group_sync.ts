@@ -1,3 +1,5 @@
+import { toError } from "../base/thrown.ts";
+
 /**
  * Coalesces concurrent calls to an expensive action, as in group commit. A caller that arrives during a run
  * waits for the next run, because the current run may not cover that caller's data. After a failure, all
@@ -57,7 +59,7 @@ export class GroupSync {
       await this.#action();
     } catch (error) {
       if (this.#isHarmless(error)) throw error;
-      this.fail(error instanceof Error ? error : new Error(String(error)));
+      this.fail(toError(error));
       throw this.#failure;
     } finally {
       this.#current = undefined;

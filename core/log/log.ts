@@ -3,6 +3,7 @@ import { isDiskFull, NodeError } from "../base/errors.ts";
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Disk, EventSink } from "../base/ports.ts";
+import { toError } from "../base/thrown.ts";
 import type { Entry } from "../raft/message.ts";
 import type { LogReader } from "../raft/output.ts";
 import { DamageError } from "./corruption.ts";
@@ -157,7 +158,7 @@ export class Log implements LogReader {
       active.writeBehind((position) => encodeNote(this.#baseAt(lastIndex), position));
     } catch (error) {
       if (isDiskFull(error)) return;
-      this.#group.fail(error instanceof Error ? error : new Error(String(error)));
+      this.#group.fail(toError(error));
       throw error;
     }
     this.#dirty.add(active);
@@ -402,7 +403,7 @@ export class Log implements LogReader {
       this.#stage(staged, base, entries, commitIndex, restart);
     } catch (error) {
       if (restart || !isDiskFull(error)) {
-        this.#group.fail(error instanceof Error ? error : new Error(String(error)));
+        this.#group.fail(toError(error));
       }
       this.#undo(staged, before, sizeBefore);
       // The failed append may have left a new segment that survives a crash. Recovery would then truncate the
@@ -589,7 +590,7 @@ export class Log implements LogReader {
     } catch (error) {
       // If the disk is full, leave the remaining files in `#gone`. The next removal deletes them, still
       // oldest first.
-      if (!isDiskFull(error)) this.#group.fail(error instanceof Error ? error : new Error(String(error)));
+      if (!isDiskFull(error)) this.#group.fail(toError(error));
       throw error;
     }
   }

@@ -1,4 +1,5 @@
 import type { LogIndex } from "../base/ids.ts";
+import { messageOf } from "../base/thrown.ts";
 import { crc32 } from "../codec/crc32.ts";
 import type { Entry } from "../raft/message.ts";
 import { entriesCorrupt } from "./corruption.ts";
@@ -61,7 +62,7 @@ function readRun(
   try {
     reader.readAt(start, bytes);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = messageOf(error);
     throw entriesCorrupt([{ segment, fromIndex: from, toIndex: to, why }], 0, { cause: error });
   }
   const view = new DataView(bytes.buffer);

@@ -1,6 +1,7 @@
 import { LIMITS } from "../base/limits.ts";
 import type { NameRange } from "../base/name_range.ts";
 import type { Clock } from "../base/ports.ts";
+import { sleep } from "../base/sleep.ts";
 import type { DatabaseDescription } from "../service/databases.ts";
 
 /**
@@ -18,6 +19,6 @@ export async function listInChunks(
     const chunk = await listChunk({ prefix, after: found.at(-1)?.name ?? after, limit: count });
     for (const each of chunk) found.push(each);
     if (chunk.length < count || found.length === limit) return found;
-    await new Promise<void>((resolve) => void clock.after(0, resolve));
+    await sleep(clock, 0);
   }
 }

@@ -1,5 +1,6 @@
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import type { Disk } from "../base/ports.ts";
+import { messageOf } from "../base/thrown.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 
@@ -65,8 +66,7 @@ export function readCatalog(disk: Disk): Catalog | undefined {
     const bytes = readWholeFile(disk, CATALOG_PATH);
     return bytes === undefined ? undefined : decodeCatalog(bytes);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`Cannot read ${CATALOG_PATH}: ${reason}; remove this node and add it again`);
+    throw new Error(`Cannot read ${CATALOG_PATH}: ${messageOf(error)}; remove this node and add it again`);
   }
 }
 

@@ -1,6 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import type { Disk } from "../base/ports.ts";
+import { messageOf } from "../base/thrown.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 
@@ -75,7 +76,7 @@ export function readCheckpointMeta(disk: Disk, name: string): Required<Checkpoin
     if (bytes === undefined) throw new Error("it is missing");
     return decodeCheckpointMeta(bytes);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new Error(`Cannot read checkpoint record ${path}: ${reason}; remove this node and add it again`);
   }
 }

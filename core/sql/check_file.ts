@@ -2,6 +2,7 @@ import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random } from "../base/ports.ts";
 import { LIMITS } from "../base/limits.ts";
+import { messageOf } from "../base/thrown.ts";
 import { HEADER_BYTES, isUtf16, pageSizeOf } from "../pages/database_header.ts";
 import type { EngineFor, EngineName } from "./engine.ts";
 import { fileSource } from "./page_source.ts";
@@ -95,7 +96,7 @@ class FileQueries {
       const { rows } = JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`) as { rows: string[][] };
       return rows.map((row) => row[0]!);
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       // Replace the "Cannot …: " prefix with our own description.
       throw invalid(`${what}: ${message.slice(message.indexOf(": ") + 2)}`);
     }

@@ -3,6 +3,7 @@
  * and a file reader.
  */
 import { Command as Commander, CommanderError, Option } from "commander";
+import { messageOf } from "../../core/base/thrown.ts";
 import type { Command } from "./command.ts";
 import { COMMAND_GROUPS, COMMANDS } from "./commands.ts";
 import { nameArguments, visibleArguments } from "./connection/url_argument.ts";
@@ -16,7 +17,6 @@ import {
   readOptionValue,
 } from "./options/option_spec.ts";
 import { UsageError } from "../common/usage_error.ts";
-import { messageOf } from "./terminal/describe_error.ts";
 
 export interface ParsedCommand {
   readonly command: Command;

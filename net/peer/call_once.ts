@@ -1,6 +1,7 @@
 import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
+import { messageOf } from "../../core/base/thrown.ts";
 import { HandshakeRejected } from "./wire/handshake.ts";
 import { PEER_BOUNDS } from "./bounds.ts";
 import { CallClient } from "./call_client.ts";
@@ -86,7 +87,7 @@ async function open(
     });
   } catch (error) {
     if (error instanceof NodeError) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     if (late.signal.aborted) {
       throw openError("timeout", address, `no connection within ${timeoutMs} ms`, error);
     }

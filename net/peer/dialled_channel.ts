@@ -1,5 +1,6 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
+import { messageOf } from "../../core/base/thrown.ts";
 import type { Frame } from "./wire/frame.ts";
 import { HandshakeRejected } from "./wire/handshake.ts";
 import type { Channel } from "./wire/hello.ts";
@@ -146,7 +147,7 @@ export class DialledChannel {
   #onFailed(error: unknown): void {
     const { peer, channel, events } = this.#options;
     this.#hasOtherSecret = error instanceof HandshakeRejected && error.code === "secret";
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     if (text !== this.#reportedTrouble) {
       this.#reportedTrouble = text;
       const facts = { peer: peer.id, channel, address: peer.raftAddress, text };

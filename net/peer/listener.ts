@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import { messageOf } from "../../core/base/thrown.ts";
 import { HandshakeRejected, ListenerHandshake, type Opening } from "./wire/handshake.ts";
 import { listen } from "../common/tcp/listen.ts";
 import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
@@ -81,7 +82,7 @@ export class Listener {
       try {
         socket = await listener.accept();
       } catch (error) {
-        const text = error instanceof Error ? error.message : String(error);
+        const text = messageOf(error);
         if (!this.#isClosed) this.#report("peer_accept_failed", { text });
         await this.#pause(ACCEPT_PAUSE_MS);
         continue;
@@ -153,7 +154,7 @@ export class Listener {
 
   #reportFailed(error: unknown, from: string): void {
     const { clock, events, tls, secrets } = this.#options.context;
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     const code = error instanceof HandshakeRejected ? error.code : undefined;
     // A final rejection is one that the dialer cannot overcome by retrying. If this node uses only secrets,
     // the dialer may still succeed with another secret.

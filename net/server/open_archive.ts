@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import { bufferLimits } from "../../core/base/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
+import { messageOf } from "../../core/base/thrown.ts";
 import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
 import { UsageError } from "../common/usage_error.ts";
@@ -68,5 +69,5 @@ export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string
 }
 
 function asUsageError(cause: unknown): UsageError {
-  return new UsageError(cause instanceof Error ? cause.message : String(cause), { cause });
+  return new UsageError(messageOf(cause), { cause });
 }

@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { timeText } from "../../base/time_text.ts";
 import type { Database } from "../../pages/database.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
@@ -160,7 +161,7 @@ export class DailyCheck {
       const count = (this.#failureCounts.get(name) ?? 0) + 1;
       this.#failureCounts.set(name, count);
       if (count < (isStoreFailure(error) ? STORE_ATTEMPTS_MAX : ATTEMPTS_MAX)) throw error;
-      this.#found(name, `could not be checked: ${error instanceof Error ? error.message : error}`);
+      this.#found(name, `could not be checked: ${messageOf(error)}`);
       this.#backoff.succeeded();
       return false;
     }

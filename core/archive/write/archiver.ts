@@ -1,6 +1,7 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ArchiveStatus } from "../../service/cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { sleep } from "../../base/sleep.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
 import { Admission, type AdmissionDeps, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
@@ -93,7 +94,7 @@ export class Archiver {
     this.#writer?.backlog.beginRound();
     while (this.#backoff !== undefined && this.#problem === undefined && clock.nowMs() < deadlineMs) {
       if ((this.#writer?.backlog.archived.index ?? 0) >= publishedIndex) return;
-      await new Promise<void>((resolve) => void clock.after(FLUSH_STEP_MS, resolve));
+      await sleep(clock, FLUSH_STEP_MS);
     }
   }
 

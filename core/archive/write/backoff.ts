@@ -1,4 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
+import { messageOf } from "../../base/thrown.ts";
 
 /** Delay after the first failure. It doubles after each further failure. */
 const PAUSE_MS_MIN = 1_000;
@@ -17,7 +18,7 @@ export class Backoff {
   }
 
   failed(nowMs: Milliseconds, error: unknown, pauseMsMax: Milliseconds = PAUSE_MS_MAX): void {
-    this.problem = error instanceof Error ? error.message : String(error);
+    this.problem = messageOf(error);
     this.#untilMs = nowMs + Math.min(PAUSE_MS_MIN * 2 ** this.count, pauseMsMax);
     this.count++;
   }

@@ -1,6 +1,7 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../object_store.ts";
 
 /** The number of objects that S3 lists or deletes per request. */
@@ -62,7 +63,7 @@ export class RequestBudget implements ObjectStore {
   async whenFree(): Promise<void> {
     while (!this.isFree) {
       const waitMs = Math.ceil((1 - this.#left) / this.#perSecond * 1_000);
-      await new Promise<void>((resolve) => void this.#clock.after(Math.min(waitMs, WAIT_MS_MAX), resolve));
+      await sleep(this.#clock, Math.min(waitMs, WAIT_MS_MAX));
     }
   }
 

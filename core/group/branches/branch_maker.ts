@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { Database } from "../../pages/database.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import type { RestoreAsOfResponse } from "../../service/databases.ts";
@@ -156,7 +157,7 @@ export class BranchMaker {
         throw failure("timeout", "the nodes did not finish copying it in time; raise the timeout");
       }
       for (const id of [...membership.voters, ...membership.votersOutgoing]) this.#ask(id, branch.id, states);
-      await this.#sleep(Math.min(Math.max((clock.nowMs() - startMs) / 10, ASK_MS_MIN), ASK_MS_MAX));
+      await sleep(clock, Math.min(Math.max((clock.nowMs() - startMs) / 10, ASK_MS_MIN), ASK_MS_MAX));
     }
   }
 
@@ -178,7 +179,7 @@ export class BranchMaker {
     const { clock, store, writes: { catalog } } = this.#deps;
     while (this.#leads(term) && store.get(id)?.isStaged === true) {
       await catalog.abortImport(id, clock.nowMs() + LIMITS.requestMsDefault).catch(() =>
-        this.#sleep(ASK_MS_MAX)
+        sleep(clock, ASK_MS_MAX)
       );
     }
   }
@@ -216,10 +217,6 @@ export class BranchMaker {
       "not_leader",
       "Cannot create the branch: this node is not the leader; nothing was created",
     );
-  }
-
-  #sleep(delayMs: Milliseconds): Promise<void> {
-    return new Promise((resolve) => void this.#deps.clock.after(delayMs, resolve));
   }
 }
 

@@ -1,5 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
+import { messageOf, toError } from "../../base/thrown.ts";
 import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Fork } from "../../raft/output.ts";
@@ -112,7 +113,7 @@ export class ForkJudge {
     if (this.#judging || clock.nowMs() < this.#notBeforeMs) return;
     this.#judging = true;
     action().catch((error) => {
-      onFatal(error instanceof Error ? error : new Error(String(error)));
+      onFatal(toError(error));
     }).finally(() => {
       this.#judging = false;
       this.#notBeforeMs = clock.nowMs() + PAUSE_MS;
@@ -156,7 +157,7 @@ export class ForkJudge {
     let unwritten = "";
     // Stop even if the report cannot be written. The node will detect the fork again after a restart.
     await writeForkReport(disk, report).catch((error) => {
-      unwritten = ` (the report could not be written: ${error instanceof Error ? error.message : error})`;
+      unwritten = ` (the report could not be written: ${messageOf(error)})`;
     });
     onFatal(new Error(`This node is in the minority: ${explainFork(report)}${unwritten}`));
   }

@@ -6,6 +6,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock, Disk, DiskFile, EventSink } from "../../base/ports.ts";
+import { toError } from "../../base/thrown.ts";
 import { crc32 } from "../../codec/crc32.ts";
 import { DamageError, entriesCorrupt } from "../../log/corruption.ts";
 import type { Log } from "../../log/log.ts";
@@ -92,7 +93,7 @@ export class Repair {
         what,
         reason: "no other node could supply the data; the repair will be retried",
       });
-    }).catch((error) => onFatal(error instanceof Error ? error : new Error(String(error))));
+    }).catch((error) => onFatal(toError(error)));
   }
 
   async #repairEntry(index: LogIndex): Promise<boolean> {

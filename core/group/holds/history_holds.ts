@@ -1,5 +1,6 @@
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { Log } from "../../log/log.ts";
 import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
@@ -69,7 +70,7 @@ export class HistoryHolds {
       use: (rows: readonly HoldRow[]) => {
         this.#holds = Map.groupBy(rows.map((row) => toHold(row, deps.clusterId)), ({ database }) => database);
         if (rows.length <= ROWS_WITHOUT_PAUSE) return;
-        return new Promise((resolve) => void deps.clock.after(rows.length / ROWS_PER_MS, resolve));
+        return sleep(deps.clock, rows.length / ROWS_PER_MS);
       },
     });
     deps.store.holdHistory((name) => this.#heldFrom(name));

@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
-import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import {
   addressesOf,
   hasAddresses,
@@ -467,10 +467,4 @@ function facts(of: object): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(of).map(([name, value]) => [name, typeof value === "bigint" ? String(value) : value]),
   );
-}
-
-function sleep(clock: Clock, delayMs: Milliseconds): Promise<void> {
-  return new Promise((resolve) => {
-    clock.after(delayMs, resolve);
-  });
 }

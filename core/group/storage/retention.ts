@@ -1,6 +1,7 @@
 import { isDiskFull } from "../../base/errors.ts";
 import type { LogIndex, LogPosition, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
+import { toError } from "../../base/thrown.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import type { Log } from "../../log/log.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
@@ -253,7 +254,7 @@ export class Retention {
     this.#trimming = trim().catch((error) => {
       // Use the disk reserve, since compaction frees more space than it needs.
       if (isDiskFull(error)) return void reserve.release();
-      onFatal(error instanceof Error ? error : new Error(String(error)));
+      onFatal(toError(error));
     }).finally(() => {
       this.#trimming = undefined;
     });

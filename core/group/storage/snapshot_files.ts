@@ -7,6 +7,7 @@ import { forEachConcurrently } from "../../base/concurrently.ts";
 import type { DatabaseId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Disk } from "../../base/ports.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import { fileCorrupt, UnknownFormatError } from "../../log/corruption.ts";
@@ -69,7 +70,7 @@ function readJson(bytes: Uint8Array): unknown {
   try {
     return decodeCheckedJson(bytes);
   } catch (error) {
-    throw fileCorrupt(MANIFEST_PATH, error instanceof Error ? error.message : String(error));
+    throw fileCorrupt(MANIFEST_PATH, messageOf(error));
   }
 }
 

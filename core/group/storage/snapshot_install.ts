@@ -1,6 +1,8 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import { toError } from "../../base/thrown.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import type { Log } from "../../log/log.ts";
 import { nameInFile } from "../../pages/checkpoint_meta.ts";
@@ -68,7 +70,7 @@ export class SnapshotInstall {
     if (this.#fetching || this.#stopped) return;
     this.#fetching = true;
     this.#run(snapshot).catch((error) => {
-      this.#deps.onFatal(error instanceof Error ? error : new Error(String(error)));
+      this.#deps.onFatal(toError(error));
     }).finally(() => {
       this.#fetching = false;
     });
@@ -91,7 +93,7 @@ export class SnapshotInstall {
         events.event("snapshot_attempt_failed", { attempt, reason: error.message });
         if (attempt === ATTEMPTS_MAX) break;
       }
-      await new Promise<void>((resolve) => void this.#deps.clock.after(ATTEMPT_PAUSE_MS, resolve));
+      await sleep(this.#deps.clock, ATTEMPT_PAUSE_MS);
     }
     driver.raft.snapshotFailed();
     driver.schedule();

@@ -3,6 +3,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { Catalog } from "../../pages/catalog.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
@@ -54,7 +55,7 @@ export class SnapshotViews {
         databases.push({ ...known, pageCount, index: Math.max(index, namedAt) }) %
             LIMITS.databasesListedPerTurn > 0
       ) continue;
-      await new Promise<void>((resolve) => void clock.after(0, resolve));
+      await sleep(clock, 0);
       if (!beforePublish.has(this.#beforePublish)) {
         throw new NodeError(
           "view_expired",

@@ -2,6 +2,7 @@ import { type ChildProcessByStdio, execFile, spawn } from "node:child_process";
 import { setPriority } from "node:os";
 import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers";
+import { messageOf } from "../../base/thrown.ts";
 import type { EngineName } from "../../sql/engine.ts";
 import type { ExecutorBudget } from "../../executor/executor_memory.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
@@ -102,7 +103,7 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
       if (collect !== undefined) child.stdout?.on("data", collect);
       if (child.pid !== undefined) return connect(child, file, record, options);
     } catch (error) {
-      setImmediate(fail, error instanceof Error ? error.message : String(error));
+      setImmediate(fail, messageOf(error));
     }
     if (record !== undefined) file.ended(record);
     return NOT_STARTED;

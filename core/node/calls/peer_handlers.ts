@@ -1,4 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
+import { messageOf } from "../../base/thrown.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import type { Group } from "../../group/group.ts";
 import { groupHandlers, requireLeadership, withCertificate } from "../../group/group_handlers.ts";
@@ -91,7 +92,7 @@ async function requireReachable(
         ? undefined
         : "another node responds";
     },
-    (error) => error instanceof Error ? error.message : String(error),
+    messageOf,
   );
   if (found === undefined) return;
   throw new NodeError(

@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Caller, CallOnce, Clock, Disk, EventSink, Random } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { beginGroup } from "../../group/group_files.ts";
 import {
   drawId,
@@ -112,7 +113,7 @@ export class FirstStart {
         if ([...reports.values()].some(isFirstReleaseCluster)) await noteFirstRelease(this.#options.disk);
         return await this.#become(birthId, place);
       }
-      await new Promise<void>((resolve) => void clock.after(PAUSE_MS, resolve));
+      await sleep(clock, PAUSE_MS);
     }
   }
 

@@ -7,6 +7,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { CallOnce, Clock, Disk, EventSink } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { DamageError } from "../../log/corruption.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import { clusterIdBytes } from "../../log/node_identity.ts";
@@ -71,7 +72,7 @@ export async function rebuild(
       events.event("rebuild_waits", { attempt, address, reason: error.message });
       address = error.details.leader ?? peers[attempt % peers.length] as string;
     }
-    await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+    await sleep(clock, RETRY_MS);
   }
 }
 

@@ -3,6 +3,7 @@ import { type ErrorDetails, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
+import { messageOf } from "../../base/thrown.ts";
 import type { ResultWriters } from "../results/result_formats.ts";
 import type { ResponseTarget } from "../results/result_encoder.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
@@ -131,8 +132,7 @@ export class ProcedureRun implements ScriptHost {
       if (this.#failure !== undefined) throw this.#failure.error;
       if (error instanceof ScriptStopped) throw this.#stopped(error);
       if (error instanceof ScriptError) throw this.#failed(error.message, { stack: error.scriptStack ?? "" });
-      const reason = error instanceof Error ? error.message : String(error);
-      throw this.#failed(`the JavaScript engine crashed (${reason})`, {});
+      throw this.#failed(`the JavaScript engine crashed (${messageOf(error)})`, {});
     }
     throw this.#failure.error;
   }

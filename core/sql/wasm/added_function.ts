@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/thrown.ts";
 import { type AddedFunction, ResultCode, StorageClass } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
@@ -32,7 +33,7 @@ export function addedFunction(
         giveResult(module, context, run(values, shouldStop));
       } catch (error) {
         if (shouldStop()) module._sqlite3_result_error_code(context, ResultCode.interrupt);
-        else giveError(module, context, error instanceof Error ? error.message : String(error));
+        else giveError(module, context, messageOf(error));
       }
     },
   };

@@ -1,10 +1,10 @@
+import { messageOf } from "../../../core/base/thrown.ts";
 import { timeText } from "../../../core/base/time_text.ts";
 import type { ArchiveInfo, Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, newestView } from "../../client/cluster/health.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 

@@ -1,6 +1,6 @@
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError, type SqlStatement, WalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
 import { isSent, rejectOtherFiles, type ScriptBatch, ScriptBatches } from "./script_batches.ts";

@@ -1,6 +1,6 @@
 /** Saves one database to a file or to standard output, for `backup` and the shell's `.backup`. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type BackupOptions, type Database, isWalraftError } from "../../client/mod.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
 import { writeChunks } from "./file_stream.ts";
 import { checkNoLeftovers, findLeftover } from "./leftovers.ts";

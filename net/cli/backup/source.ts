@@ -1,6 +1,6 @@
 /** The input of `load` and `restore`: a file, a pipe or standard input. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { CommandContext } from "../command.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { openStream } from "./file_stream.ts";
 import { HEADER_BYTES } from "./sqlite_file.ts";
 

@@ -1,7 +1,7 @@
 /** Uploads a SQLite file, with checks against uploading an incomplete file or overwriting existing data. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import { checkNoLeftovers } from "./leftovers.ts";

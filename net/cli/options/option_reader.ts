@@ -1,5 +1,5 @@
 /** Provides a command's option values and records where each value came from. */
-import { messageOf } from "../terminal/describe_error.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { isOlderDirectory } from "../node/older_directory.ts";
 import { withPresentNames } from "./old_options.ts";
 import type { StartWarning } from "../../server/serve_options.ts";

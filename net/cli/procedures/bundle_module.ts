@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { messageOf } from "../terminal/describe_error.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { explainBundling } from "./bundle_errors.ts";
 import { denoImports, joinWithDeno, needsDeno } from "./deno_project.ts";
 import { findEsbuild } from "./esbuild.ts";

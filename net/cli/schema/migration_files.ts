@@ -1,6 +1,6 @@
+import { messageOf } from "../../../core/base/thrown.ts";
 import { decodeScript } from "../scripts/decode_script.ts";
 import { openStream, statOf } from "../backup/file_stream.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { undoFiles } from "./undo_files.ts";
 
 export interface MigrationFile {

@@ -1,6 +1,6 @@
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { keywordOf } from "../../common/sql_text.ts";
 import { PythonDump } from "./python_dump.ts";
 import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";

@@ -1,6 +1,7 @@
 /** The shell's core, independent of the terminal: it takes lines and prints results. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import { isWalraftError, type SqlValue } from "../../client/mod.ts";
-import { describeError, messageOf } from "../terminal/describe_error.ts";
+import { describeError } from "../terminal/describe_error.ts";
 import { isDotCommand, runDotCommand } from "./dot_commands.ts";
 import { caretHint } from "./error_hint.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";

@@ -1,9 +1,9 @@
 /** A local snapshot of a database, which native SQLite can read without a time limit. */
 import { DatabaseSync } from "node:sqlite";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { BackupOptions, Database, SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { statementsOf } from "../../common/sql_text.ts";
 import { writeChunks } from "../backup/file_stream.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { CHUNK_BYTES, type ChunkedResult } from "./result_chunks.ts";
 
 /** Copies the database to a temporary file, calls `use`, and always removes the file. */

@@ -1,8 +1,8 @@
 /** Makes a file or pipe readable more than once. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { FileSource } from "../../client/tabular/tabular_types.ts";
 import { openStream, readChunks, writeChunks } from "../backup/file_stream.ts";
 import type { Source } from "../backup/source.ts";
-import { messageOf } from "../terminal/describe_error.ts";
 import { createUnlinkedFile } from "./spool.ts";
 
 /** Calls `use` with the file. Piped input is spooled to a temporary file, which is always removed. */

@@ -1,9 +1,6 @@
+import { messageOf } from "../../../core/base/thrown.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { visibleLines } from "../../common/table_format.ts";
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
 
 /** CLI-specific advice for common errors. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [

@@ -2,6 +2,7 @@
  * Diagnoses cluster problems and suggests a fix for each. Used by `walraft status`, the console and
  * `Client.health()`.
  */
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { ClusterInfo, MemberInfo } from "./cluster_types.ts";
 
 export interface Trouble {
@@ -44,9 +45,7 @@ export async function askMembers(
 ): Promise<MemberResponses> {
   return new Map(
     await Promise.all(members.map(async ({ id, httpAddress }) => {
-      const response = await ask(httpAddress).catch((error) =>
-        error instanceof Error ? error.message : String(error)
-      );
+      const response = await ask(httpAddress).catch(messageOf);
       return [id, response] as const;
     })),
   );

@@ -2,6 +2,7 @@
  * Extracts a JSON object's members as source text, because `JSON.parse` would round numbers and drop
  * duplicate keys.
  */
+import { messageOf } from "../../../core/base/thrown.ts";
 import { isTooLong } from "./row_encoder.ts";
 import { TabularError } from "./tabular_types.ts";
 
@@ -47,7 +48,7 @@ function validTokens(text: string, line: number): { tokens: string[]; hasNan: bo
     JSON.parse(isExtended ? tokens.join(" ") : text);
     return { tokens, hasNan: isExtended && found.includes("NaN") };
   } catch (cause) {
-    const problem = cause instanceof Error ? cause.message : String(cause);
+    const problem = messageOf(cause);
     throw new TabularError(`line ${line} is not valid JSON: ${problem}`, { cause });
   }
 }

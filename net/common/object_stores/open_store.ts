@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { ObjectStore } from "../../../core/archive/object_store.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { archivePlace } from "./archive_place.ts";
 import { DirectoryStore } from "./directory_store.ts";
 import { type AwsSources, readAwsSettings } from "./s3/aws_settings.ts";
@@ -21,9 +22,7 @@ export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SY
   try {
     return new S3Store(place.bucket, place.prefix, () => readAwsSettings(sources), deps);
   } catch (cause) {
-    throw new Error(`Cannot use ${url} as an archive: ${cause instanceof Error ? cause.message : cause}`, {
-      cause,
-    });
+    throw new Error(`Cannot use ${url} as an archive: ${messageOf(cause)}`, { cause });
   }
 }
 

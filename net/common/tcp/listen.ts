@@ -1,4 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 
 /**
  * Opens a TCP listener synchronously.
@@ -39,5 +40,5 @@ function reasonOf(error: unknown): string {
   if (error instanceof Deno.errors.AddrInUse) return "it is in use";
   if (error instanceof Deno.errors.AddrNotAvailable) return "this machine has no such address";
   if (error instanceof Deno.errors.PermissionDenied) return "permission denied";
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }

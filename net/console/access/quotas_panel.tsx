@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Client, DatabaseQuota } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { QuotaDialog } from "./quota_dialog.tsx";
 import { formatLimit, LIMIT_NAMES, LIMITS } from "./quota_text.ts";

@@ -1,8 +1,9 @@
 import { useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Client, Me, TokenInfo } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatDay, formatTime } from "../parts/format.ts";
-import { messageOf, report } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { TokenDialog } from "./token_dialog.tsx";
 import { describePermissions } from "./token_request.ts";

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { ActivityEntry, Client } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 
 const PAUSE_MS = 1_000;
 /**

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Client, Traffic } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 import { remember, type TrafficMemory } from "./traffic_series.ts";
 
 /** The pause between polls. Nodes record a new sample every 5 seconds. */

@@ -1,4 +1,5 @@
 /** Parses procedure inputs and formats procedure results as JSON. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { TableChanges } from "../../client/mod.ts";
 import { pack, unpack } from "../../common/packed_json.ts";
 import { formatCount } from "../parts/format.ts";
@@ -15,8 +16,7 @@ export function readInput(text: string): unknown {
   try {
     return unpack(JSON.parse(text, keepInteger));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(`The input is not valid JSON: ${reason}`, { cause });
+    throw new Error(`The input is not valid JSON: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { formatTime } from "../parts/format.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { listReader } from "./built_in_reader.ts";
 import { showValue } from "./call_text.ts";

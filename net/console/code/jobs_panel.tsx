@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { formatCount, formatNumberOf } from "../parts/format.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLive } from "../parts/use_live.ts";
 import { listReader } from "./built_in_reader.ts";
 import { FailedJobs } from "./failed_jobs.tsx";

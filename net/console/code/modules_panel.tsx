@@ -1,9 +1,10 @@
 import { useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatDuration, formatTime } from "../parts/format.ts";
-import { messageOf, report } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import type { Loaded } from "../parts/use_loaded.ts";
 import { BeginNote } from "./begin_note.tsx";
 import { CallDialog } from "./call_dialog.tsx";

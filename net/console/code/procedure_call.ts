@@ -1,8 +1,8 @@
 /** Calls a procedure and formats the outcome for display. */
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type AsOf, type Database, isWalraftError } from "../../client/mod.ts";
 
 import { pack, unpack } from "../../common/packed_json.ts";
-import { messageOf } from "../parts/messages.ts";
 import { describeChanges, readInput, showValue } from "./call_text.ts";
 
 export interface ProcedureCall {

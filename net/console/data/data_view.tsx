@@ -1,5 +1,5 @@
 import { useMemo } from "preact/hooks";
-import { messageOf } from "../parts/messages.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { go, usePlace } from "../place.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
 import { DatabaseOverview } from "./database_overview.tsx";

@@ -1,8 +1,8 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { AsOf, Client, DatabaseTraffic } from "../../client/mod.ts";
 import { ImportDialog } from "../files/import_dialog.tsx";
 import { formatBytes, formatNumberOf, formatRate } from "../parts/format.ts";
-import { messageOf } from "../parts/messages.ts";
 import { type Loaded, useLoaded } from "../parts/use_loaded.ts";
 import { go, toHash } from "../place.ts";
 import { countWords } from "./page_steps.ts";

@@ -1,9 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { messageOf, report } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { useSave } from "../parts/use_save.ts";
 import { type Editor, editorOf } from "./editors/editor_kind.ts";
 import { ValuePicker } from "./editors/value_picker.tsx";

@@ -1,7 +1,7 @@
 import { type Inputs, useEffect, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { Grid, type GridColumn } from "../grid/grid.tsx";
 import { formatNumberOf } from "../parts/format.ts";
-import { messageOf } from "../parts/messages.ts";
 import { DeleteRows } from "./delete_rows.tsx";
 import { FilterBar } from "./filter_bar.tsx";
 import { NewRow } from "./new_row.tsx";

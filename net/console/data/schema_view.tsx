@@ -1,4 +1,4 @@
-import { messageOf } from "../parts/messages.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { toHash } from "../place.ts";
 import { readTableParts, type TableParts } from "./schema_reader.ts";

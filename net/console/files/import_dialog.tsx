@@ -1,4 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Database } from "../../client/mod.ts";
 import { importRows } from "../../client/tabular/import_rows.ts";
 import { inspectFile } from "../../client/tabular/inspect_file.ts";
@@ -6,7 +7,7 @@ import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/t
 import { readTable } from "../../client/tabular/target_table.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
-import { messageOf, report } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { ImportPlan } from "./import_plan.tsx";
 import { tableNameOf } from "./table_name.ts";

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { Popover } from "../parts/popover.tsx";
 import {

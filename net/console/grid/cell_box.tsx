@@ -1,9 +1,9 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { toBase64 } from "../../client/values/json_values.ts";
 import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useSave } from "../parts/use_save.ts";
 import { saveFile } from "../files/save_file.ts";
 import { type InputWarning, toCopyText, toTypedText } from "./cell.ts";

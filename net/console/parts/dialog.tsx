@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
-import { messageOf } from "./messages.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import "./dialog.css";
 
 interface DialogProps {

@@ -1,5 +1,6 @@
 /** The notification list shared by all views. */
 import { useEffect, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 
 export interface Message {
   readonly id: number;
@@ -51,10 +52,6 @@ export function report(text: string): void {
  */
 export function showError(attempt: string, error: unknown): void {
   set(withMessage(messages, { id: ++lastId, kind: "error", text: `${attempt}: ${messageOf(error)}` }));
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 export function useMessages(): readonly Message[] {

@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 import type { Confirm } from "./destructive.ts";
 import type { PendingConfirmation } from "./destructive_dialog.tsx";
 import { runScript, ScriptError, type StatementOutcome } from "./run_script.ts";

@@ -1,7 +1,7 @@
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Database, DiffOptions, SchemaDiff } from "../../client/mod.ts";
 import { changedLines } from "../../client/values/changed_lines.ts";
 import { formatNumberOf } from "../parts/format.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { DiffTable } from "./diff_table.tsx";
 import "./diff.css";

@@ -1,5 +1,5 @@
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Database, DatabaseInfo } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { AUTOMATIC_BYTES_MAX, formatSummary, summarize } from "./change_summary.ts";
 import { type PointInTime, toAsOf } from "./selected_time.ts";

@@ -1,6 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
-import { messageOf } from "../parts/messages.ts";
 import { useLive } from "../parts/use_live.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { go, usePlace } from "../place.ts";

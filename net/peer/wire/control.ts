@@ -4,6 +4,7 @@
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { WireError } from "./wire_error.ts";
 
 export type ControlValue = number | string | boolean | null | Uint8Array;
@@ -105,8 +106,7 @@ function decodeFields(control: Uint8Array, what: string): unknown[] {
   try {
     for (const value of decoder.decodeMulti(control.subarray(offset))) fields.push(value);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new WireError(`Cannot read ${what}: its control part is not flat msgpack: ${reason}`);
+    throw new WireError(`Cannot read ${what}: its control part is not flat msgpack: ${messageOf(error)}`);
   }
   if (fields.length !== length) {
     throw new WireError(

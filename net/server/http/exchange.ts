@@ -2,6 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
+import { sleep } from "../../../core/base/sleep.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { KeyedRequest } from "../../../core/service/request_keys.ts";
 import type { Access } from "../service/access.ts";
@@ -168,7 +169,7 @@ export class Exchange {
     const turns = {
       turnMsMax: TURN_MS_MAX,
       nowMs: () => clock.nowMs(),
-      pause: () => new Promise<void>((resolve) => clock.after(0, resolve)),
+      pause: () => sleep(clock, 0),
     };
     return readAll(request, body, requestBodyBytesMax, space, (bytes) => readLargeBatch(bytes, turns));
   }
@@ -268,7 +269,7 @@ export class Exchange {
     for (let at = 0; at < list.length; at += LIMITS.databasesListedPerTurn) {
       if (at > 0) {
         body.push(",");
-        await new Promise<void>((resolve) => this.deps.clock.after(0, resolve));
+        await sleep(this.deps.clock, 0);
       }
       const chunk = list.slice(at, at + LIMITS.databasesListedPerTurn).map(toBody);
       body.push(encodeBody(chunk, "json").subarray("[".length, -"]".length));

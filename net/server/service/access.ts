@@ -1,5 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
+import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
@@ -48,7 +49,7 @@ export class Access {
    * Cached digests of valid tokens. Hashing the token on every request would make a short query about
    * one-third slower.
    */
-  readonly #digests = new Map<string, Uint8Array>();
+  readonly #digests = new RecentMap<string, Uint8Array>(DIGESTS_MAX);
   readonly #userCalls = new UserCalls();
 
   constructor(node: NodeService, { clock, random, token, signed, provider, links }: AccessDeps) {
@@ -85,7 +86,7 @@ export class Access {
     }
     const digest = this.#digests.get(token) ?? digestOf(token);
     if (this.#admin.digests.some((admin) => isSame(digest, admin))) {
-      this.#remember(token, digest);
+      this.#digests.set(token, digest);
       return ADMIN;
     }
     const id = idOf(token);
@@ -132,16 +133,11 @@ export class Access {
   #admit(token: string, digest: Uint8Array, id: string): Principal | Promise<Principal> {
     const judge = (kept: KeptToken | undefined): Principal => {
       if (kept === undefined || !isSame(digest, kept.digest)) throw wrongToken();
-      this.#remember(token, digest);
+      this.#digests.set(token, digest);
       return principalOf(kept);
     };
     const kept = this.tokens.find(id);
     return kept instanceof Promise ? kept.then(judge) : judge(kept);
-  }
-
-  #remember(token: string, digest: Uint8Array): void {
-    if (this.#digests.size >= DIGESTS_MAX) this.#digests.clear();
-    this.#digests.set(token, digest);
   }
 
   /**

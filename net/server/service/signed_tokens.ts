@@ -3,6 +3,7 @@ import { errors, jwtVerify } from "jose";
 import { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
+import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { Grant, Principal, Right } from "../../common/principal.ts";
 import { userOf } from "./callers.ts";
 import { sha256 } from "./tokens.ts";
@@ -34,7 +35,7 @@ const KNOWN_MAX = 10_000;
 export class SignedTokens {
   readonly #keys: readonly KeyObject[];
   readonly #clock: Clock;
-  readonly #known = new Map<string, Principal>();
+  readonly #known = new RecentMap<string, Principal>(KNOWN_MAX);
 
   /** @param keys the public keys from `readKeys` */
   constructor(keys: readonly KeyObject[], clock: Clock) {
@@ -58,7 +59,6 @@ export class SignedTokens {
         // Hash the claims rather than the token, because one signature has several valid encodings.
         const claimsDigest = sha256(JSON.stringify(payload)).toHex();
         const principal = { ...toPrincipal(Claims.parse(payload)), user: userOf(payload), claimsDigest };
-        if (this.#known.size >= KNOWN_MAX) this.#known.clear();
         this.#known.set(token, principal);
         return principal;
       } catch (error) {

@@ -1,5 +1,6 @@
 import { callText, parseCall } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
+import { RecentMap } from "../../../core/base/recent_map.ts";
 
 /** The maximum number of cached procedures. Each takes a few dozen bytes. */
 const KNOWN_MAX = 10_000;
@@ -16,7 +17,7 @@ const CALLS_MAX = 1_000;
  */
 export class WritingCalls {
   /** For each procedure, the number of remaining calls that go directly to the writer. */
-  readonly #known = new Map<string, number>();
+  readonly #known = new RecentMap<string, number>(KNOWN_MAX);
 
   /**
    * Runs a call as a query or as a write, whichever the procedure requires.
@@ -47,7 +48,6 @@ export class WritingCalls {
       return response;
     } catch (error) {
       if (!(error instanceof NodeError && error.code === "read_only")) throw error;
-      if (this.#known.size >= KNOWN_MAX) this.#known.clear();
       this.#known.set(name, CALLS_MAX);
       return await write();
     }

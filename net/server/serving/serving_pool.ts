@@ -1,4 +1,5 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import type { Metric } from "../../../core/service/cluster.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { ServingPlan } from "./serving_plan.ts";
@@ -113,7 +114,7 @@ export class ServingPool {
       void process.exited.then((reason) => this.#onExited(process, reason));
       return process;
     } catch (error) {
-      this.#onLost({ reason: `did not start: ${error instanceof Error ? error.message : error}` });
+      this.#onLost({ reason: `did not start: ${messageOf(error)}` });
       return undefined;
     }
   }

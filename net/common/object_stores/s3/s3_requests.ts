@@ -2,6 +2,7 @@
 import { AwsV4Signer } from "aws4fetch";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { messageOf } from "../../../../core/base/thrown.ts";
 import { type TrustingFetch, trustingFetch } from "../../trusting_fetch.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
@@ -229,7 +230,7 @@ interface Problem {
 /** Returns the underlying reason, which `fetch` wraps in a generic error. */
 function causeOf(error: unknown): string {
   const inner = error instanceof Error && error.cause !== undefined ? error.cause : error;
-  return inner instanceof Error ? inner.message : String(inner);
+  return messageOf(inner);
 }
 
 function adviceFor(code: string): string {

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
+import { messageOf } from "../../../../core/base/thrown.ts";
 import type { Database } from "../../../client/mod.ts";
 import { toTypedText } from "../../grid/cell.ts";
-import { messageOf } from "../../parts/messages.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { readerOf } from "../table_reader.ts";
 import type { ForeignKey } from "../table_schema.ts";

@@ -1,3 +1,4 @@
+import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { roundedDateTime } from "../values/temporals.ts";
@@ -304,9 +305,9 @@ function inOtherZone(dateTime: DateTime | undefined, from: string, to: string): 
   return dateTimeText(dateTimeAt(isInRange ? instant + after : local, dateTime.micros));
 }
 
-const zones = new Map<string, Intl.DateTimeFormat>();
 /** The cache size limit. There are about 600 time zone names. */
 const ZONES_MAX = 1_000;
+const zones = new RecentMap<string, Intl.DateTimeFormat>(ZONES_MAX);
 
 /** Returns the zone's UTC offset in seconds at `instant`, or undefined for an unknown zone. */
 export function offsetOf(zone: string, instant: number): number | undefined {
@@ -317,7 +318,6 @@ export function offsetOf(zone: string, instant: number): number | undefined {
     let format = zones.get(zone);
     if (format === undefined) {
       format = new Intl.DateTimeFormat("en-US", { timeZone: zone, timeZoneName: "longOffset" });
-      if (zones.size >= ZONES_MAX) zones.clear();
       zones.set(zone, format);
     }
     const name = format.formatToParts(instant * 1_000).find(({ type }) => type === "timeZoneName")?.value ??

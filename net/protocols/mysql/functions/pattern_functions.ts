@@ -1,4 +1,5 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
+import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";
 import { foldCase } from "../values/collation.ts";
@@ -9,7 +10,7 @@ type ShouldStop = () => boolean;
 
 /** Compiled patterns are cached because a query usually applies the same pattern to every row. */
 const KEPT_MAX = 50;
-const kept = new Map<string, RegularExpression>();
+const kept = new RecentMap<string, RegularExpression>(KEPT_MAX);
 
 /**
  * Matches a full-text search term: `+required`, `-excluded`, `"a phrase"` or `prefix*`. Other operators
@@ -134,7 +135,6 @@ function expression(pattern: Given, text: Given, type: SqlValue | undefined): Re
     isMultiline: letters.includes("m"),
     dotMatchesNewline: letters.includes("n"),
   });
-  if (kept.size >= KEPT_MAX) kept.clear();
   kept.set(key, made);
   return made;
 }

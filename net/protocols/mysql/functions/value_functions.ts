@@ -1,4 +1,5 @@
 /** Internal functions that implement conversions and operators. They have no MySQL names. */
+import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, nullRejected } from "../failure.ts";
 import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
@@ -7,9 +8,9 @@ import { type Decimal, decimalOf, digitsOf, isInt64 } from "../values/decimals.t
 import type { MysqlType } from "../values/types.ts";
 import { bitsOf, flag, type Functions, type Given, lenient, strict, textOf, wholeOf } from "./arguments.ts";
 
-/** Caches parsed type arguments, because a statement passes the same types for every row. */
-const types = new Map<string, MysqlType>();
 const TYPES_MAX = 200;
+/** Caches parsed type arguments, because a statement passes the same types for every row. */
+const types = new RecentMap<string, MysqlType>(TYPES_MAX);
 
 /** Parses a type argument that `typeArgument` in `sql/expressions/conversions.ts` wrote. */
 export function typeOfArgument(argument: SqlValue | undefined): MysqlType {
@@ -22,7 +23,6 @@ export function typeOfArgument(argument: SqlValue | undefined): MysqlType {
       scale: scaleArgument(scale),
       ...Object.fromEntries(flags.map((name) => [name, true])),
     } as MysqlType;
-    if (types.size >= TYPES_MAX) types.clear();
     types.set(text, type);
   }
   return type;

@@ -1,3 +1,4 @@
+import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 
 export interface DescribedColumn {
@@ -25,7 +26,7 @@ const KEY_LENGTH_MAX = 1_000;
  */
 export class KnownResponses {
   /** Keyed by database and SQL text. */
-  readonly #known = new Map<string, Known>();
+  readonly #known = new RecentMap<string, Known>(KNOWN_MAX);
 
   /** @returns an empty list if the columns are known only at run time or the statement is invalid */
   async columnsOf(
@@ -40,7 +41,6 @@ export class KnownResponses {
     const known = this.#known.get(key);
     if (known !== undefined && known.untilMs > nowMs) return known.columns;
     const columns = await describe().catch(() => []);
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     if (key.length <= KEY_LENGTH_MAX) this.#known.set(key, { columns, untilMs: nowMs + KNOWN_MS });
     return columns;
   }

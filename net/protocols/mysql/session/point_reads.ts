@@ -1,3 +1,4 @@
+import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";
@@ -23,7 +24,7 @@ export interface PointRead {
  */
 export class PointReads {
   readonly #facts: ServerFacts;
-  readonly #kept = new Map<string, PreparedStatement>();
+  readonly #kept = new RecentMap<string, PreparedStatement>(KEPT_MAX);
 
   constructor(facts: ServerFacts) {
     this.#facts = facts;
@@ -39,7 +40,6 @@ export class PointReads {
     const key = `${this.#facts.database}/${start}?${end}`;
     let prepared = this.#kept.get(key);
     if (prepared === undefined) {
-      if (this.#kept.size >= KEPT_MAX) this.#kept.clear();
       this.#kept.set(key, prepared = new PreparedStatement(`${start}?${end}`, this.#facts));
     }
     const values = [string ?? Number(digits)];

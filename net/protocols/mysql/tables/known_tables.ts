@@ -1,4 +1,5 @@
 import type { LogIndex } from "../../../../core/base/ids.ts";
+import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { type TableFacts, TableNeeded } from "../sql/table_facts.ts";
@@ -22,18 +23,18 @@ interface Known {
 type Node = Sql & Pick<Databases, "schemaIndex">;
 
 /** Each node's cache, keyed by database and table name. Connections share it, because many are short-lived. */
-const CACHES = new WeakMap<Sql, Map<string, Known>>();
+const CACHES = new WeakMap<Sql, RecentMap<string, Known>>();
 
 /** Loads and caches the table definitions that translation needs. */
 export class KnownTables {
   readonly #node: Node;
-  readonly #cache: Map<string, Known>;
+  readonly #cache: RecentMap<string, Known>;
   /** The definitions that were loaded for the current statement. They cannot expire while it is translated. */
   readonly #loaded = new Map<string, TableFacts>();
 
   constructor(node: Node) {
     this.#node = node;
-    const cache = CACHES.get(node) ?? new Map<string, Known>();
+    const cache = CACHES.get(node) ?? new RecentMap<string, Known>(TABLES_KNOWN_MAX);
     CACHES.set(node, this.#cache = cache);
   }
 
@@ -77,7 +78,6 @@ export class KnownTables {
     const facts = valid ?? await factsOf(this.#node, database, table, this.#cache.get(key)?.facts);
     this.#loaded.set(key, facts);
     if (valid !== undefined) return;
-    if (this.#cache.size >= TABLES_KNOWN_MAX) this.#cache.clear();
     // A missing table is not cached, because another client may create it at any moment.
     if (facts.columns.length > 0) {
       this.#cache.set(key, { facts, untilMs: performance.now() + KNOWN_MS, index });

@@ -2,6 +2,7 @@ import { createLocalJWKSet } from "jose";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../../core/base/ports.ts";
+import { messageOf } from "../../../../core/base/thrown.ts";
 import type { KeySource } from "./key_source.ts";
 
 /** One version of a provider's keys. The same object is returned until the keys change. */
@@ -71,7 +72,7 @@ export class ProviderKeys {
       this.#loaded = { text, keys, atMs: this.#clock.nowMs() };
       this.#failure = undefined;
     } catch (error) {
-      const failure = error instanceof Error ? error.message : String(error);
+      const failure = messageOf(error);
       if (this.#failure === undefined) this.#events.event("jwks_unavailable", { error: failure });
       this.#failure = failure;
     }

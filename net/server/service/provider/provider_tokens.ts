@@ -3,6 +3,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { messageOf } from "../../../../core/base/thrown.ts";
 import type { Grant, Principal } from "../../../common/principal.ts";
 import type { ProviderOptions } from "../../../common/identity_provider.ts";
 import { userOf } from "../callers.ts";
@@ -162,7 +163,7 @@ function reasonOf(error: unknown): string {
     if (error.claim === "nbf") return "it is not valid yet; check the node's clock";
   }
   if (error instanceof errors.JOSEAlgNotAllowed) return "it is not signed with an RSA, ECDSA or Ed25519 key";
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }
 
 function rejected(reason: string): NodeError {

@@ -1,5 +1,6 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { ReadPath } from "../../group/reads/read_path.ts";
 import type { RemoteCalls } from "../calls/member_calls.ts";
@@ -13,7 +14,15 @@ import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
 import { busiest, BusyDatabases } from "./busy_databases.ts";
 import { type CallSummary, CallTimes } from "./call_times.ts";
-import { countedPageWriter, countedTransaction, type Counts } from "./counted_transaction.ts";
+
+/** Records one completed call, given its start time. */
+type Count = (startMs: Milliseconds) => void;
+
+interface Counts {
+  readonly nowMs: () => Milliseconds;
+  readonly read: Count;
+  readonly write: Count;
+}
 
 export interface TrafficDeps
   extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs" | "disk" | "memoryBytes"> {
@@ -177,4 +186,43 @@ function seriesOf(steps: readonly (CallSummary & { readonly rate: number | null 
 
 function round(rate: number): number {
   return Math.round(rate * 100) / 100;
+}
+
+/**
+ * Wraps a transaction so that each query counts as a read. The commit counts as one write if the transaction
+ * held the write lock.
+ */
+function countedTransaction(
+  transaction: Transaction,
+  access: TransactionAccess,
+  counts: Counts,
+): Transaction {
+  let hasWriter = access === "write";
+  return replacing(transaction, {
+    async run(statement, options) {
+      const startMs = counts.nowMs();
+      const fields = await transaction.run(statement, options);
+      if (options.needsWriter === true) hasWriter = true;
+      else if (options.isDescribed !== true) counts.read(startMs);
+      return fields;
+    },
+    async commit(timeoutMs) {
+      const startMs = counts.nowMs();
+      const response = await transaction.commit(timeoutMs);
+      if (hasWriter) counts.write(startMs);
+      return response;
+    },
+  });
+}
+
+/** Wraps a page writer so that each commit counts as a write. */
+function countedPageWriter(writer: PageWriter, counts: Counts): PageWriter {
+  return replacing(writer, {
+    async commit(base, pages, timeoutMs) {
+      const startMs = counts.nowMs();
+      const commit = await writer.commit(base, pages, timeoutMs);
+      commit.committed.then(() => counts.write(startMs), () => {});
+      return commit;
+    },
+  });
 }

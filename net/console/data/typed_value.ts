@@ -5,10 +5,11 @@ import { findMismatch } from "./column_fit.ts";
 import { fromHex } from "./cut_columns.ts";
 import type { Editor } from "./editors/editor_kind.ts";
 import { isJsonDocument, jsonError } from "./editors/json_text.ts";
-import { restoreLineEndings } from "./line_endings.ts";
 import { isLossyText } from "./row_edit.ts";
 import { parseNumber } from "./row_filter.ts";
 import { affinityOf, type TableColumn } from "./table_schema.ts";
+
+const LINE_ENDING = /\r\n|\r|\n/g;
 
 interface FieldContext {
   readonly isStrict: boolean;
@@ -95,4 +96,22 @@ function lossesOf(text: string, before: SqlValue, hasMismatch: boolean): string[
     losses.push("Each \ufffd may stand for bytes that are not valid Unicode. Saving discards those bytes.");
   }
   return losses;
+}
+
+/**
+ * Applies the original line endings to the edited text, because a textarea converts them all to LF. Returns
+ * undefined if the original has mixed line endings and the edit added, removed or moved lines.
+ */
+function restoreLineEndings(edited: string, original: string): string | undefined {
+  const endings = original.match(LINE_ENDING) ?? [];
+  const lines = edited.split(LINE_ENDING);
+  if (lines.length === 1 || new Set(endings).size <= 1) return lines.join(endings[0] ?? "\n");
+  const originalLines = original.split(LINE_ENDING);
+  const known = new Set(originalLines);
+  const hasMoved = lines.some((line, i) => line !== originalLines[i] && known.has(line));
+  if (lines.length !== originalLines.length || hasMoved) return undefined;
+  const restored = lines.map((line, i) => line + (endings[i] ?? "")).join("");
+  // Check that no line was lost. If the edit emptied a line between a CR and an LF, those characters now form
+  // a single CRLF.
+  return restored.split(LINE_ENDING).length === lines.length ? restored : undefined;
 }

@@ -6,10 +6,12 @@ import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
 import { useSave } from "../parts/use_save.ts";
 import { saveFile } from "../files/save_file.ts";
-import { type InputWarning, toCopyText, toTypedText } from "./cell.ts";
-import { hexDump } from "./hex_dump.ts";
+import { type InputWarning, toCopyText, toHex, toTypedText } from "./cell.ts";
 import { imageType } from "./image_type.ts";
 import "./cell_box.css";
+
+const HEX_DUMP_BYTES_MAX = 4_096;
+const HEX_LINE_BYTES = 16;
 
 /**
  * The new value for a cell. `typed` is text from the user, which is converted according to the column's type.
@@ -297,4 +299,17 @@ function usePosition(box: { readonly current: HTMLDivElement | null }, anchor: E
     observer.observe(element);
     return () => observer.disconnect();
   }, [anchor]);
+}
+
+/** Formats the start of a blob as lines of offset, hexadecimal bytes and ASCII. */
+function hexDump(bytes: Uint8Array): string {
+  const lines: string[] = [];
+  const shown = Math.min(bytes.length, HEX_DUMP_BYTES_MAX);
+  for (let at = 0; at < shown; at += HEX_LINE_BYTES) {
+    const part = bytes.subarray(at, Math.min(shown, at + HEX_LINE_BYTES));
+    const hex = toHex(part).replace(/.{8}/g, "$& ").padEnd(2 * HEX_LINE_BYTES + 4);
+    const text = Array.from(part, (byte) => byte > 0x1f && byte < 0x7f ? String.fromCharCode(byte) : "·");
+    lines.push(`${at.toString(16).padStart(6, "0")}  ${hex} ${text.join("")}`);
+  }
+  return lines.join("\n") + (bytes.length > shown ? "\n…" : "");
 }

@@ -3,10 +3,15 @@ import type { AsOf, Database, SqlRowArray, SqlStatement, StatementResult } from 
 import { isWalraftError } from "../../client/mod.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import type { StatementText } from "../../common/sql_text.ts";
 import { formatNumberOf } from "../parts/format.ts";
-import { cappedQuery, RESULT_ROWS_MAX, withoutNumbers } from "./capped_query.ts";
 import { type Confirm, sendConfirmed } from "./destructive.ts";
 import type { ScriptStatement } from "./script.ts";
+
+/** The maximum number of rows displayed. An export includes all rows. */
+const RESULT_ROWS_MAX = 1_000;
+
+const SELECTS: ReadonlySet<string> = new Set(["SELECT", "VALUES", "WITH"]);
 
 export interface StatementOutcome {
   readonly statement: ScriptStatement;
@@ -190,4 +195,23 @@ function toScriptError(error: unknown, statement: ScriptStatement, before = ""):
   const offset = typeof error.details.offset === "number" ? error.details.offset : undefined;
   const position = offset === undefined ? undefined : statement.start + offset;
   return new ScriptError(before + error.message, statement, position);
+}
+
+/**
+ * Wraps a query so that it returns at most `RESULT_ROWS_MAX` + 1 rows. The extra row reveals whether the
+ * result was truncated. Returns undefined if the statement is not a query.
+ */
+function cappedQuery({ text, kind, keyword }: StatementText): string | undefined {
+  if (kind !== "read" || !SELECTS.has(keyword)) return undefined;
+  return `SELECT * FROM (\n${text}\n) LIMIT ${RESULT_ROWS_MAX + 1}`;
+}
+
+/** Removes the suffixes that SQLite adds to duplicate column names in a subquery, as in `id:1`. */
+function withoutNumbers(columns: readonly string[]): string[] {
+  const seen = new Set<string>();
+  return columns.map((column) => {
+    seen.add(column);
+    const name = column.replace(/:\d+$/, "");
+    return seen.has(name) ? name : column;
+  });
 }

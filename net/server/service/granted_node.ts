@@ -1,6 +1,6 @@
 import { isCall, parseCall } from "../../../core/base/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
-import { NodeError } from "../../../core/base/errors.ts";
+import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { LiveListener } from "../../../core/service/live.ts";
@@ -9,7 +9,6 @@ import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
-import { whileAuthorized } from "./granted_live.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import {
   forbidden,
@@ -488,3 +487,40 @@ const READS_ONLY = /^(?:SELECT|VALUES)$/;
 const CHANGES_NOTHING = /^(?:|SAVEPOINT|RELEASE|ROLLBACK)$/;
 const CHANGES_ROWS =
   /^(?:|SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)$/;
+
+/**
+ * Starts a subscription once the client's token is confirmed, and confirms the token again before each update.
+ * No result reaches a client after its token has expired or was revoked.
+ *
+ * @param start checks the client's permissions and subscribes
+ * @returns a function that stops the subscription
+ */
+function whileAuthorized(
+  checkToken: () => void | Promise<void>,
+  start: (listener: LiveListener) => () => void,
+  listener: LiveListener,
+): () => void {
+  let isEnded = false;
+  let stopStarted = (): void => {};
+  const stop = (): void => {
+    isEnded = true;
+    stopStarted();
+  };
+  const fail = (error: unknown): void => {
+    if (isEnded) return;
+    stop();
+    listener(fromErrorRecord(toErrorRecord(error)));
+  };
+  // A check can be asynchronous, so the steps form a chain that keeps the updates in order.
+  let steps = Promise.resolve();
+  const afterCheck = (step: () => void): void => {
+    steps = steps.then(() => isEnded ? undefined : checkToken()).then(() => isEnded ? undefined : step())
+      .catch(fail);
+  };
+  afterCheck(() => {
+    stopStarted = start((update) =>
+      afterCheck(() => update instanceof NodeError ? fail(update) : listener(update))
+    );
+  });
+  return stop;
+}

@@ -4,9 +4,9 @@ import type { JobCount } from "../call_counts.ts";
 import { JOB_TABLE } from "./job_table.ts";
 import { CACHE, CACHE_TABLE } from "./cache.ts";
 import { CRON_TABLE } from "./cron_timers.ts";
+import { fieldsOf } from "./job_input.ts";
 import { JOBS } from "./jobs.ts";
 import { MODULE_TABLE, MODULES } from "./modules.ts";
-import { cleanupProcedure } from "./cleanup.ts";
 import { INSTANTIATE } from "./template.ts";
 import { TIMER_TABLE, TIMERS } from "./timers.ts";
 import { WRITES } from "./writes.ts";
@@ -138,3 +138,20 @@ export const BUILT_IN: { readonly [module: string]: BuiltInModule } = {
   timers: TIMERS,
   writes: WRITES,
 };
+
+/**
+ * Builds the cleanup procedure, which drops empty system tables and returns the names of the remaining
+ * tables. The leader calls this procedure; see `core/group/system_tables`.
+ */
+function cleanupProcedure(all: readonly SystemTable[]): BuiltInProcedure {
+  return {
+    summary: "Drops empty `sqlite_walraft_…` tables",
+    run(tables, input) {
+      fieldsOf(input, []);
+      for (const table of all) tables.close(table);
+      tables.notifyLeader();
+      return all.map(({ name }) => name)
+        .filter((name) => tables.all("SELECT 1 FROM sqlite_schema WHERE name = ?", name).length > 0);
+    },
+  };
+}

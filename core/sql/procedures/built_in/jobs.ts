@@ -18,9 +18,8 @@ import {
   toHeldJob,
   wrong,
 } from "./job_input.ts";
-import { countJobs } from "./job_counts.ts";
 import { changeEach, FILTER, listed, matchesById } from "./job_filter.ts";
-import { JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
+import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;
 
@@ -42,6 +41,17 @@ const LOST_WORKER = "Its worker was lost: the lease expired before the job was f
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 /** The fields of `jobs.take`. `jobs.next` accepts them too, so that one input works for both calls. */
 const TAKE = ["names", "count", "lease_ms", "lease", "again"];
+
+/** Limits the scan for running jobs, which would otherwise be slow when there are many delayed jobs. */
+const RUNNING_SCAN_MAX = 10_000;
+
+/** The counts for one job name. */
+interface JobsOfName {
+  readonly name: string;
+  readonly waiting: number;
+  readonly running: number;
+  readonly failed: number;
+}
 
 /**
  * A job queue with at-least-once delivery. A worker holds a job until its lease expires, after which another
@@ -422,4 +432,20 @@ function countOf(fields: Fields): number {
 
 function leaseMsOf(fields: Fields): number {
   return numberOf(fields, "lease_ms", LEASE_MS, 1, LEASE_MS_MAX);
+}
+
+/** Counts jobs by name. A job whose lease has expired counts as waiting. */
+function countJobs(tables: SystemTables, input: unknown): readonly JobsOfName[] {
+  fieldsOf(input, []);
+  const running = new Map<string, number>();
+  for (const priority of prioritiesOf(tables, scopeOf("*"))) {
+    for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SCAN_MAX)) {
+      const name = row.name as string;
+      running.set(name, (running.get(name) ?? 0) + Number(row.running));
+    }
+  }
+  return tables.all(COUNT_JOBS, LIMITS.jobsPerCallMax).map(({ name, total, failed }) => {
+    const ofName = { running: running.get(name as string) ?? 0, failed: Number(failed) };
+    return { name: name as string, waiting: Number(total) - ofName.running - ofName.failed, ...ofName };
+  });
 }

@@ -1,5 +1,7 @@
 /** Signs requests to S3-compatible stores and retries transient failures. */
 import { AwsV4Signer } from "aws4fetch";
+import { createHash } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
@@ -8,10 +10,12 @@ import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
 import type { AwsKeys } from "./credential_source.ts";
 import { isTransientFailure, KeyCache } from "./key_cache.ts";
-import { contentMd5 } from "./content_md5.ts";
 import { signForGoogle } from "./google_signature.ts";
 import { readError, textOf } from "./s3_responses.ts";
 import { certificateAdvice, storeAdvice } from "./store_advice.ts";
+
+/** Hashing this many bytes takes about 2 ms. Web Crypto has no MD5, so the main thread computes the hash. */
+const MD5_SLICE_BYTES = 1024 * 1024;
 
 export interface S3Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
@@ -248,4 +252,14 @@ function adviceFor(code: string): string {
     default:
       return "";
   }
+}
+
+/** Returns the `Content-MD5` header value for a body, without blocking the event loop on a large body. */
+async function contentMd5(body: Uint8Array): Promise<string> {
+  const hash = createHash("md5");
+  for (let at = 0; at < body.length; at += MD5_SLICE_BYTES) {
+    if (at > 0) await setImmediate();
+    hash.update(body.subarray(at, at + MD5_SLICE_BYTES));
+  }
+  return hash.digest("base64");
 }

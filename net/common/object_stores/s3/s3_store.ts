@@ -1,4 +1,5 @@
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import { parseFileName } from "../../../../core/archive/names.ts";
 import type {
   ObjectChunks,
@@ -11,7 +12,6 @@ import type { AwsSettings } from "./aws_settings.ts";
 import { type EncryptionHeaders, encryptionHeaders } from "./encryption.ts";
 import { putToGoogle } from "./google_put.ts";
 import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_responses.ts";
-import { partsOf } from "./parts.ts";
 import { Rejection, type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
 
 const NEW_ONLY = { "if-none-match": "*" };
@@ -21,6 +21,13 @@ const REMOVAL_BATCH_SIZE = 1_000;
 const CLEANUP_INTERVAL_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+
+/**
+ * After this many parts, the part size increases. S3 limits an upload to 10,000 parts, and the largest
+ * database (1 TiB) must fit within that limit.
+ */
+const SMALL_PARTS = 5_000;
+const PART_GROWTH_FACTOR = 26;
 
 /** An object store in an S3-compatible bucket, optionally under a prefix. */
 export class S3Store implements ObjectStore {
@@ -250,4 +257,38 @@ function mayBeWrongKey(error: unknown): boolean {
 
 function rangeText(range: ObjectRange): string {
   return "last" in range ? `-${range.last}` : `${range.from}-${range.from + range.length - 1}`;
+}
+
+/** Splits an object into parts for a multipart upload. */
+async function* partsOf(chunks: ObjectChunks): AsyncGenerator<Uint8Array<ArrayBuffer>, undefined> {
+  let partBytes: number = LIMITS.archivePieceBytesMax;
+  // Most objects are only a few KiB. Collect the chunks first, and allocate each part's buffer once its size
+  // is known.
+  let held: Uint8Array[] = [];
+  let [length, count] = [0, 0];
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length;) {
+      // Yield a full part only when more data follows, so that the last part is never empty.
+      if (length === partBytes) {
+        yield joined(held, length);
+        if (++count === SMALL_PARTS) partBytes *= PART_GROWTH_FACTOR;
+        [held, length] = [[], 0];
+      }
+      const some = chunk.subarray(at, at + partBytes - length);
+      held.push(some);
+      length += some.length;
+      at += some.length;
+    }
+  }
+  yield joined(held, length);
+}
+
+function joined(chunks: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
+  const whole = new Uint8Array(length);
+  let at = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, at);
+    at += chunk.length;
+  }
+  return whole;
 }

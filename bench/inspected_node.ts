@@ -60,7 +60,7 @@ export class InspectedNode {
 }
 
 /** Transfers leadership to the node, unless it is already the leader. */
-export async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
+async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
   await eventually("the inspected node is the leader", async () => {
     const { body } = await node.request("GET", "/v1/cluster");
     if (body.role === "leader") return true;

@@ -7,14 +7,9 @@ export interface ThreadProfile {
   readonly profile: CpuProfile;
 }
 
-interface ScriptCoverage {
-  readonly url: string;
-  readonly functions: readonly { readonly ranges: readonly { readonly count: number }[] }[];
-}
-
 interface Response {
   readonly id?: number;
-  readonly result?: { readonly profile?: CpuProfile; readonly result?: readonly ScriptCoverage[] };
+  readonly result?: { readonly profile?: CpuProfile };
   readonly error?: { readonly message: string };
   readonly method?: string;
   readonly params?: { readonly sessionId?: string; readonly message?: string };
@@ -70,22 +65,6 @@ export class Inspector {
       if (result?.profile === undefined) throw new Error("A thread returned no profile");
       return { thread: at === 0 ? "main" : `worker ${threads[at]}`, profile: result.profile };
     });
-  }
-
-  /**
-   * Returns the URLs of the busy source files. A file is busy if the main thread calls one of its functions
-   * at least `leastCalls` times during `work`.
-   */
-  async filesRun(leastCalls: number, work: () => Promise<void>): Promise<string[]> {
-    await this.#call(MAIN, "Profiler.startPreciseCoverage", { callCount: true, detailed: false });
-    // Reset the call counts.
-    await this.#call(MAIN, "Profiler.takePreciseCoverage");
-    await work();
-    const { result } = await this.#call(MAIN, "Profiler.takePreciseCoverage");
-    const ran = (result?.result ?? []).filter(({ functions }) =>
-      functions.some(({ ranges }) => (ranges[0]?.count ?? 0) >= leastCalls)
-    );
-    return ran.map(({ url }) => url);
   }
 
   close(): void {

@@ -5,7 +5,6 @@ import { isMinioMissing } from "../tests/support/minio.ts";
 import { runBench, SMOKE } from "./bench_run.ts";
 import { benchDatabaseSize } from "./database_size_bench.ts";
 import { benchManyDatabases } from "./many_databases_bench.ts";
-import { filesOfWrite } from "./files_of_a_write.ts";
 import { benchOverload } from "./overload_bench.ts";
 import { isOnPath } from "./server_processes.ts";
 import { benchProcedures } from "./procedures_bench.ts";
@@ -50,12 +49,6 @@ Deno.test("cluster_bench: two versions are measured alternately and compared", a
     table.match(/^\| walraft .*insert, append key .*[0-9.]+ +\|$/gm)?.length,
     SMOKE.connections.length,
   );
-});
-
-Deno.test("files_of_a_write: covers the path from the HTTP server to the log", async () => {
-  const files = await filesOfWrite();
-  const expected = ["net/server/http/app.ts", "core/raft/raft.ts", "core/log/log.ts"];
-  deepStrictEqual(expected.filter((file) => !files.includes(file)), []);
 });
 
 Deno.test("cluster_bench: startup, idle use and failover are measured", async () => {
@@ -156,17 +149,11 @@ Deno.test("idle_database_bench: an idle database costs less than 2 KB", async ()
 
 for (
   const [script, ...args] of [
-    ["http_bench.ts", "0.1"],
     ["mysql_bench.ts", "0.1"],
     ["jobs_bench.ts", "16"],
     ["idle_node_bench.ts", "--settle", "0.1", "--seconds", "0.5"],
     ["archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],
     ["processes_bench.ts", "--smoke", "--processes", "2", "--workloads", "insert"],
-    ["wire_bench.ts", "smoke"],
-    ["tuple_bench.ts", "smoke"],
-    ["log_append_bench.ts", "--smoke"],
-    ["sql_bench.ts", "--smoke"],
-    ["page_read_bench.ts", "--smoke"],
     ["mounted_bench.ts", "--smoke"],
     ["branch_bench.ts", "4"],
   ] as const

@@ -2,7 +2,7 @@
  * Measures event loop delay on a node's main thread. With 1 GiB of log retained, it runs a full checkpoint, a
  * backup and a snapshot for a new node concurrently with single-row writes.
  *
- *   deno task bench:turns [--mebibytes 1024] [--before PATH]
+ *   deno run -A bench/turns_bench.ts [--mebibytes 1024] [--before PATH]
  */
 import { parseArgs } from "node:util";
 import type { NodeProcess } from "../tests/cluster/process_cluster.ts";

@@ -15,7 +15,7 @@ import type { SegmentInfo } from "./segment_table.ts";
 const WRITE_BYTES_MAX = 8 * 1024 * 1024;
 const BUFFER_BYTES_MIN = 128 * 1024;
 
-/** Preallocation pays off only for writes up to this size, as measured by bench/log_append_bench.ts. */
+/** In measurements, preallocation paid off only for writes up to this size. */
 const FILL_WRITE_BYTES_MAX = 64 * 1024;
 
 /** Settings for preallocating a segment with zeros. */

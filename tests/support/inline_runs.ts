@@ -2,7 +2,6 @@
  * Runs random statements with the session settings that the main thread uses for inline statements. The
  * tables are worst cases, designed to make a statement block the thread.
  */
-import process from "node:process";
 import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/run_guard.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
@@ -67,10 +66,8 @@ const CONDITIONS = [
 const ENDS = ["", "", "LIMIT 20", "ORDER BY v", "ORDER BY k DESC LIMIT 5", "ORDER BY v || k LIMIT 1"];
 const VALUES: readonly SqlParameter[] = [0, 1, 2, 5, 300, 40_000, "0", "0".repeat(16_000), null, 1.5];
 
-export interface ShortRun {
+interface ShortRun {
   readonly sql: string;
-  /** The CPU time, which is not affected by other processes. */
-  readonly milliseconds: number;
   readonly pageReads: number;
   /** `ok` or the error code. */
   readonly outcome: string;
@@ -119,11 +116,8 @@ export class ShortRuns {
       const parameters = Array.from(sql.matchAll(/\?/g), () => pick(random, VALUES));
       const readsBefore = this.#database.pages.reads;
       this.#guard.begin(1);
-      const before = process.cpuUsage();
       const outcome = run(sql, parameters);
-      const { user, system } = process.cpuUsage(before);
-      const milliseconds = (user + system) / 1_000;
-      runs.push({ sql, milliseconds, pageReads: this.#database.pages.reads - readsBefore, outcome });
+      runs.push({ sql, pageReads: this.#database.pages.reads - readsBefore, outcome });
     }
     run.close();
     return runs;

@@ -1,3 +1,4 @@
+import { STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import type { BenchLine } from "./bench_line.ts";
 import { measureCluster, SIZES } from "./cluster_lines.ts";
 import { measureWire } from "./dqlite_baseline.ts";
@@ -27,6 +28,8 @@ export interface RunOptions {
   readonly idleSeconds: number;
   /** Whether the scenarios use their smallest sizes. */
   readonly smoke: boolean;
+  /** Extra options for the walraft nodes, except those of the scenarios. */
+  readonly flags: readonly string[];
   /** Path of rqlited. */
   readonly rqlite?: string | undefined;
   /** The source directory of another version, to be measured alternately with the current one. */
@@ -80,7 +83,7 @@ export async function runBench(
     const leased = {
       versions,
       variant: ", leases",
-      flags: LEASE_FLAGS,
+      flags: [...options.flags, ...LEASE_FLAGS],
       only: (id: WorkloadId) => id.startsWith("read_linearizable") && wants(`walraft, leases/${id}`),
     };
     lines.push(...await measureCluster({ ...options, ...leased }, onLine));
@@ -126,10 +129,7 @@ function driftBetween(first: readonly BenchLine[], second: readonly BenchLine[])
 }
 
 /** Options for a smoke test that takes a few seconds. */
-export const SMOKE: Pick<
-  RunOptions,
-  "seconds" | "warmupMs" | "settleMs" | "connections" | "sizes" | "kills" | "idleSeconds" | "smoke"
-> = {
+export const SMOKE: Omit<RunOptions, "only"> = {
   seconds: 0.1,
   warmupMs: 20,
   settleMs: 20,
@@ -138,4 +138,5 @@ export const SMOKE: Pick<
   kills: 1,
   idleSeconds: 0.2,
   smoke: true,
+  flags: [STABLE_LEADER],
 };

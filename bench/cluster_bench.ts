@@ -43,6 +43,7 @@ function optionsFrom(args: string[]) {
     kills: Number(values.kills),
     idleSeconds: 5,
     smoke: false,
+    flags: [],
   };
   const run: RunOptions = {
     ...(values.smoke ? SMOKE : full),

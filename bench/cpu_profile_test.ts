@@ -1,4 +1,4 @@
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
 import { type CpuProfile, hottestFunctions, timeByStage } from "./cpu_profile.ts";
 
 const frame = (functionName: string, url = "") => ({ functionName, url, lineNumber: 9 });
@@ -31,4 +31,23 @@ Deno.test("hottestFunctions: ranks by self time and excludes idle time", () => {
     { name: "op_write ext:core/01_core.js:10", us: 50 },
     { name: "step core/raft/raft.ts:10", us: 40 },
   ]);
+});
+
+Deno.test("timeByStage: recognizes source files at their current paths", () => {
+  const stages = {
+    "net/server/http/app.ts": "parse",
+    "core/executor/pool.ts": "messages to and from SQL",
+    "core/sql/writer/writer_session.ts": "SQLite",
+    "core/pages/database.ts": "page index",
+    "core/raft/raft.ts": "Raft",
+    "core/log/log.ts": "log",
+    "net/peer/wire/frame.ts": "network",
+    "net/server/http/response_writer.ts": "answer",
+  };
+  for (const [path, stage] of Object.entries(stages)) {
+    const url = new URL(`../${path}`, import.meta.url);
+    ok(Deno.statSync(url).isFile);
+    const nodes = [{ id: 1, callFrame: frame("run", url.href) }];
+    deepStrictEqual([...timeByStage({ nodes, samples: [1], timeDeltas: [0, 1] })], [[stage, 1]], path);
+  }
 });

@@ -32,14 +32,15 @@ const ROW_BYTES = 1_000;
 const STEP_MIB = 4;
 const CONNECTIONS = 16;
 
+/** @param flags extra node options */
 export async function benchDatabaseSize(
   sizesMib: readonly number[],
   seconds: number,
-  cacheBytes: number,
+  flags: readonly string[],
   onLine: (line: SizeBenchLine) => void = () => {},
 ): Promise<SizeBenchLine[]> {
-  const flags = ["--log-level", "error", "--log-bytes", "256MiB", "--cache-bytes", String(cacheBytes)];
-  await using cluster = await BenchCluster.start(3, flags);
+  const allFlags = ["--log-level", "error", "--log-bytes", "256MiB", ...flags];
+  await using cluster = await BenchCluster.start(3, allFlags);
   const leader = await cluster.leader();
   await must(leader, "execute", "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER DEFAULT 0, filler BLOB)");
   const lines: SizeBenchLine[] = [];
@@ -158,7 +159,8 @@ if (import.meta.main) {
     "errors",
   ];
   console.log(names.map((name) => name.padStart(13)).join(""));
-  await benchDatabaseSize(values.mib.split(",").map(Number), Number(values.seconds), 8 * MIB, (line) => {
+  const flags = ["--cache-bytes", "8MiB"];
+  await benchDatabaseSize(values.mib.split(",").map(Number), Number(values.seconds), flags, (line) => {
     const cells = Object.values(line) as number[];
     console.log(cells.map((cell) => String(Math.round(cell * 100) / 100).padStart(13)).join(""));
   });

@@ -31,6 +31,8 @@ export interface DqliteOptions {
   readonly connections: readonly number[];
   /** Initial number of rows in each table. */
   readonly rows: number;
+  /** Extra options for the walraft nodes. */
+  readonly flags: readonly string[];
   /** Selects the workloads to run. */
   readonly only: (system: string, workload: string) => boolean;
 }
@@ -39,7 +41,7 @@ const NODES = 3;
 const DATABASE = "bench";
 /** Mean delay before retrying a rejected write. The maximum delay is twice the mean. */
 const RETRY_MS = 1;
-const LATE_MS_MAX = 10_000;
+const LATE_MS_MAX = 60_000;
 
 /** The call that each client repeats. */
 interface WireWorkload {
@@ -88,7 +90,7 @@ export async function measureWire(
   for (const system of systems) {
     if (!WORKLOADS.some(({ id }) => isMeasured(system, id, options))) continue;
     const servers = stack.use(await ServerProcesses.open("wire"));
-    const leader = await startNodes(system, servers);
+    const leader = await startNodes(system, servers, options.flags);
     if (leader === undefined) continue;
     await fill(leader, options.rows);
     running.push({ system, servers, leader });
@@ -121,11 +123,15 @@ interface Level {
 }
 
 /** Starts a cluster and returns the leader's port, or undefined if the program is not installed. */
-async function startNodes(system: WireSystem, servers: ServerProcesses): Promise<number | undefined> {
+async function startNodes(
+  system: WireSystem,
+  servers: ServerProcesses,
+  flags: readonly string[],
+): Promise<number | undefined> {
   const ports = Array.from({ length: NODES }, () => freePorts(system.portsPerNode));
   const [first] = ports as [number];
   for (const [at, port] of ports.entries()) {
-    if (!system.start(servers, `${servers.directory}/node-${at + 1}`, port, first)) return undefined;
+    if (!system.start(servers, `${servers.directory}/node-${at + 1}`, port, first, flags)) return undefined;
     // The first node must be the leader before the others can join.
     if (at === 0) await voters(first, 1);
   }

@@ -15,7 +15,11 @@ export interface LoadOptions {
   readonly warmupMs?: number;
   /** A fixed request, or a function that builds a connection's nth request. */
   readonly request: Uint8Array | ((connection: number, sequence: number) => Uint8Array);
+  /** The clock, by default `performance`. */
+  readonly clock?: LoadClock;
 }
+
+type LoadClock = Pick<Performance, "now">;
 
 export interface LoadResult {
   /** Successful requests during the measurement. */
@@ -113,8 +117,10 @@ export function prepareRequest(
 
 /** Runs the load to completion. A broken connection counts as one failure and is reopened. */
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
-  const startMs = performance.now() + (options.warmupMs ?? 0);
+  const { clock = performance } = options;
+  const startMs = clock.now() + (options.warmupMs ?? 0);
   const run: LoadRun = {
+    clock,
     startMs,
     endMs: startMs + options.durationMs,
     latency: new LatencyHistogram(),
@@ -123,7 +129,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
     firstFailure: undefined,
   };
   await Promise.all(Array.from({ length: options.connections }, (_, id) => runConnection(options, run, id)));
-  const seconds = (performance.now() - startMs) / 1000;
+  const seconds = (clock.now() - startMs) / 1000;
   let failures = 0;
   for (const [status, count] of run.statuses) if (status !== 200 && status !== 201) failures += count;
   return {
@@ -139,6 +145,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
 }
 
 interface LoadRun {
+  readonly clock: LoadClock;
   readonly startMs: number;
   readonly endMs: number;
   readonly latency: LatencyHistogram;
@@ -157,7 +164,7 @@ async function runConnection(options: LoadOptions, run: LoadRun, id: number): Pr
       new LoadConnection(options, run, next, resolve);
     });
     if (failure === undefined) continue;
-    count(run, 0, performance.now());
+    count(run, 0, run.clock.now());
     run.firstFailure ??= failure;
     // Avoid a tight loop if the server refuses connections.
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -166,7 +173,7 @@ async function runConnection(options: LoadOptions, run: LoadRun, id: number): Pr
 
 /** Whether the run should continue. On a slow machine, the run is extended until it has at least one result. */
 function continues(run: LoadRun): boolean {
-  return performance.now() < run.endMs || run.statuses.size === 0;
+  return run.clock.now() < run.endMs || run.statuses.size === 0;
 }
 
 function count(run: LoadRun, status: number, sentMs: number): void {
@@ -213,7 +220,7 @@ class LoadConnection {
 
   #send(): void {
     const request = this.#next();
-    this.#sentMs = performance.now();
+    this.#sentMs = this.#run.clock.now();
     this.#socket.write(request);
   }
 
@@ -254,7 +261,7 @@ class LoadConnection {
     count(run, this.#status, sentMs);
     if (this.#status < 400) {
       run.requestsInAll++;
-      if (sentMs >= run.startMs) run.latency.record(performance.now() - sentMs);
+      if (sentMs >= run.startMs) run.latency.record(run.clock.now() - sentMs);
     } else {
       const text = decoder.decode(this.#kept);
       run.firstFailure ??= text.slice(text.indexOf("\r\n\r\n") + 4);

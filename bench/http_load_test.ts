@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { freePorts } from "../tests/support/free_ports.ts";
 import { LatencyHistogram, prepareRequest, runLoad } from "./http_load.ts";
 
 Deno.test("LatencyHistogram: quantiles are accurate to 5% and never exceed the maximum", () => {
@@ -16,22 +17,28 @@ Deno.test("LatencyHistogram: quantiles are accurate to 5% and never exceed the m
 
 Deno.test("runLoad: times successes, counts failures, keeps the first error and reconnects", async () => {
   let asked = 0;
-  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, async (request) => {
-    const body = await request.text();
-    asked++;
-    if (body === "fail") return new Response("no room", { status: 503, headers: { connection: "close" } });
-    return new Response("x".repeat(40_000));
-  });
+  const server = Deno.serve(
+    { hostname: "127.0.0.1", port: freePorts(1), onListen: () => {} },
+    async (request) => {
+      const body = await request.text();
+      asked++;
+      if (body === "fail") return new Response("no room", { status: 503, headers: { connection: "close" } });
+      return new Response("x".repeat(40_000));
+    },
+  );
   const result = await runLoad({
     hostname: "127.0.0.1",
     port: server.addr.port,
-    connections: 2,
-    durationMs: 100,
-    request: (connection) => prepareRequest("POST", "/", connection === 0 ? "fail" : "work"),
+    connections: 1,
+    // Each request takes one millisecond.
+    clock: { now: () => asked },
+    warmupMs: 2,
+    durationMs: 6,
+    request: (_, sequence) => prepareRequest("POST", "/", sequence % 3 === 2 ? "fail" : "work"),
   });
   await server.shutdown();
-  ok(result.requests > 0 && result.failures > 0, JSON.stringify([...result.statuses]));
+  deepStrictEqual([...result.statuses], [[503, 2], [200, 4]]);
   strictEqual(result.firstFailure, "no room");
-  strictEqual(result.latency.count, result.statuses.get(200));
-  strictEqual(result.requestsInAll + result.failures, asked);
+  deepStrictEqual([result.requests, result.requestsInAll, result.failures, asked], [4, 6, 2, 8]);
+  deepStrictEqual([result.latency.maxMs, result.seconds], [1, 0.006]);
 });

@@ -2,7 +2,6 @@ import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_clust
 import { eventually } from "../tests/cluster/process_cluster.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
 import { SHARED_PORT_FLAG, V8_FLAGS } from "../net/cli/self_command.ts";
-import { NODE_FLAGS } from "./cluster_lines.ts";
 import { Inspector } from "./inspector.ts";
 
 /** A cluster node that was restarted with the inspector enabled and then became the leader. */
@@ -33,7 +32,7 @@ export class InspectedNode {
       node.dataDirectory,
     ];
     const child = new Deno.Command(Deno.execPath(), {
-      args: [...args, ...addresses, ...NODE_FLAGS],
+      args: [...args, ...addresses, ...node.extra],
       stdin: "null",
       stdout: "null",
       stderr: "null",

@@ -19,6 +19,8 @@ export interface Lifecycle {
 export interface LifecycleOptions {
   readonly kills: number;
   readonly idleSeconds: number;
+  /** Extra node options. */
+  readonly flags: readonly string[];
 }
 
 const MIB = 1024 * 1024;
@@ -28,7 +30,7 @@ const WAIT_MS_MAX = 60_000;
 const SETTLE_MS = 2_000;
 
 export async function measureLifecycle(options: LifecycleOptions): Promise<Lifecycle> {
-  await using cluster = await BenchCluster.start(3, NODE_FLAGS);
+  await using cluster = await BenchCluster.start(3, [...NODE_FLAGS, ...options.flags]);
   const leader = await cluster.leader();
   await leader.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)");
   await leader.execute("INSERT INTO t VALUES (1, 0)");

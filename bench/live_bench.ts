@@ -8,7 +8,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connect, type Database, type Sql, sql, type SqlRow } from "../net/client/mod.ts";
-import { eventually } from "../tests/cluster/process_cluster.ts";
+import { eventually, STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../tests/support/seeded_random.ts";
 import { BenchCluster } from "./bench_cluster.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
@@ -91,7 +91,8 @@ async function delaysOf(writes: readonly Write[]): Promise<number[]> {
 
 export async function run({ seconds, smoke }: ScenarioOptions): Promise<ScenarioRow[]> {
   const subjects = Array.from({ length: smoke ? 20 : 1_000 }, (_, at) => subjectOf(at));
-  await using cluster = await BenchCluster.start(3, ["--log-level", "error"]);
+  const flags = smoke ? [STABLE_LEADER] : [];
+  await using cluster = await BenchCluster.start(3, ["--log-level", "error", ...flags]);
   const follower = (await cluster.followers())[0]!;
   const db = connect((await cluster.leader()).url, { database: "main" });
   await createTables(db, subjects.length / 2);

@@ -85,11 +85,11 @@ async function sendQueries(
   const endMs = performance.now() + seconds * 1_000;
   const counts = { queries: 0, failures: 0 };
   const client = async (): Promise<void> => {
-    while (performance.now() < endMs) {
+    do {
       const params = [++counts.queries % LARGER_EVERY === 0 ? ROWS.larger : ROWS.usual];
       const { status } = await node.request("POST", "/v1/databases/main/query", { sql: COUNT, params });
       if (status !== 200) counts.failures++;
-    }
+    } while (performance.now() < endMs);
   };
   await Promise.all(Array.from({ length: CONNECTIONS }, client));
   return counts;

@@ -43,13 +43,17 @@ const WAYS: { readonly [way in Way]: (db: Database, item: number) => Promise<unk
     ]),
 };
 
-/** Returns the costs per round. Each round measures the three methods in turn. */
+/**
+ * Returns the costs per round. Each round measures the three methods in turn.
+ * @param flags extra node options
+ */
 export async function benchProcedures(
   clients: number,
   rounds: number,
   seconds: number,
+  flags: readonly string[] = [],
 ): Promise<readonly { readonly [way in Way]: Cost }[]> {
-  await using cluster = await BenchCluster.start(3, ["--log-level", "error"]);
+  await using cluster = await BenchCluster.start(3, ["--log-level", "error", ...flags]);
   const [node] = cluster.nodes as [NodeProcess];
   const db = connect(node.url, { database: "main" });
   const module = {
@@ -66,7 +70,7 @@ export async function benchProcedures(
     const [cpuBefore, beganMs] = [cpu(), performance.now()];
     let count = 0;
     await Promise.all(Array.from({ length: clients }, async () => {
-      while (performance.now() - beganMs < forMs) await WAYS[way](db, 1 + count++ % ITEMS);
+      do await WAYS[way](db, 1 + count++ % ITEMS); while (performance.now() - beganMs < forMs);
     }));
     const passed = (performance.now() - beganMs) / 1_000;
     return { perSecond: count / passed, cpuMs: (cpu() - cpuBefore) * 1_000 / count };

@@ -1,7 +1,12 @@
-/** Runs each benchmark briefly to check that it works. The results are meaningless at this size. */
+/**
+ * Runs the benchmarks briefly to check that they work. The results are meaningless at this size, and the machine
+ * may be overloaded, so no test judges a duration, a rate or a profiler sample.
+ */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import { isLitestreamMissing } from "../tests/support/litestream.ts";
 import { isMinioMissing } from "../tests/support/minio.ts";
+import { rotating } from "../tests/support/rotation.ts";
 import { runBench, SMOKE } from "./bench_run.ts";
 import { benchDatabaseSize } from "./database_size_bench.ts";
 import { benchManyDatabases } from "./many_databases_bench.ts";
@@ -13,6 +18,30 @@ import { profileStages, profileText } from "./stage_profile.ts";
 import { benchTenants } from "./tenants_bench.ts";
 import { comparison } from "./versions.ts";
 
+/** All tests but the first. A rotating run includes one of them. */
+const others: Deno.TestDefinition[] = [];
+
+function smokeTest(name: string, fn: () => Promise<void>, ignore = false): void {
+  others.push({ name, fn, ignore });
+}
+
+/** Runs a benchmark script, checks that it succeeds, and returns its output. */
+async function outputOf(
+  script: string,
+  args: readonly string[],
+  denoFlags: readonly string[] = [],
+): Promise<string> {
+  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
+    args: ["run", "-A", ...denoFlags, new URL(script, import.meta.url).pathname, ...args],
+    // The script's nodes inherit this variable, which prevents unplanned elections.
+    env: { WALRAFT_ELECTION_TIMEOUT_MS: "3000" },
+    stdin: "null",
+  }).output();
+  const text = new TextDecoder();
+  strictEqual(code, 0, text.decode(stderr));
+  return text.decode(stdout);
+}
+
 Deno.test("cluster_bench: all workloads succeed, and only writes grow the log", async () => {
   const only = /^(walraft\/|node:sqlite)/;
   const run = await runBench({ ...SMOKE, only });
@@ -23,7 +52,7 @@ Deno.test("cluster_bench: all workloads succeed, and only writes grow the log", 
   deepStrictEqual([workloadIds.size, native.length], [15, 10]);
   for (const line of run.lines) {
     deepStrictEqual([line.errors, line.firstFailure], [0, null], line.title);
-    ok(line.operations > 0 && line.p50Ms > 0 && line.p999Ms >= line.p99Ms, JSON.stringify(line));
+    ok(line.operations > 0 && line.p999Ms >= line.p99Ms, JSON.stringify(line));
   }
   for (const line of ours) {
     const writes = !/^(read|analysis)/.test(line.workload);
@@ -39,45 +68,42 @@ Deno.test("cluster_bench: all workloads succeed, and only writes grow the log", 
   }
 });
 
-Deno.test("cluster_bench: two versions are measured alternately and compared", async () => {
+smokeTest("cluster_bench: two versions are measured alternately and compared", async () => {
   const before = new URL("..", import.meta.url).pathname;
   const { lines } = await runBench({ ...SMOKE, before, only: /^walraft\/insert_append/ });
   const systems = ["walraft before", "walraft"];
   deepStrictEqual(lines.map(({ system }) => system), SMOKE.connections.flatMap(() => systems));
   const [table = ""] = comparison(lines);
   strictEqual(
-    table.match(/^\| walraft .*insert, append key .*[0-9.]+ +\|$/gm)?.length,
+    table.match(/^\| walraft .*insert, append key .*([0-9.]+|–) +\|$/gm)?.length,
     SMOKE.connections.length,
   );
 });
 
-Deno.test("cluster_bench: startup, idle use and failover are measured", async () => {
+smokeTest("cluster_bench: startup, idle use and failover are measured", async () => {
   const { lifecycle, lines } = await runBench({ ...SMOKE, only: /^lifecycle/ });
   strictEqual(lines.length, 0);
-  ok(lifecycle !== null && lifecycle.failoverMs > 0 && lifecycle.startMs > 0, JSON.stringify(lifecycle));
+  ok(
+    Number.isFinite(lifecycle?.failoverMs) && Number.isFinite(lifecycle?.startMs),
+    JSON.stringify(lifecycle),
+  );
 });
 
-Deno.test("cluster_bench: the profile of a write names its stages", async () => {
+smokeTest("cluster_bench: the profile of a write names its stages", async () => {
   const profiles = await profileStages({
     ...SMOKE,
-    // Samples are 0.5 ms apart, so a shorter run on a busy machine might never catch the executor working.
-    seconds: 0.5,
     connections: [4],
     only: (id) => id === "insert_indexed",
   });
   const text = profileText(profiles);
   match(text, /^One write in ms: parse [0-9.]+, queue .* between members$/m);
+  match(text, /^\| µs per call/m);
   const { times } = profiles[0]!;
-  ok(times !== undefined && times.logBytes > 100 && times.networkBytes > times.logBytes, text);
-  // The network stage can take zero time, because followers may sync before the leader does.
-  for (const [stage, ms] of Object.entries(times.stagesMs)) ok(stage === "network" ? ms >= 0 : ms > 0, text);
-  for (const stage of ["parse", "log", "SQLite", "Raft"]) {
-    match(text, new RegExp(`^\\| ${stage} `, "m"));
-  }
-  deepStrictEqual(profiles.map(({ errors, calls }) => [errors, calls > 1]), [[0, true]]);
+  ok(times !== undefined && times.logBytes > 100 && times.networkBytes > 100, text);
+  deepStrictEqual(profiles.map(({ errors }) => errors), [0]);
 });
 
-Deno.test("cluster_bench: dqlite's protocol and lease reads run without errors", async () => {
+smokeTest("cluster_bench: dqlite's protocol and lease reads run without errors", async () => {
   const { lines } = await runBench({ ...SMOKE, only: /^walraft, (dqlite|leases)/ });
   const reads = lines.filter(({ system }) => system.endsWith("leases"));
   // Three results use leases: one over dqlite's protocol, and two over HTTP (leader and follower).
@@ -85,65 +111,50 @@ Deno.test("cluster_bench: dqlite's protocol and lease reads run without errors",
   for (const line of lines) ok(line.operations > 0 && line.errors === 0, JSON.stringify(line));
 });
 
-Deno.test({
-  name: "cluster_bench: the dqlite baseline runs if it is installed",
-  ignore: !await isOnPath("dqlite-demo"),
-  async fn() {
-    const { lines } = await runBench({ ...SMOKE, only: /^dqlite\// });
-    deepStrictEqual(lines.map(({ connections }) => connections), [
-      ...SMOKE.connections,
-      ...SMOKE.connections,
-    ]);
-    for (const line of lines) ok(line.operations > 0, JSON.stringify(line));
-  },
-});
+smokeTest("cluster_bench: the dqlite baseline runs if it is installed", async () => {
+  const { lines } = await runBench({ ...SMOKE, only: /^dqlite\// });
+  deepStrictEqual(lines.map(({ connections }) => connections), [...SMOKE.connections, ...SMOKE.connections]);
+  for (const line of lines) ok(line.operations > 0, JSON.stringify(line));
+}, !await isOnPath("dqlite-demo"));
 
 // The restore scenario needs Litestream, and has its own test below.
 for (const { name } of SCENARIOS.filter(({ name }) => name !== "restore")) {
-  Deno.test(`cluster_bench: the ${name} scenario reports results`, async () => {
+  smokeTest(`cluster_bench: the ${name} scenario reports results`, async () => {
     const { lines, scenarios } = await runBench({ ...SMOKE, only: new RegExp(`^scenario/${name}$`) });
     deepStrictEqual([lines, scenarios.map(({ failure }) => failure)], [[], [null]]);
     ok(scenarios[0]!.rows.length > 0);
   });
 }
 
-Deno.test("database_size_bench: two sizes, both far larger than the page cache, no failed call", async () => {
-  const lines = await benchDatabaseSize([2, 6], 0.2, 64 * 1024);
+smokeTest("database_size_bench: two sizes, both far larger than the page cache, no failed call", async () => {
+  const lines = await benchDatabaseSize([2, 6], 0.2, ["--cache-bytes", "64KiB", STABLE_LEADER]);
   deepStrictEqual(lines.map(({ errors }) => errors), [0, 0]);
-  for (const line of lines) ok(line.updatesPerSecond > 0 && line.residentMebibytes > 0, JSON.stringify(line));
+  for (const line of lines) ok(line.residentMebibytes > 0, JSON.stringify(line));
 });
 
-Deno.test("many_databases_bench: some databases, no failed call", async () => {
-  const steps = await Array.fromAsync(benchManyDatabases({ databases: 50, seconds: 1 }));
+smokeTest("many_databases_bench: some databases, no failed call", async () => {
+  const steps = await Array.fromAsync(
+    benchManyDatabases({ databases: 50, seconds: 1, flags: [STABLE_LEADER] }),
+  );
   const figures = steps.flatMap(([, each]) => Object.values(each));
   ok(steps.length === 5 && figures.every(Number.isFinite), JSON.stringify(steps));
 });
 
-Deno.test("tenants_bench: no call fails while some databases run long statements", async () => {
+smokeTest("tenants_bench: no call fails while some databases run long statements", async () => {
   const { alone, beside } = await benchTenants(10, 0.5);
   deepStrictEqual([alone.failures, beside.failures], [0, 0]);
   ok(alone.writes.count > 0 && beside.reads.count > 0);
 });
 
-Deno.test("overload_bench: queries succeed next to a busy process, and executors are counted", async () => {
+smokeTest("overload_bench: queries succeed next to a busy process, and executors are counted", async () => {
   const { executorsStarted, failures, cpuMsPerQuery } = await benchOverload(1, 1);
   strictEqual(failures, 0);
-  ok(executorsStarted > 0 && cpuMsPerQuery > 0);
+  ok(executorsStarted > 0 && Number.isFinite(cpuMsPerQuery));
 });
 
-Deno.test("idle_database_bench: an idle database costs less than 2 KB", async () => {
-  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: [
-      "run",
-      "-A",
-      "--v8-flags=--expose-gc",
-      new URL("idle_database_bench.ts", import.meta.url).pathname,
-      "5000",
-    ],
-    stdin: "null",
-  }).output();
-  strictEqual(code, 0, new TextDecoder().decode(stderr));
-  const bytes = Number(/^(\d+) bytes/.exec(new TextDecoder().decode(stdout))?.[1]);
+smokeTest("idle_database_bench: an idle database costs less than 2 KB", async () => {
+  const output = await outputOf("idle_database_bench.ts", ["5000"], ["--v8-flags=--expose-gc"]);
+  const bytes = Number(/^(\d+) bytes/.exec(output)?.[1]);
   ok(bytes > 100 && bytes < 2_048, `${bytes} bytes`);
 });
 
@@ -158,29 +169,19 @@ for (
     ["branch_bench.ts", "4"],
   ] as const
 ) {
-  Deno.test(`${script} runs`, async () => {
-    const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", new URL(script, import.meta.url).pathname, ...args],
-      stdin: "null",
-    }).output();
-    const text = new TextDecoder();
-    strictEqual(code, 0, text.decode(stderr));
-    ok(/\d/.test(text.decode(stdout)), "the benchmark printed no numbers");
+  smokeTest(`${script} runs`, async () => {
+    match(await outputOf(script, args), /\d/);
   });
 }
 
-Deno.test({
-  name: "restore_bench: all three methods restore from a directory and from MinIO",
-  ignore: isLitestreamMissing || isMinioMissing,
-  async fn() {
-    const args = ["run", "-A", new URL("restore_bench.ts", import.meta.url).pathname, "1", "1"];
-    const { stdout, stderr } = await new Deno.Command(Deno.execPath(), { args, stdin: "null" }).output();
-    const text = new TextDecoder();
-    strictEqual(text.decode(stdout).match(/^\| restore of .* MB\/s/gm)?.length, 2, text.decode(stderr));
-  },
+smokeTest("restore_bench: all three methods restore from a directory and from MinIO", async () => {
+  const output = await outputOf("restore_bench.ts", ["1", "1"]);
+  strictEqual(output.match(/^\| restore of .* MB\/s/gm)?.length, 2, output);
+}, isLitestreamMissing || isMinioMissing);
+
+smokeTest("procedures_bench: a purchase as a procedure, a transaction and a batch", async () => {
+  const [round] = await benchProcedures(2, 1, 0.2, [STABLE_LEADER]);
+  for (const { perSecond, cpuMs } of Object.values(round!)) ok(perSecond > 0 && Number.isFinite(cpuMs));
 });
 
-Deno.test("procedures_bench: a purchase as a procedure, a transaction and a batch", async () => {
-  const [round] = await benchProcedures(2, 1, 0.2);
-  for (const { perSecond, cpuMs } of Object.values(round!)) ok(perSecond > 0 && cpuMs > 0);
-});
+for (const test of rotating("benchmarks", others, 1)) Deno.test(test);

@@ -47,6 +47,8 @@ export interface ProfileOptions {
   readonly warmupMs: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
+  /** Extra node options. */
+  readonly flags: readonly string[];
   /** Selects the workloads to run. All of their requests are sent to the leader. */
   readonly only: (id: WorkloadId) => boolean;
 }
@@ -57,7 +59,7 @@ const HOTTEST = 12;
 
 export async function profileStages(options: ProfileOptions): Promise<StageProfile[]> {
   const syncMs = medianSyncMs(SYNCS);
-  await using cluster = await BenchCluster.start(3, NODE_FLAGS);
+  await using cluster = await BenchCluster.start(3, [...NODE_FLAGS, ...options.flags]);
   const index = await prepareTables(await cluster.leader(), options.sizes.rows);
   await using inspected = await InspectedNode.replace(cluster, cluster.nodes[2] as NodeProcess);
   await using client = new LoadClient();

@@ -71,12 +71,12 @@ async function load(node: NodeProcess, names: readonly string[], forMs: number):
     times.record(performance.now() - askedMs);
   };
   const client = async (): Promise<void> => {
-    while (performance.now() < untilMs) {
+    do {
       const name = names[next++ % names.length] as string;
       await timed(writes, node, name, "execute", "INSERT INTO t (n) VALUES (?)", next);
       await timed(reads, node, name, "query", "SELECT n FROM t WHERE id = ?", 1);
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-    }
+    } while (performance.now() < untilMs);
   };
   await Promise.all(Array.from({ length: CLIENTS }, client));
   return { writes, reads, failures };

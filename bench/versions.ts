@@ -63,7 +63,7 @@ export function comparison(lines: readonly BenchLine[]): string[] {
     );
     if (before === undefined || before === line) return [];
     const ratio = (now: number | null, then: number | null): string =>
-      now === null || then === null ? "–" : (now / then).toFixed(2);
+      now === null || then === null || then === 0 ? "–" : (now / then).toFixed(2);
     return [[
       system,
       title,

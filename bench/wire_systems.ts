@@ -12,9 +12,16 @@ export interface WireSystem {
   readonly workloads?: readonly string[];
   /**
    * Starts a node. The first node creates a cluster, and the others join it.
+   * @param flags extra options for a walraft node, which other systems ignore
    * @returns false if the program is not installed
    */
-  start(servers: ServerProcesses, directory: string, port: number, firstPort: number): boolean;
+  start(
+    servers: ServerProcesses,
+    directory: string,
+    port: number,
+    firstPort: number,
+    flags: readonly string[],
+  ): boolean;
 }
 
 /** dqlite from Debian's `go-dqlite` package. */
@@ -46,7 +53,8 @@ export const WALRAFT_WIRE_LEASES: WireSystem = {
   name: "walraft, dqlite's protocol, leases",
   portsPerNode: 3,
   workloads: ["read_wire_leader"],
-  start: (...where) => startWalraft(...where, LEASE_FLAGS),
+  start: (servers, directory, port, firstPort, flags) =>
+    startWalraft(servers, directory, port, firstPort, [...flags, ...LEASE_FLAGS]),
 };
 
 function startWalraft(
@@ -54,7 +62,7 @@ function startWalraft(
   directory: string,
   port: number,
   firstPort: number,
-  flags: readonly string[] = [],
+  flags: readonly string[],
 ): boolean {
   const first = port === firstPort ? ["--bootstrap"] : ["--join", local(firstPort + 2)];
   const program = new URL("../main.ts", import.meta.url).pathname;

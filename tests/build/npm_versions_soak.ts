@@ -1,5 +1,10 @@
-/** Runs the installation commands in `docs/getting-started.md` with each supported major version of npm. */
+/**
+ * Runs the installation commands in `docs/getting-started.md` with each supported major version of npm. A rotating
+ * run tests one command with one version.
+ */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { rotating } from "../support/rotation.ts";
 import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
 
 const NPM_VERSIONS = ["10.9.11", "11.19.1", "12.2.3"];
@@ -18,6 +23,12 @@ async function installNpm(user: NewUser, version: string): Promise<string> {
   return `${directory}/node_modules/.bin:${user.env.PATH}`;
 }
 
+async function pack(user: NewUser, copy: string, PATH: string, tarball: string): Promise<void> {
+  const args = ["pack", "--silent", "--pack-destination", user.directory];
+  const printed = await user.run("npm", args, copy, { PATH });
+  await Deno.rename(`${user.directory}/${printed.trim().split("\n").at(-1)}`, tarball);
+}
+
 async function installEachWay(test: Deno.TestContext, npm: string): Promise<void> {
   const lines = (await Deno.readTextFile(PAGE)).matchAll(/(?:^\$ |`)npm (install [^`\n]+)/gm);
   const commands = [...lines].map(([, command]) => command!.trim());
@@ -27,17 +38,15 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
   assert.equal(await user.run("npm", ["--version"], user.directory, { PATH }), `${npm}\n`);
   const copy = await copyOfRepository(user);
   const version = await versionOf(user, copy);
-  const packed = await user.run("npm", ["pack", "--silent", "--pack-destination", user.directory], copy, {
-    PATH,
-  });
-  const tarball = `${user.directory}/${packed.trim().split("\n").at(-1)}`;
+  const tarball = `${user.directory}/packed.tgz`;
   const places: Record<string, string> = {
     "git+URL": `git+file://${copy}`,
     CLONE: copy,
     "FILE.tgz": tarball,
   };
-  for (const command of commands) {
+  for (const command of rotating("npm commands", commands, 1)) {
     await test.step(command, async () => {
+      if (command.includes("FILE.tgz") && !existsSync(tarball)) await pack(user, copy, PATH, tarball);
       await Deno.remove(`${copy}/dist`, { recursive: true }).catch(() => {});
       const project = await Deno.makeTempDir({ dir: user.directory });
       await Deno.writeTextFile(`${project}/package.json`, "{}");
@@ -60,7 +69,7 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
   }
 }
 
-for (const npm of NPM_VERSIONS) {
+for (const npm of rotating("npm versions", NPM_VERSIONS, 1)) {
   Deno.test(
     `the documented commands install walraft with npm ${npm}`,
     { ignore: Deno.build.os !== "linux" },

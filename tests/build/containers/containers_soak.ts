@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import { rotating } from "../../support/rotation.ts";
 import { withBuiltExecutable } from "../built_executable.ts";
 
 /** When the first process of a PID namespace exits, the kernel removes its processes, mounts and networks. */
@@ -31,7 +32,7 @@ Deno.test(
   { ignore },
   (test) =>
     withBuiltExecutable(async ({ path, workDirectory }) => {
-      for (const form of ["docker", "kubernetes"]) {
+      for (const form of rotating("container forms", ["docker", "kubernetes"], 1)) {
         await test.step(form, async () => {
           const cwd = `${workDirectory}/${form}`;
           await Deno.mkdir(cwd);

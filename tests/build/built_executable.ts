@@ -1,8 +1,5 @@
-import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
-import { ownTarget } from "../../net/cli/packaging/targets.ts";
-import { toolDirectory } from "./tool_directory.ts";
-
-const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
+import { sharedExecutable } from "./shared_builds.ts";
+import { REQUIRED_TOOLS, toolDirectory } from "./tool_directory.ts";
 
 /** An executable, set up to run in an empty directory without Deno or Node. */
 export interface BuiltExecutable {
@@ -15,14 +12,9 @@ export interface BuiltExecutable {
   command(args: readonly string[], more?: Readonly<Record<string, string>>): Deno.Command;
 }
 
-/** Builds the self-extracting executable from `entryPath`, calls `body`, and cleans up. */
-export function withBuiltExecutable(
-  body: (executable: BuiltExecutable) => Promise<void>,
-  entryPath = `${REPOSITORY_ROOT}main.ts`,
-): Promise<void> {
-  // Use the fastest compression, because size does not matter in a test.
-  const options = { entryPath, target: ownTarget(), compressionLevel: 1 };
-  return withExecutable((outputPath) => buildExecutable({ ...options, outputPath }), body);
+/** Calls `body` with a copy of the self-extracting executable that has never run, and cleans up. */
+export function withBuiltExecutable(body: (executable: BuiltExecutable) => Promise<void>): Promise<void> {
+  return withExecutable(async (path) => Deno.copyFile(await sharedExecutable(), path), body);
 }
 
 /** Calls `build` with a path in a temporary directory, calls `body` with the result, and cleans up. */
@@ -33,10 +25,12 @@ export async function withExecutable(
   const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-executable-" }));
   try {
     const path = `${directory}/dist/walraft`;
+    await Deno.mkdir(`${directory}/dist`);
     await build(path);
     const workDirectory = `${directory}/empty`;
     await Deno.mkdir(workDirectory);
-    const env = { PATH: await toolDirectory(`${directory}/tools`), XDG_CACHE_HOME: `${directory}/cache` };
+    const PATH = await toolDirectory(`${directory}/tools`, REQUIRED_TOOLS);
+    const env = { PATH, XDG_CACHE_HOME: `${directory}/cache` };
     const command = (args: readonly string[], more: Readonly<Record<string, string>> = {}) =>
       new Deno.Command(path, {
         args: [...args],

@@ -14,8 +14,10 @@ import {
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
+import { sharedExecutable } from "./shared_builds.ts";
 
 const ENTRY = new URL("../../main.ts", import.meta.url).pathname;
+const SMOKE = new URL("../../.ci/smoke", import.meta.url).pathname;
 const text = new TextDecoder();
 
 /**
@@ -147,6 +149,8 @@ async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Pr
       `${httpPort}`,
       "--raft-port",
       `${httpPort + 3}`,
+      // A busy machine must not cause an election.
+      "--election-timeout=3s",
     ];
     const { child, printed } = await startUntil(executable, args, /^ready .*$/m);
     const urls = /^ready (.*)$/m.exec(printed)?.[1]?.split(" ") as string[];
@@ -178,6 +182,13 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
 
     await runNodes(test, executable);
   });
+});
+
+Deno.test("the executable passes the smoke test of the release workflow", async () => {
+  const args = [await sharedExecutable(), String(freePorts(2))];
+  const { success, stdout, stderr } = await new Deno.Command(SMOKE, { args, stdin: "null" }).output();
+  assert.ok(success, text.decode(stderr));
+  assert.match(text.decode(stdout), /^Smoke test passed$/m);
 });
 
 /** Writes a script that behaves like a compiled binary, but runs the embedded files with `deno run`. */

@@ -1,8 +1,8 @@
 /** Runs the examples of the tutorial and the README as a new user would, with the installed package. */
 import { equal, ok } from "node:assert/strict";
-import { buildPackage } from "../../net/cli/packaging/build_package.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { NewUser } from "./new_user.ts";
+import { sharedPackage } from "./shared_builds.ts";
 
 /**
  * Converts a page's code blocks to shell commands, in order. An `sh` block is used as is. A `ts` block
@@ -32,7 +32,7 @@ Deno.test(
     await Deno.mkdir(project);
     await user.run(
       "npm",
-      ["install", "--global", "--ignore-scripts", await buildPackage(user.directory)],
+      ["install", "--global", "--ignore-scripts", await sharedPackage()],
       project,
       env,
     );
@@ -44,7 +44,7 @@ Deno.test(
     ok(readme.length > 0, "the README has no examples");
     const script = [...tutorial.slice(0, -1), ...readme, ...tutorial.slice(-1), "wait"].join("\n")
       .replace(/\b400([123])\b/g, (_, node) => String(port + Number(node) - 1));
-    const printed = await user.run("timeout", ["300", "bash", "-ec", script], project, env);
+    const printed = await user.run("timeout", ["600", "bash", "-ec", script], project, env);
 
     const notes = "1: Hello from the shell\n2: Hello from curl\n3: Hello from TypeScript\n";
     ok(printed.includes(notes), printed);

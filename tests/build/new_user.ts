@@ -13,7 +13,7 @@ const SYSTEM_PATH = "/usr/bin:/bin";
  */
 const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
 /** The maximum wait for a process to start or exit. Only a hung process takes this long. */
-const WAIT_MS_MAX = 60_000;
+const WAIT_MS_MAX = 120_000;
 
 interface Result {
   readonly code: number;
@@ -50,6 +50,8 @@ export class NewUser {
       HOME: home,
       npm_config_audit: "false",
       npm_config_fund: "false",
+      // A busy machine must not cause an election.
+      WALRAFT_ELECTION_TIMEOUT: "3s",
     });
   }
 

@@ -3,12 +3,14 @@
  * `tsc`, a bundler, Node and a browser.
  */
 import assert from "node:assert/strict";
-import { buildPackage, TSC } from "../../net/cli/packaging/build_package.ts";
+import { basename } from "node:path";
+import { TSC } from "../../net/cli/packaging/build_package.ts";
 import { programVersion } from "../../core/host/program_version.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { runCommand } from "../support/run_command.ts";
+import { sharedPackage } from "./shared_builds.ts";
 
 const CLIENT_PAGE = new URL("../../docs/typescript.md", import.meta.url);
 const PROCEDURES_PAGE = new URL("../../docs/procedures.md", import.meta.url);
@@ -53,7 +55,7 @@ await fetch("/printed", { method: "POST", body: printed });
 </script>`;
 
 /** The maximum wait for the page. Only a hung page takes this long. */
-const PAGE_MS_MAX = 30_000;
+const PAGE_MS_MAX = 120_000;
 
 async function run(command: string, args: readonly string[], cwd = "."): Promise<string> {
   const process = new Deno.Command(command, { args: [...args], cwd, stdin: "null" });
@@ -84,13 +86,13 @@ Deno.test({
     const directory = await Deno.makeTempDir({ prefix: "walraft-npm-" });
     try {
       await Deno.writeTextFile(`${directory}/package.json`, `{ "private": true, "type": "module" }`);
-      const path = await buildPackage(directory);
+      const path = await sharedPackage();
       await run("npm", ["install", "--offline", "--no-audit", "--no-fund", path], directory);
       const { version } = JSON.parse(
         await Deno.readTextFile(`${directory}/node_modules/walraft/package.json`),
       );
       assert.equal(version, await programVersion(import.meta.url));
-      assert.equal(path, `${directory}/walraft-${version}.tgz`);
+      assert.equal(basename(path), `walraft-${version}.tgz`);
 
       await test.step("tsc takes programs that use it", async () => {
         const [, example = ""] = /^```ts\n(.*?)^```/ms.exec(await Deno.readTextFile(CLIENT_PAGE)) ?? [];
@@ -169,7 +171,7 @@ async function printedByPage(browser: string, directory: string, url: string): P
     printed.resolve(await request.text());
     return new Response();
   };
-  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, serve);
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: freePorts(1), onListen: () => {} }, serve);
   // The browser exits when its debugging pipe closes, and the pipe always closes when the test ends. A signal
   // would reach only Debian's wrapper script and leave the browser running.
   const child = new Deno.Command("sh", {

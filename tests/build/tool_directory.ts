@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 
-/** The only programs that the executable requires (see net/cli/README.md). It does not need deno, node or npx. */
-const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".split(" ");
+/** The programs that the executable requires (see net/cli/README.md). It does not need deno, node or npx. */
+export const REQUIRED_TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm".split(" ");
+/** The executable also needs `id` if it has no cache directory, and `sed` if its path contains quotes. */
+const TOOLS = [...REQUIRED_TOOLS, "id", "sed"];
 
 /** Creates a directory that contains only links to the tools. The directory is used as the entire PATH. */
 export async function toolDirectory(directory: string, tools: readonly string[] = TOOLS): Promise<string> {

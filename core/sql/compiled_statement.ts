@@ -1,10 +1,8 @@
+import { withoutBlank } from "../base/blank_text.ts";
 import type { ResultColumn } from "./results/result_writer.ts";
 import type { ColumnChange } from "./column_change.ts";
 import type { ColumnOrigin, EngineStatement } from "./engine.ts";
 import type { StatementFacts } from "./policy/statement_policy.ts";
-
-/** Matches VACUUM after any leading comments. */
-const BEGINS_WITH_VACUUM = /^(?:[\s;]|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*vacuum\b/i;
 
 /**
  * Matches a leading SQL comment such as `SELECT /*datetime||date*\/ …`. A protocol uses this comment to
@@ -79,7 +77,7 @@ export class CompiledStatement {
    * TABLE IF EXISTS` on a missing table, so the SQL text is checked as well.
    */
   get isVacuum(): boolean {
-    return !this.isReadOnly && !this.facts.hasAccess && BEGINS_WITH_VACUUM.test(this.#sql);
+    return !this.isReadOnly && !this.facts.hasAccess && /^vacuum\b/i.test(withoutBlank(this.#sql));
   }
 
   /**

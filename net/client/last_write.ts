@@ -1,3 +1,4 @@
+import { COMMENT, QUOTED } from "../../core/base/sql_tokens.ts";
 import type { SqlStatement, StatementResult } from "./mod.ts";
 import { keywordOf } from "../common/sql_text.ts";
 
@@ -8,10 +9,7 @@ const HAS_CALL = new RegExp(String.raw`\b(?:${ROWID}|${CHANGES})`, "i");
  * Matches calls to `last_insert_rowid()` and `changes()`. It also matches strings, quoted names and comments,
  * so that text inside them is not mistaken for a call.
  */
-const TOKENS = new RegExp(
-  String.raw`'[^']*'|"[^"]*"|\`[^\`]*\`|\[[^\]]*\]|--[^\n]*|/\*[^]*?\*/|\b(?:(${ROWID})|(${CHANGES}))`,
-  "gi",
-);
+const TOKENS = new RegExp(String.raw`${QUOTED}|${COMMENT}|\b(?:(${ROWID})|(${CHANGES}))`, "gi");
 const INSTEAD = new RegExp(
   String.raw`coalesce\((?:nullif\((${ROWID}), 0\), -?\d+|\d+, (${CHANGES}))\)`,
   "gi",

@@ -1,5 +1,6 @@
 /** Implements the schema statements that SQLite lacks. See `core/base/schema_statements.ts`. */
 import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../base/schema_statements.ts";
+import { QUOTED, WORD } from "../../base/sql_tokens.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { isReservedName } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
@@ -67,8 +68,7 @@ function isSource(source: unknown): source is ColumnSource {
 }
 
 /** Matches the start of an index definition, through the index name. */
-const INDEX =
-  /^(CREATE (?:UNIQUE )?INDEX )(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]|'(?:[^']|'')*'|[\w$\u0080-\uffff]+)/i;
+const INDEX = new RegExp(`^(CREATE (?:UNIQUE )?INDEX )(?:${QUOTED}|${WORD})`, "i");
 
 function renameIndex(session: SqlSession, from: string, to: string): void {
   if (isReservedName(to) || /^sqlite_/i.test(to)) throw rejected(`the name ${to} is reserved`);

@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
 import { foreignKeysSwitch, SWITCHED_ON } from "../../../core/base/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { COMMENT } from "../../../core/base/sql_tokens.ts";
 import type { SqlStatement } from "../../client/mod.ts";
 import { keywordOf, type StatementText } from "../../common/sql_text.ts";
 import { divideStatement } from "./divide_statement.ts";
@@ -29,7 +30,7 @@ const FILE_SETTINGS: ReadonlySet<string> = new Set([
 ]);
 
 const PRAGMA = /^PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]*))?/i;
-const COMMENTS = /--[^\n]*|\/\*[^]*?\*\//g;
+const COMMENTS = new RegExp(COMMENT, "g");
 
 const SEQUENCE = String.raw`["'\`[]?sqlite_sequence["'\`\]]?`;
 /**

@@ -1,4 +1,5 @@
 /** Validates and converts the arguments of database methods. */
+import { COMMENT } from "../../../core/base/sql_tokens.ts";
 import type { AsOf, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
@@ -43,7 +44,7 @@ export function toPointInTime(asOf: AsOf): number | string {
   return asOf instanceof Date ? asOf.toISOString() : asOf;
 }
 
-const BLANK = /\s+|--[^\n]*|\/\*[^]*?\*\//y;
+const BLANK = new RegExp(String.raw`\s+|${COMMENT}`, "y");
 const READS = /(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)\b/iy;
 
 /** Excludes `ROLLBACK TO`, which does not end the transaction. */

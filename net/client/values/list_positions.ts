@@ -2,9 +2,10 @@
  * Finds arrays in a `sql` template that appear where SQL expects a single value. An array becomes `(?, …)`,
  * and SQLite reads `(?)` as a scalar, so `SET labels = ${["bug"]}` would silently store `bug`.
  */
+import { COMMENT, QUOTED, WORD } from "../../../core/base/sql_tokens.ts";
 
-const TOKEN = /--[^\n]*|\/\*[^]*?\*\/|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|[\w$\u0080-\uffff]+|[<>=!]+|\S/g;
-const COMMENT = /^(?:--|\/\*)/;
+const TOKEN = new RegExp(String.raw`${COMMENT}|${QUOTED}|${WORD}|[<>=!]+|\S`, "g");
+const IS_COMMENT = /^(?:--|\/\*)/;
 const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
@@ -40,7 +41,7 @@ interface Group {
  */
 export function misplacedList(text: string, lists: readonly ListPosition[]): ListPosition | undefined {
   const byOffset = new Map(lists.map((list) => [list.offset, list]));
-  const found = [...text.matchAll(TOKEN)].filter(([token]) => !COMMENT.test(token));
+  const found = [...text.matchAll(TOKEN)].filter(([token]) => !IS_COMMENT.test(token));
   const tokens = found.map(([token]) => token.toUpperCase());
   const groups: Group[] = [{ tokens: [], hasRows: true }];
   for (const [i, token] of tokens.entries()) {

@@ -1,7 +1,7 @@
 /** Finds the constraints of the form `CHECK (column IN (…))` in a CREATE TABLE statement. */
+import { QUOTED, unquote, WORD } from "../../../../core/base/sql_tokens.ts";
 
-const TOKEN =
-  /--.*|\/\*[^]*?\*\/|'(?:[^']|'')*'|"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]|-?\d+(?:\.\d+)?\b|[\w$\P{ASCII}]+|\S/gu;
+const TOKEN = new RegExp(String.raw`--.*|/\*[^]*?\*/|${QUOTED}|-?\d+(?:\.\d+)?\b|${WORD}|\S`, "g");
 const LITERAL = /^(?:'|-?\d+(?:\.\d+)?$)/;
 
 /** Returns the allowed values by lowercase column name. Numbers are returned as they are written. */
@@ -38,10 +38,4 @@ function listAt(tokens: readonly string[], start: number): [column: string, valu
   } while (take(","));
   if (!take(")") || (take("OR") && !(name() === column && take("IS", "NULL")))) return undefined;
   return take(")") ? [column, values] : undefined;
-}
-
-export function unquote(token: string): string {
-  const [quote = ""] = token;
-  if (!/['"`[]/.test(quote)) return token;
-  return quote === "[" ? token.slice(1, -1) : token.slice(1, -1).replaceAll(quote + quote, quote);
 }

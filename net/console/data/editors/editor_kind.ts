@@ -2,12 +2,12 @@
  * Chooses the editor for a column. SQLite has no boolean, date or JSON types, so the format comes from a
  * value that the column already holds. The declared type decides only if the column has no value in sight.
  */
+import { unquote } from "../../../../core/base/sql_tokens.ts";
 import type { SqlValue } from "../../../client/mod.ts";
 import { CutValue, toTypedText } from "../../grid/cell.ts";
 import { booleanPairOf, kindOf } from "../column_fit.ts";
 import type { Row } from "../row_edit.ts";
 import type { ForeignKey, Table, TableColumn } from "../table_schema.ts";
-import { unquote } from "./check_choices.ts";
 import { compactJson, isJsonDocument, jsonError } from "./json_text.ts";
 import { type TimeFormat, timeFormatOf } from "./time_format.ts";
 

@@ -2,6 +2,7 @@
  * Tokenizes a stored CREATE TABLE or CREATE INDEX statement. SQLite has already parsed the statement, so it
  * is known to be valid.
  */
+import { COMMENT, QUOTED, unquote, WORD } from "../../../../../core/base/sql_tokens.ts";
 
 export interface DefinitionToken {
   readonly text: string;
@@ -14,8 +15,7 @@ export interface DefinitionToken {
   readonly inner: readonly DefinitionToken[] | undefined;
 }
 
-const PATTERN =
-  /\s+|--[^\n]*|\/\*[^]*?\*\/|'(?:[^']|'')*'|"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]|[\w$\u0080-\uffff]+(?:\.\w*)?|[^]/gy;
+const PATTERN = new RegExp(String.raw`\s+|${COMMENT}|${QUOTED}|${WORD}(?:\.\w*)?|[^]`, "gy");
 const IS_GAP = /^(?:\s|--|\/\*)/;
 const IS_WORD = /^[A-Za-z_]\w*$/;
 
@@ -50,15 +50,6 @@ export function partsOf(tokens: readonly DefinitionToken[]): readonly (readonly 
   return parts.filter((part) => part.length > 0);
 }
 
-const QUOTES: Readonly<Record<string, string>> = { '"': '"', "`": "`", "'": "'", "[": "]" };
-
-/** Returns the name without its quotes. */
-export function nameOf(text: string): string {
-  const closing = QUOTES[text[0] ?? ""];
-  if (closing === undefined) return text;
-  return text.slice(1, -1).replaceAll(closing + closing, closing);
-}
-
 /**
  * Removes the table qualifier from column references, because SQLite validates the definition under a
  * different table name.
@@ -74,7 +65,7 @@ export function withoutTable(text: string, table: string): string {
       if (token.inner !== undefined) look(token.inner);
       else if (token.text.toLowerCase().startsWith(`${table.toLowerCase()}.`)) {
         cut(token.start, token.start + table.length + 1);
-      } else if (tokens[at + 1]?.word === "." && isSame(nameOf(token.text), table)) {
+      } else if (tokens[at + 1]?.word === "." && isSame(unquote(token.text), table)) {
         cut(token.start, tokens[at + 1]!.end);
       }
     }

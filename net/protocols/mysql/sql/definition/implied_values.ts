@@ -1,5 +1,6 @@
 /** The implicit default values of MySQL columns. */
-import { isSame, nameOf } from "./definition_tokens.ts";
+import { unquote } from "../../../../../core/base/sql_tokens.ts";
+import { isSame } from "./definition_tokens.ts";
 import type { ColumnText, Part } from "./table_text.ts";
 
 /** Matches the `CHECK (a IN ('x','y'))` of an ENUM, capturing the column and the first value. */
@@ -15,7 +16,7 @@ export const INVALID_MEMBER = ", char()";
 /** Whether a CHECK constraint represents its column's ENUM type. */
 export function isOfType({ name }: ColumnText, { text }: Part): boolean {
   const [, column] = VALUES.exec(text) ?? [];
-  return column !== undefined && isSame(nameOf(column), name);
+  return column !== undefined && isSame(unquote(column), name);
 }
 
 /** Implicit defaults by type name prefix. Text and blob types default to an empty value. */

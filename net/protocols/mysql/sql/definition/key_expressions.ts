@@ -1,6 +1,7 @@
 /** Reads the expressions of functional keys from stored CREATE INDEX statements. */
+import { unquote } from "../../../../../core/base/sql_tokens.ts";
 import { toBinary } from "../literals.ts";
-import { type DefinitionToken, definitionTokens, nameOf, partsOf, textOf } from "./definition_tokens.ts";
+import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
 
 type Tokens = readonly DefinitionToken[];
 
@@ -24,7 +25,7 @@ export function keyExpressionsOf(createIndex: string): readonly KeyExpression[] 
     let tokens = unwrapped(/^(?:ASC|DESC)$/.test(part.at(-1)!.word) ? part.slice(0, -1) : part);
     let collation: string | undefined;
     while (tokens.at(-2)?.word === "COLLATE") {
-      collation ??= nameOf(tokens.at(-1)!.text).toUpperCase();
+      collation ??= unquote(tokens.at(-1)!.text).toUpperCase();
       tokens = unwrapped(tokens.slice(0, -2));
     }
     if (tokens.length < 2 || collation === "RTRIM") return [];
@@ -55,7 +56,7 @@ function normalTokens(all: Tokens): string {
     }
     if (/^['\d]/.test(text)) return text;
     if (text.endsWith(".") || tokens[at + 1]?.text === ".") return [];
-    return nameOf(text.replace(/^\w+\./, "")).toLowerCase();
+    return unquote(text.replace(/^\w+\./, "")).toLowerCase();
   }).join(" ").replace(CAST_NUMBER, "$1");
 }
 
@@ -75,7 +76,7 @@ export function withColumns(sql: string, columns: ReadonlyMap<string, string>): 
     );
   return names(definitionTokens(sql)).reduceRight(
     (all, { text, start, end }) =>
-      all.slice(0, start) + (columns.get(nameOf(text).toLowerCase()) ?? text) + all.slice(end),
+      all.slice(0, start) + (columns.get(unquote(text).toLowerCase()) ?? text) + all.slice(end),
     sql,
   );
 }

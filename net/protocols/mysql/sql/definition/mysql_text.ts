@@ -1,9 +1,10 @@
 /** Rewrites stored SQLite SQL so that it has the same meaning when a MySQL client sends it back. */
 import { LIMITS } from "../../../../../core/base/limits.ts";
+import { unquote } from "../../../../../core/base/sql_tokens.ts";
 import { tooLong } from "../../failure.ts";
 import { inBackticks } from "../literals.ts";
 import { COLLATION, EXACT_COLLATION } from "../system_variables.ts";
-import { type DefinitionToken, definitionTokens, nameOf } from "./definition_tokens.ts";
+import { type DefinitionToken, definitionTokens } from "./definition_tokens.ts";
 
 type Tokens = readonly DefinitionToken[];
 
@@ -66,7 +67,7 @@ function tokenText(
 ): string {
   if (inner !== undefined) return `(${rewritten(inner, depth + 1)})`;
   if (before?.word === "COLLATE") return COLLATIONS[word] ?? text;
-  if (/^["[]/.test(text)) return inBackticks(nameOf(text));
+  if (/^["[]/.test(text)) return inBackticks(unquote(text));
   return text.startsWith("'") ? text.replaceAll("\\", "\\\\") : text;
 }
 

@@ -2,8 +2,9 @@
  * Implements keys on a column prefix, such as `UNIQUE (t(3))`. The key's index covers whole values, so that lookups
  * can use it, and a comment records each length. A second, hidden index enforces the uniqueness of the prefixes.
  */
+import { unquote } from "../../../../../core/base/sql_tokens.ts";
 import { inBackticks } from "../literals.ts";
-import { definitionTokens, isSame, nameOf, partsOf, textOf } from "./definition_tokens.ts";
+import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
 import type { ColumnText } from "./table_text.ts";
 
 /** The hidden index's name is the name of the key's index plus this suffix. */
@@ -33,7 +34,7 @@ export function keyPartsOf(
 export function prefixesOf(sql: string, columns: readonly ColumnText[]): string | undefined {
   let hasPrefix = false;
   const parts = keyPartsOf(sql).map(({ text, length }) => {
-    const column = columns.find(({ name }) => isSame(name, nameOf(text)));
+    const column = columns.find(({ name }) => isSame(name, unquote(text)));
     if (length === undefined || column === undefined) return text;
     if (Number(/\((\d+)\)/.exec(column.type)?.[1]) <= length) return text;
     hasPrefix = true;

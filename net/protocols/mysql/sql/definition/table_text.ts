@@ -1,6 +1,7 @@
 /** Parses a table definition stored by SQLite into its parts, and reassembles it. */
+import { unquote } from "../../../../../core/base/sql_tokens.ts";
 import { quotedName } from "../literals.ts";
-import { type DefinitionToken, definitionTokens, nameOf, partsOf, textOf } from "./definition_tokens.ts";
+import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
 
 export type PartKind =
   | "PRIMARY"
@@ -78,14 +79,14 @@ function columnOf(text: string, tokens: Tokens): ColumnText {
   for (const [index, start] of starts.entries()) {
     const part = tokens.slice(start, starts[index + 1]);
     const { word } = part[0]!;
-    if (word === "CONSTRAINT") name = nameOf(part[1]?.text ?? "");
+    if (word === "CONSTRAINT") name = unquote(part[1]?.text ?? "");
     else {
       const kind = word === "AS" ? "GENERATED" : word as PartKind;
       parts.push({ kind, name, text: textOf(text, part) });
       name = undefined;
     }
   }
-  return { name: nameOf(tokens[0]!.text), type: textOf(text, tokens.slice(1, starts[0])), parts };
+  return { name: unquote(tokens[0]!.text), type: textOf(text, tokens.slice(1, starts[0])), parts };
 }
 
 /**
@@ -108,9 +109,9 @@ function constraintOf(text: string, tokens: Tokens): ConstraintText {
   const list = kind === "CHECK" ? undefined : own.find(({ inner }) => inner !== undefined)?.inner;
   return {
     kind,
-    name: isNamed ? nameOf(tokens[1]!.text) : undefined,
+    name: isNamed ? unquote(tokens[1]!.text) : undefined,
     text: textOf(text, own),
-    columns: partsOf(list ?? []).map(([column]) => nameOf(column!.text)),
+    columns: partsOf(list ?? []).map(([column]) => unquote(column!.text)),
   };
 }
 

@@ -1,10 +1,10 @@
 import { withoutBlank } from "./blank_text.ts";
 
 const COMMENTS = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/g;
-/** Captures a word, or the integer part of a number. SQLite ignores the rest of a number. */
-const VALUE = String.raw`([\w-]+)|(0+|[1-9]\d*)(?:\.\d*)?(?:e[-+]?\d+)?`;
+/** A word, a number or a quoted string. */
+const VALUE = String.raw`[\w\x80-\uffff-]+|\d+(?:\.\d*)?(?:e[-+]?\d+)?|'[^']*'|"[^"]*"`;
 const FOREIGN_KEYS = new RegExp(
-  String.raw`^\s*PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*[=(]\s*['"]?(?:${VALUE})['"]?(?:\s*\))?[\s;]*$`,
+  String.raw`^\s*PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*[=(]\s*(${VALUE})(?:\s*\))?[\s;]*$`,
   "i",
 );
 export const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
@@ -17,8 +17,9 @@ export const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
   // Other statements can be long, so do not search them for comments.
   if (!/^PRAGMA/i.test(withoutBlank(sql))) return undefined;
-  const [, word, integer] = FOREIGN_KEYS.exec(sql.replace(COMMENTS, " ")) ?? [];
-  const value = word ?? integer;
+  const [, value] = FOREIGN_KEYS.exec(sql.replace(COMMENTS, " ")) ?? [];
   if (value === undefined) return undefined;
-  return SWITCHED_ON.test(value) ? "on" : "off";
+  const text = value.replace(/^['"]|['"]$/g, "");
+  // SQLite ignores whatever follows a leading integer, and treats an unknown word as off.
+  return SWITCHED_ON.test(/^\d+/.exec(text)?.[0] ?? text) ? "on" : "off";
 }

@@ -1,4 +1,5 @@
 /** Loads a node's admin token, JWT keys and TLS certificates. */
+import { messageOf } from "../../core/base/thrown.ts";
 import type { ConsoleEvents } from "../../core/host/console_events.ts";
 import type { SystemClock } from "../../core/host/system_clock.ts";
 import type { ServeOptions } from "../server/serve_options.ts";
@@ -46,7 +47,7 @@ async function signedTokens(
     events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });
     return new SignedTokens(keys, clock);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new UsageError(`Cannot use ${jwtKeyFile} for --jwt-key-file: ${reason}`, { cause });
   }
 }

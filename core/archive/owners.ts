@@ -25,7 +25,7 @@ export interface Owner {
 }
 
 /** Identifies which copy of a cluster took over the archive, since all copies have the same cluster id. */
-export interface Takeover {
+interface Takeover {
   readonly reach: HistoryMark;
   readonly writer: Writer;
 }

@@ -9,7 +9,7 @@ import type { ObjectStore } from "./object_store.ts";
 import { type StoredFile, StoredFiles } from "./restore_files.ts";
 import { StateSearch } from "./restore_state.ts";
 
-export interface RestoreDatabaseDeps {
+interface RestoreDatabaseDeps {
   readonly store: ObjectStore;
   /** The disk that holds the restored database and the temporary copies of downloaded archive files. */
   readonly disk: Disk;

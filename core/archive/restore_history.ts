@@ -19,7 +19,7 @@ const LEVELS: readonly { readonly level: number; readonly agoMsMax: Milliseconds
 
 const CONCURRENT_HEADER_READS = 16;
 
-export interface ArchivedChange {
+interface ArchivedChange {
   /** The header of the last state in the time step. */
   readonly header: LtxHeader;
   /** The archived size of the step's changes, which approximates how much changed. */

@@ -9,7 +9,7 @@ import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files
 import { filesUpTo, lastWhere, restorableNumbers } from "./restore_plan.ts";
 
 /** A restorable state of a database. */
-export interface ArchivedState {
+interface ArchivedState {
   /** The files, in the order in which they are applied. */
   readonly files: readonly StoredFile[];
   /** The header of the last file. */

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "./ids.ts";
 import type { Clock, EventSink } from "./ports.ts";
 
-export interface LimitedEventsDeps {
+interface LimitedEventsDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
 }

@@ -16,7 +16,7 @@ export interface ChangesJob extends ChangesTask {
   readonly olderIndex: LogIndex | undefined;
 }
 
-export interface ChangesJobDeps {
+interface ChangesJobDeps {
   readonly readers: OpenReaders;
   readonly session: ReaderSession;
   readonly clock: Clock;

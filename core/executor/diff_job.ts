@@ -31,7 +31,7 @@ export interface EncodedDiff {
   readonly unlisted: readonly DiffPlace[];
 }
 
-export interface DiffJobDeps extends ComparisonOptions {
+interface DiffJobDeps extends ComparisonOptions {
   readonly readers: Pick<OpenReaders, "pagesAt">;
   readonly disk: Disk;
 }

@@ -5,7 +5,7 @@ import type { FileSize } from "./job.ts";
 import type { BranchMessage, CheckFileMessage, CheckpointMessage, UnpackMessage } from "./messages.ts";
 import type { ExecutorSlot } from "./slots.ts";
 
-export interface FilePoolDeps {
+interface FilePoolDeps {
   readonly clock: Clock;
   readonly makeSlot: (name: string, mayWrite: boolean) => ExecutorSlot;
 }

@@ -125,7 +125,7 @@ export interface FileSize {
 }
 
 /** A job that runs in the `FilePool`. */
-export interface FileJob {
+interface FileJob {
   readonly kind: "file";
   readonly resolve: (size: FileSize) => void;
   readonly reject: (error: Error) => void;

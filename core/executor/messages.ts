@@ -159,7 +159,7 @@ export interface TransactionMessage extends WriterMessage {
 }
 
 /** Closes a database's reader or writer session and discards its feed state. */
-export interface CloseMessage extends GroupMessage {
+interface CloseMessage extends GroupMessage {
   readonly kind: "close";
   readonly databaseId: DatabaseId;
   readonly session: "reader" | "writer";
@@ -193,7 +193,7 @@ export interface UnpackMessage extends GroupMessage {
 }
 
 /** Delivers module code that the executor was missing. */
-export interface ModuleCodeMessage extends GroupMessage {
+interface ModuleCodeMessage extends GroupMessage {
   readonly kind: "module_code";
   readonly code: SharedModule;
 }
@@ -225,7 +225,7 @@ export interface ReadResults {
 }
 
 /** Queries that never started because they were waiting behind a slow query. Another executor may run them. */
-export interface ReadsReturned {
+interface ReadsReturned {
   readonly kind: "reads_returned";
   readonly jobIds: readonly number[];
 }
@@ -328,13 +328,13 @@ export interface CorruptPageReport {
 }
 
 /** Reports that the executor started or finished loading a procedure's module. */
-export interface ModuleLoading {
+interface ModuleLoading {
   readonly kind: "loading";
   readonly isLoading: boolean;
 }
 
 /** Reports the running statement's CPU time so far. It is sent after every 100 ms of CPU time. */
-export interface CpuUsed {
+interface CpuUsed {
   readonly kind: "cpu_used";
   readonly cpuMs: Milliseconds;
 }
@@ -344,12 +344,12 @@ interface ExecutorOversized {
   readonly kind: "oversized";
 }
 
-export interface ExecutorReady {
+interface ExecutorReady {
   readonly kind: "ready";
 }
 
 /** Reports an unrecoverable error, such as a failed fsync. The node must exit (promise 1). */
-export interface ExecutorFatal {
+interface ExecutorFatal {
   readonly kind: "fatal";
   readonly message: string;
 }

@@ -18,7 +18,7 @@ import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 
-export interface OpenReadersOptions extends ProcedureOptions {
+interface OpenReadersOptions extends ProcedureOptions {
   readonly engineFor: EngineFor;
   readonly disk: Disk;
   readonly random: Random;

@@ -18,7 +18,7 @@ import type { CancelFlag } from "../sql/sql_session.ts";
 import { runTransactionStep, type StepResults } from "./transaction_step.ts";
 import { type WriteBatch, type WriteJob, WriterSession } from "../sql/writer/writer_session.ts";
 
-export interface OpenWritersOptions extends ProcedureOptions {
+interface OpenWritersOptions extends ProcedureOptions {
   readonly engineFor: EngineFor;
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
@@ -42,7 +42,7 @@ interface OpenWriter extends OpenSession {
   hasTransaction: boolean;
 }
 
-export type BatchResults =
+type BatchResults =
   & Pick<
     WriteResults,
     "responses" | "replayed" | "bodies" | "diedAt" | "systemTables" | "lackingCode"

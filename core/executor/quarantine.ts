@@ -45,7 +45,7 @@ interface QuarantineEntry extends Omit<EndedExecutors, "agoMs"> {
   readonly lostMs: Milliseconds;
 }
 
-export interface QuarantineDeps {
+interface QuarantineDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
   /** Sends a report to the other nodes. */

@@ -13,7 +13,7 @@ import { statementSize } from "../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../sql/values.ts";
 import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
 
-export interface ReaderPoolDeps {
+interface ReaderPoolDeps {
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
   readonly slow: SlowStatements;

@@ -4,7 +4,7 @@ import type { Clock, EventSink } from "../base/ports.ts";
 import { textWithoutValues } from "../sql/text_without_values.ts";
 import type { ActiveStatement } from "./active_statement.ts";
 
-export interface SlowStatementsDeps {
+interface SlowStatementsDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
   /** Statements that take at least this long are logged. If 0 or omitted, slow statements are not logged. */

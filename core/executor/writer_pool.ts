@@ -10,7 +10,7 @@ import { beginsTransaction, type TransactionResults, type WriteResults } from ".
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
 import type { Quarantine } from "./quarantine.ts";
 
-export interface WriterPoolDeps {
+interface WriterPoolDeps {
   readonly clock: Clock;
   readonly newJobId: () => number;
   readonly quarantine: Quarantine;

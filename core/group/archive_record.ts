@@ -9,7 +9,7 @@ import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { EntryType } from "../raft/message.ts";
 import type { GroupOptions } from "./group_options.ts";
 
-export type ArchiveRecordDeps = Pick<
+type ArchiveRecordDeps = Pick<
   GroupOptions,
   "clusterId" | "disk" | "clock" | "log" | "store" | "onFatal"
 >;

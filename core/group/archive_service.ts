@@ -12,7 +12,7 @@ import type { GroupOptions } from "./group_options.ts";
 import type { KnownMembers } from "./members/known_members.ts";
 import type { ReadPath } from "./reads/read_path.ts";
 
-export interface ArchiveServiceDeps extends GroupOptions {
+interface ArchiveServiceDeps extends GroupOptions {
   readonly driver: Pick<Driver, "role" | "leader">;
   readonly known: Pick<KnownMembers, "current">;
   readonly reads: Pick<ReadPath, "catchUp">;

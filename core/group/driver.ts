@@ -38,7 +38,7 @@ export interface DriverListener {
   onFatal(error: Error): void;
 }
 
-export interface DriverDeps {
+interface DriverDeps {
   readonly raft: Raft;
   readonly log: Log;
   readonly hardState: HardStateFile;

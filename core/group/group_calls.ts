@@ -127,7 +127,7 @@ export interface GroupMethods extends WriteMethods {
   snapshot_end: { request: { sessionId: number }; response: null };
 }
 
-export type GroupMethod = keyof GroupMethods;
+type GroupMethod = keyof GroupMethods;
 
 /** Calls another node, never the local one. */
 export interface GroupCalls {
@@ -164,7 +164,7 @@ export interface MembershipUpdate {
 }
 
 /** The leader's response to a node that asks whether it still belongs to the group. */
-export interface StandingResponse {
+interface StandingResponse {
   readonly isMember: boolean;
   /** The commit index at which membership was checked. */
   readonly index: LogIndex;

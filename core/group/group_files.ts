@@ -31,7 +31,7 @@ export interface GroupFiles {
   readonly changed?: ChangedPages | undefined;
 }
 
-export interface GroupFilesOptions {
+interface GroupFilesOptions {
   readonly groupId: GroupId;
   readonly clusterId: string;
   readonly nodeId: NodeId;

@@ -22,7 +22,7 @@ const CHECKSUM_OFFSET = 8;
 /** Enough for thousands of members. A larger length indicates corruption. */
 const MEMBERSHIP_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface DurableState {
+interface DurableState {
   readonly hardState: HardState;
   /** The latest snapshot taken or installed, or undefined if the log starts at entry 1. */
   readonly base: SnapshotMetadata | undefined;

@@ -34,7 +34,7 @@ interface Break extends CorruptRange {
   readonly certain: boolean;
 }
 
-export type OnWalked = (entry: Entry, bodyPosition: LogPosition) => void;
+type OnWalked = (entry: Entry, bodyPosition: LogPosition) => void;
 
 type RecordProbe = Extract<Probe, { kind: "record" }>;
 

@@ -16,12 +16,12 @@ export const RECORD_HEADER_BYTES = 64;
 export const RECORD_ALIGNMENT_BYTES = 8;
 /** "wRLr", read as a little-endian number. */
 export const RECORD_MAGIC = 0x724c_5277;
-export const RECORD_VERSION = 1;
+const RECORD_VERSION = 1;
 /**
  * A sanity limit on lengths read from disk, checked before allocation. Real entries are far smaller
  * (LIMITS.entryBytesMax).
  */
-export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
+const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * The index stored in every note (see `encodeNote`). It distinguishes notes from entries: a note always

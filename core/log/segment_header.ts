@@ -10,7 +10,7 @@ export const CLUSTER_ID_BYTES = 16;
 export const LOG_DIRECTORY = "raft/log";
 /** "wRLs", read as a little-endian number. */
 const SEGMENT_MAGIC = 0x734c_5277;
-export const SEGMENT_VERSION = 1;
+const SEGMENT_VERSION = 1;
 const FLAG_BEGINS_LOG = 1;
 const KNOWN_FLAGS = FLAG_BEGINS_LOG;
 const CRC_OFFSET = 60;

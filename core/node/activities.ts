@@ -11,7 +11,7 @@ import type { KnownMembers } from "../group/members/known_members.ts";
 import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
 import type { Activity, ActivityReport } from "../service/sql.ts";
 
-export interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs"> {
+interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs"> {
   readonly store: Pick<PageStore, "findAtTip">;
   readonly pool: Pick<SqlPool, "activeReads">;
   readonly writes: Pick<WritePath, "active">;

@@ -9,7 +9,7 @@ import { isUnknownCall } from "./calls/peer_calls.ts";
 import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
-export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
+interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
   readonly calls: LeaderCalls;
   readonly past: Past;
   readonly keyed: KeyedChanges;

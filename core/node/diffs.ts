@@ -10,7 +10,7 @@ import type { EncodedDiff } from "../executor/diff_job.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { Past, PastState } from "./past.ts";
 
-export interface DiffDeps extends Pick<GroupOptions, "clock"> {
+interface DiffDeps extends Pick<GroupOptions, "clock"> {
   readonly reads: ReadPath;
   readonly past: Past;
   readonly pool: Pick<SqlPool, "diff">;

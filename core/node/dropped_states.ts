@@ -7,11 +7,11 @@ import { lastWhere } from "../archive/restore_plan.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 
-export interface DroppedStatesDeps extends Pick<GroupOptions, "store" | "changed"> {
+interface DroppedStatesDeps extends Pick<GroupOptions, "store" | "changed"> {
   readonly clusterId: string;
 }
 
-export interface HiddenStates {
+interface HiddenStates {
   /** Whether the archive records that a database with this name was dropped before the token was created. */
   readonly hasAny: boolean;
   includes(header: LtxHeader): boolean;

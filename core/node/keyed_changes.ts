@@ -10,14 +10,14 @@ import type { Databases } from "../service/databases.ts";
 import type { KeyedRequest, RequestKeys } from "../service/request_keys.ts";
 import type { AsOf } from "../service/sql.ts";
 
-export interface KeyedChangesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
+interface KeyedChangesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
   readonly node: Pick<Databases, "createDatabase" | "describeDatabase">;
   readonly calls: LeaderCalls;
   readonly keys: RequestKeys;
 }
 
 /** A request that creates, drops or replaces a database. */
-export interface Change {
+interface Change {
   readonly database: string;
   readonly idempotencyKey: string | undefined;
   /**

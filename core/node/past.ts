@@ -28,7 +28,7 @@ import type { PageView } from "../service/pages.ts";
 import type { AsOf } from "../service/sql.ts";
 import { hiddenStates } from "./dropped_states.ts";
 
-export interface PastDeps
+interface PastDeps
   extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive" | "log" | "changed" | "memory"> {
   readonly clusterId: string;
   readonly duty: Pick<ArchiveService, "status" | "foreignFiles">;
@@ -38,7 +38,7 @@ export interface PastDeps
 }
 
 /** A database at a point in time, as the pages of a file. */
-export interface PastPages {
+interface PastPages {
   /** The log index that the point in time resolved to. */
   readonly index: LogIndex;
   readonly pages: PageView;

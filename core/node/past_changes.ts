@@ -10,7 +10,7 @@ import type { Database } from "../pages/database.ts";
 import type { PastChange } from "../service/databases.ts";
 import { hiddenStates } from "./dropped_states.ts";
 
-export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock" | "changed"> {
+interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock" | "changed"> {
   readonly clusterId: string;
   readonly duty: Pick<ArchiveService, "foreignFiles">;
 }
@@ -58,7 +58,7 @@ export async function pastChanges(
 }
 
 /** Returns the end times of the steps in ascending order. Older steps are longer. */
-export function timeSteps(untilMs: Milliseconds): Milliseconds[] {
+function timeSteps(untilMs: Milliseconds): Milliseconds[] {
   const steps: Milliseconds[] = [];
   for (let agoMs = 0; agoMs < AGO_MS_MAX; agoMs += Math.max(STEP_MS_MIN, agoMs * STEP_PART)) {
     steps.push(untilMs - agoMs);

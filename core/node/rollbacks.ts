@@ -6,7 +6,7 @@ import type { RollbackOptions, RollbackResponse } from "../service/databases.ts"
 import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
-export interface RollbackDeps {
+interface RollbackDeps {
   readonly clock: Clock;
   readonly calls: LeaderCalls;
   readonly past: Past;

@@ -5,7 +5,7 @@ import type { Clock } from "../base/ports.ts";
 const TICK_MS: Milliseconds = 10;
 
 /** The part of a group that has waiting requests. */
-export interface Waiting {
+interface Waiting {
   /** The number of waiting requests. */
   readonly waitingCount: number;
   /** Fails requests that have timed out or that are waiting for a majority that is no longer reachable. */

@@ -40,7 +40,7 @@ export function toCatalog({ id, name, pageSize, visibleFrom, names }: CatalogDat
 }
 
 /** The file format version. See core/pages/README.md. */
-export const CATALOG_VERSION = 1;
+const CATALOG_VERSION = 1;
 export const CATALOG_PATH = "db/catalog";
 
 export function encodeCatalog({ index, databases }: Catalog): Uint8Array {

@@ -13,7 +13,7 @@ import { PageCorruptionError } from "./page_corruption.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
 
 /** Reads bytes of the log by position. */
-export interface LogBytes {
+interface LogBytes {
   readAt(position: LogPosition, into: Uint8Array): void;
 }
 

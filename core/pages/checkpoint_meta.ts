@@ -25,7 +25,7 @@ export interface CheckpointMeta {
 }
 
 /** The record's format version. Version 1 has neither checksums nor `copiedThrough`. See core/pages/README.md. */
-export const CHECKPOINT_META_VERSION = 2;
+const CHECKPOINT_META_VERSION = 2;
 
 export function databaseFile(name: string): string {
   return `db/${name}.db`;

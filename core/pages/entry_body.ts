@@ -7,7 +7,7 @@ import type { DatabaseId, LogPosition, Milliseconds, PageNumber } from "../base/
 import { crc32 } from "../codec/crc32.ts";
 
 /** The format version. Readers reject newer versions. */
-export const ENTRY_BODY_VERSION = 1;
+const ENTRY_BODY_VERSION = 1;
 
 const Kind = { create: 1, drop: 2, pages: 3, activate: 4, rollback: 5, branch: 6 } as const;
 
@@ -22,7 +22,7 @@ const FLAG_STAGED = 1;
 const FLAG_UNDONE = 1;
 
 /** Creates a database whose ID is this entry's index. A staged database is invisible until it is activated. */
-export interface CreateBody {
+interface CreateBody {
   readonly kind: "create";
   readonly wallMs: Milliseconds;
   readonly name: string;
@@ -30,14 +30,14 @@ export interface CreateBody {
   readonly pageSize: number;
 }
 
-export interface DropBody {
+interface DropBody {
   readonly kind: "drop";
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
 }
 
 /** Makes a staged database visible, and atomically drops any database with the same name. */
-export interface ActivateBody {
+interface ActivateBody {
   readonly kind: "activate";
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
@@ -161,7 +161,7 @@ export function encodeBranch(body: Omit<BranchBody, "kind">): Uint8Array {
   return bytes;
 }
 
-export interface PagesBodyOptions {
+interface PagesBodyOptions {
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
   readonly pageSize: number;

@@ -3,7 +3,7 @@ import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
 import { Field, FIELDS } from "./feed.ts";
 
 /** The log position and expected CRC-32 of a page version. */
-export interface PageVersion {
+interface PageVersion {
   readonly position: LogPosition;
   readonly checksum: number;
 }

@@ -10,7 +10,7 @@ import { crc32 } from "../codec/crc32.ts";
 /** "WSUM", read as a little-endian number. */
 const MAGIC = 0x4d55_5357;
 /** The file format version. A version 2 checkpoint record says whether such a file exists. */
-export const PAGE_SUMS_VERSION = 1;
+const PAGE_SUMS_VERSION = 1;
 export const SUMS_HEADER_BYTES = 16;
 const SUM_BYTES = 4;
 const CRC_OFFSET = 12;

@@ -5,7 +5,7 @@ import type { VoteReply } from "./message.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { RaftState } from "./state.ts";
 
-export type Campaign =
+type Campaign =
   /** Checks whether an election could be won, without changing any node's term or vote. */
   | "pre_vote"
   | "vote"

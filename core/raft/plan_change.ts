@@ -61,7 +61,7 @@ export type ChangeRejection =
   | "certificate_taken"
   | "nothing_changes";
 
-export type PlannedChange =
+type PlannedChange =
   | {
     readonly membership: Membership;
     /** The IDs of the added members, in the order of the changes. */

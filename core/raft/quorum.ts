@@ -57,7 +57,7 @@ export function isQuorumOfTwo(electorate: Electorate, one: NodeId, other: NodeId
   return quorumValue(electorate, (id) => id === one || id === other ? 1 : 0) >= 1;
 }
 
-export type VoteOutcome = "won" | "lost" | "open";
+type VoteOutcome = "won" | "lost" | "open";
 
 function majorityOutcome(
   voters: readonly NodeId[],

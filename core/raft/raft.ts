@@ -29,7 +29,7 @@ export interface ProgressStatus {
   readonly responseCount: number;
 }
 
-export interface RaftStatus {
+interface RaftStatus {
   readonly role: Role;
   readonly term: Term;
   /** The current leader, or 0 if unknown. */

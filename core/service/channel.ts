@@ -4,7 +4,7 @@ import { type ErrorRecord, fromErrorRecord, NodeError, toErrorRecord } from "../
 import type { CancelSignal, EndOfTurn, MessagePipe } from "../base/ports.ts";
 
 /** The methods that one end offers. Each takes one serializable argument. */
-export type Methods<M> = { readonly [name in keyof M]: (given: never, signal: CancelSignal) => unknown };
+type Methods<M> = { readonly [name in keyof M]: (given: never, signal: CancelSignal) => unknown };
 
 type Given<F> = F extends (given: infer G, signal: CancelSignal) => unknown ? G : never;
 type Result<F> = F extends (...given: never) => infer R ? Awaited<R> : never;
@@ -16,7 +16,7 @@ type Message =
   | readonly [kind: "error", id: number, error: ErrorRecord]
   | readonly [kind: "abort", id: number];
 
-export interface ChannelOptions<Ours> {
+interface ChannelOptions<Ours> {
   readonly pipe: MessagePipe;
   readonly endOfTurn: EndOfTurn;
   readonly methods: Ours;

@@ -19,7 +19,7 @@ export interface KeyedRequest {
 }
 
 /** The state of a key. Both fields are JSON, and at least one is set. */
-export interface StoredRequest {
+interface StoredRequest {
   /** The step that the request is about to take, or has taken. */
   readonly plan: string | null;
   readonly response: string | null;

@@ -10,7 +10,7 @@ const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
 const VECTOR_INDEX_ERROR = /^bad JSON path: '(vector index.*)'$/;
 
 /** Session state that explains why SQLite failed. */
-export interface FailureContext {
+interface FailureContext {
   /** The reason why the statement policy denied an access, if it did. */
   readonly rejection: string | undefined;
   readonly stopped: "timeout" | "cancelled" | undefined;

@@ -44,7 +44,7 @@ export interface CancelFlag {
   isCancelled(nowMs: Milliseconds): boolean;
 }
 
-export interface SqlSessionOptions {
+interface SqlSessionOptions {
   readonly module: EngineModule;
   readonly clock: Clock;
   readonly random: Random;

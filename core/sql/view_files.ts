@@ -16,7 +16,7 @@ import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
 const IMPOSSIBLE_VERSION_BYTE = 0xfe;
 
 /** Collects the pages that SQLite reads, except page 1. */
-export interface PageRecording {
+interface PageRecording {
   readonly pages: Set<PageNumber>;
   /** `pages` stops growing once it has more than this many. */
   readonly countMax: number;

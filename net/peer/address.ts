@@ -1,6 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 
-export interface SocketAddress {
+interface SocketAddress {
   readonly hostname: string;
   readonly port: number;
 }

@@ -16,7 +16,7 @@ interface PendingCall {
   readonly reject: (error: NodeError) => void;
 }
 
-export interface CallClientOptions {
+interface CallClientOptions {
   /** The peer's ID, or 0 on the `join` channel, where the ID is unknown. */
   readonly peer: NodeId;
   readonly queue: SendQueue;

@@ -13,7 +13,7 @@ import { checkSecrets } from "./tcp_transport.ts";
 import { PEER_TIMING } from "./timing.ts";
 import { Traffic } from "./traffic.ts";
 
-export interface CallOnceOptions {
+interface CallOnceOptions {
   /** `secrets`, `tls` and `allowOldMembers` have the same meaning as in `TcpTransportOptions`. */
   readonly secrets?: readonly string[];
   readonly tls?: MemberTls | undefined;

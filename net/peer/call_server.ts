@@ -8,7 +8,7 @@ import {
 } from "./wire/call_codec.ts";
 import type { EncodedFrame, Frame } from "./wire/frame.ts";
 
-export interface CallServerOptions {
+interface CallServerOptions {
   readonly serve: (method: string, body: Uint8Array) => Promise<Uint8Array>;
   /** @returns false if the response cannot be queued */
   readonly send: (frame: EncodedFrame) => boolean;

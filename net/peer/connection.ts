@@ -36,7 +36,7 @@ export type CloseReason =
   /** The peer violated the protocol. */
   | { readonly kind: "violation"; readonly text: string };
 
-export interface ConnectionOptions {
+interface ConnectionOptions {
   readonly socket: ByteStream;
   /** Whether this side opened the connection. Only the side that opened it sends pings. */
   readonly isDialler: boolean;

@@ -38,7 +38,7 @@ export async function dial(
   }
 }
 
-export interface DialOptions
+interface DialOptions
   extends
     Omit<DiallerOptions, "secret" | "certificate">,
     Pick<TransportContext, "secrets" | "tls" | "clock" | "timing"> {

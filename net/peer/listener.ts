@@ -24,7 +24,7 @@ const CROWDED_PAUSE_MS = 1;
 const REPORT_MS = 1_000;
 const REPORT_REJECTION_MS = 60_000;
 
-export interface ListenerOptions {
+interface ListenerOptions {
   readonly context: TransportContext;
   /** Returns the number of established connections. */
   readonly openedCount: () => number;

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Random } from "../../core/base/ports.ts";
 
-export interface BackoffRange {
+interface BackoffRange {
   readonly backoffMsMin: Milliseconds;
   readonly backoffMsMax: Milliseconds;
 }

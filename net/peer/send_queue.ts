@@ -7,7 +7,7 @@ import type { EncodedFrame } from "./wire/frame.ts";
  */
 export type Lane = "urgent" | "bulk";
 
-export interface QueuedFrame {
+interface QueuedFrame {
   readonly frame: EncodedFrame;
   readonly lane: Lane;
   /** An optional key. If a queued frame has the same key, the new frame takes that frame's place in the queue. */

@@ -14,7 +14,7 @@ const TO_CONSOLE: HttpResponse = { status: 302, headers: [`location: ${PATH}`, "
 
 type ConsoleRequest = Pick<HttpRequest, "method" | "path" | "headers">;
 
-export interface ConsoleOptions {
+interface ConsoleOptions {
   readonly random: { bytes(length: number): Uint8Array };
   /** Returns the origins of all nodes, so that the console page can fail over to another node. */
   readonly origins: () => readonly string[];

@@ -9,7 +9,7 @@ import { UsageError } from "../common/usage_error.ts";
 import { memorySharesOf } from "./node_memory.ts";
 import type { NodeTuning } from "./serve_options.ts";
 
-export interface OpenArchive {
+interface OpenArchive {
   readonly options: { readonly archive?: ArchiveOptions };
   /** Aborts requests in flight. */
   close(): void;

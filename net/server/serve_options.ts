@@ -48,7 +48,7 @@ export interface NodeTuning {
 }
 
 /** Per-member settings. An undefined field leaves the member's current value unchanged. */
-export interface MemberTraits {
+interface MemberTraits {
   readonly role: "voter" | "stand_by" | "spare" | undefined;
   readonly weight: number | undefined;
   readonly failureDomain: number | undefined;

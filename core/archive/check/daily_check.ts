@@ -25,7 +25,7 @@ import {
 } from "./expired_files.ts";
 import { findVerificationFailure, type VerifyDeps } from "./verify.ts";
 
-export interface DailyCheckDeps extends VerifyDeps {
+interface DailyCheckDeps extends VerifyDeps {
   readonly pages: PageStore;
   readonly lease: Pick<ArchiveLease, "storeMs" | "doubt" | "requireValid">;
   readonly archiveOf: (name: string) => DatabaseArchive;

@@ -3,7 +3,7 @@ import type { Conflict, LocalRecord } from "./local_record.ts";
 import { type CommittedLog, type Epoch, OwnHistory } from "./own_history.ts";
 import { isSameSite, type Site } from "./site.ts";
 
-export interface ArchiveMemoryDeps {
+interface ArchiveMemoryDeps {
   readonly clusterId: string;
   readonly url: string;
   readonly site: Site | undefined;

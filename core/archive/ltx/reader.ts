@@ -5,7 +5,7 @@ import { damaged, decodeHeader, HEADER_BYTES, lockPage, type LtxHeader } from ".
 import { blockBytesMax, unpackBlock } from "./lz4_block.ts";
 import { FRAME_HEAD_BYTES, IS_BLOCK } from "./packed_pages.ts";
 
-export type LtxSource = Pick<DiskFile, "readAt" | "size">;
+type LtxSource = Pick<DiskFile, "readAt" | "size">;
 
 /**
  * The header of an LZ4 frame. Litestream before 0.5.16 wrote each page as one such frame: the header, the

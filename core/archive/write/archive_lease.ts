@@ -12,7 +12,7 @@ import { encodeProgress, listProgressNotes, type Progress, type ProgressNote } f
 import { type Admission, type AdmissionDeps, type Admitted, foreignChanges } from "./admission.ts";
 import { findNewest } from "./newest_file.ts";
 
-export interface ArchiveLeaseDeps extends AdmissionDeps {
+interface ArchiveLeaseDeps extends AdmissionDeps {
   readonly admission: Admission;
 }
 

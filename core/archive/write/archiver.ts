@@ -9,7 +9,7 @@ import { Backoff } from "./backoff.ts";
 import { ArchiveLease } from "./archive_lease.ts";
 import { RequestBudget } from "./request_budget.ts";
 
-export interface ArchiverDeps
+interface ArchiverDeps
   extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "lease">, Pick<AdmissionDeps, "catchUp" | "nodeId"> {
   readonly archive: ArchiveOptions;
 }

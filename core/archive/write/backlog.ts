@@ -5,7 +5,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import { Backoff } from "./backoff.ts";
 import type { ChangedPages } from "./changed_pages.ts";
 
-export interface BacklogDeps {
+interface BacklogDeps {
   readonly pages: Pick<PageStore, "publishedIndex" | "visible">;
   readonly changed: Pick<ChangedPages, "drops">;
   readonly clock: Clock;
@@ -19,7 +19,7 @@ export interface BacklogDeps {
 }
 
 /** A value of the published index, with the time at which it was observed. */
-export interface Mark {
+interface Mark {
   readonly index: LogIndex;
   readonly nowMs: Milliseconds;
 }

@@ -18,7 +18,7 @@ import { MergeWindows, wholeSet } from "./merge_windows.ts";
 import { findNewest, type NewestFile, readHeader } from "./newest_file.ts";
 import type { PageSet } from "./page_set.ts";
 
-export interface DatabaseArchiveDeps {
+interface DatabaseArchiveDeps {
   readonly store: ObjectStore;
   readonly lease: Pick<ArchiveLease, "requireValid" | "standingOf" | "announce" | "owner">;
   readonly history: Pick<OwnHistory, "markAt">;
@@ -41,7 +41,7 @@ export interface DatabaseArchiveDeps {
 }
 
 /** Looks up the database at the time that its pages are needed. Returns undefined if it no longer exists. */
-export type FindDatabase = () => Database | undefined;
+type FindDatabase = () => Database | undefined;
 
 /** A database state that is both archived and open on this node. The caller must close the view. */
 export interface ArchivedView {

@@ -10,7 +10,7 @@ interface Window {
   readonly pages: PageSet;
 }
 
-export interface MergedFile extends ArchiveFile {
+interface MergedFile extends ArchiveFile {
   /** The id of the state that the file extends. */
   readonly base: number;
   readonly pages: PageSet;

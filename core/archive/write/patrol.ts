@@ -3,7 +3,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { RequestBudget } from "./request_budget.ts";
 
-export interface PatrolDeps {
+interface PatrolDeps {
   readonly store: RequestBudget;
   readonly pages: Pick<PageStore, "visible">;
   readonly clock: Clock;

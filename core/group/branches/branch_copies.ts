@@ -6,7 +6,7 @@ import type { GroupOptions } from "../group_options.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
 import { orderBranch, placeBranch, removeDraft } from "./branch_files.ts";
 
-export interface BranchCopiesDeps
+interface BranchCopiesDeps
   extends
     Pick<GroupOptions, "disk" | "clock" | "events" | "log" | "store" | "pool" | "logBytesMax" | "onFatal"> {
   readonly checkpoints: Pick<Checkpoints, "alone">;

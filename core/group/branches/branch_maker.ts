@@ -13,7 +13,7 @@ import type { WritePath } from "../writes/write_path.ts";
 import type { BranchCopies } from "./branch_copies.ts";
 import { instantiate } from "./instantiate.ts";
 
-export interface BranchMakerDeps
+interface BranchMakerDeps
   extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax"> {
   readonly driver: Driver;
   readonly writes: Pick<WritePath, "catalog" | "runStaged">;

@@ -4,7 +4,7 @@ import type { DiskReserve } from "../storage/disk_reserve.ts";
 import type { MemberAdmin } from "../members/member_admin.ts";
 import type { GroupOptions } from "../group_options.ts";
 
-export interface DiskReliefDeps extends Pick<GroupOptions, "clock" | "handOverMs"> {
+interface DiskReliefDeps extends Pick<GroupOptions, "clock" | "handOverMs"> {
   readonly reserve: Pick<DiskReserve, "isFull">;
   readonly driver: Pick<Driver, "role">;
   readonly admin: Pick<MemberAdmin, "transfer">;

@@ -10,8 +10,7 @@ import type { GroupOptions } from "../group_options.ts";
 import { explainFork, type ForkReport, writeForkReport } from "./fork_report.ts";
 import { contradicts, forkVerdict, isSame, type LogMark } from "./fork_verdict.ts";
 
-export interface ForkJudgeDeps
-  extends Pick<GroupOptions, "disk" | "clock" | "events" | "nodeId" | "onFatal"> {
+interface ForkJudgeDeps extends Pick<GroupOptions, "disk" | "clock" | "events" | "nodeId" | "onFatal"> {
   readonly raft: Pick<Raft, "membership">;
   readonly log: Pick<Log, "lastIndex" | "termAt" | "hashAt">;
   readonly store: Pick<PageStore, "publishedIndex">;

@@ -33,7 +33,7 @@ export interface LogMark {
  */
 export type LogMarks = Readonly<Record<NodeId, LogMark | null>>;
 
-export type ForkVerdict =
+type ForkVerdict =
   /** A majority of the voters hold the same entry, and it contradicts this node's entry. */
   | "minority"
   /** A majority of the voters hold the same entry as this node. */

@@ -23,7 +23,7 @@ import type { SqlPool } from "../../executor/pool.ts";
 
 type RepairMethod = "log_entry" | "page";
 
-export interface RepairDeps {
+interface RepairDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly events: EventSink;

@@ -9,7 +9,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
 import type { Repair } from "./repair.ts";
 
-export interface ScrubberDeps {
+interface ScrubberDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly events: EventSink;

@@ -5,8 +5,7 @@ import type { WritePath } from "../writes/write_path.ts";
 import type { HistoryHolds } from "./history_holds.ts";
 import { retireConsumers } from "./hold_table.ts";
 
-export interface ConsumerRetirementDeps
-  extends Pick<GroupOptions, "clock" | "clusterId" | "events" | "store"> {
+interface ConsumerRetirementDeps extends Pick<GroupOptions, "clock" | "clusterId" | "events" | "store"> {
   readonly holds: Pick<HistoryHolds, "mayHaveConsumers" | "orphans">;
   readonly writes: Pick<WritePath, "catalog" | "run">;
 }

@@ -6,7 +6,7 @@ import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
 import { type Hold, type HoldRow, SELECT_HOLDS, toHold } from "./hold_table.ts";
 
-export interface HistoryHoldsDeps extends SettingsReaderDeps {
+interface HistoryHoldsDeps extends SettingsReaderDeps {
   readonly clusterId: string;
   readonly log: Log;
   /** Maximum size of the Raft log on disk. */
@@ -14,7 +14,7 @@ export interface HistoryHoldsDeps extends SettingsReaderDeps {
 }
 
 /** How far a consumer is behind, on this node. */
-export interface Lag {
+interface Lag {
   /** The amount of Raft log written since the oldest unacknowledged change. */
   readonly lagBytes: number;
   /** The age of the oldest unacknowledged change that this node still has. */

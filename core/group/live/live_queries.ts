@@ -13,7 +13,7 @@ import { CpuShare } from "./cpu_share.ts";
 import { LiveDatabase, type LiveDatabaseDeps, type LiveTotals } from "./live_database.ts";
 import { entryBytes, LiveEntry, type Subscriber } from "./live_entry.ts";
 
-export interface LiveQueriesDeps extends Omit<LiveDatabaseDeps, "share" | "totals" | "reads"> {
+interface LiveQueriesDeps extends Omit<LiveDatabaseDeps, "share" | "totals" | "reads"> {
   readonly reads: ReadPath;
   readonly quarantine: Pick<Quarantine, "has" | "isEmpty">;
   readonly readerCount: number;

@@ -6,7 +6,7 @@ import { EntryType, type Message } from "../../raft/message.ts";
 import type { GroupOptions } from "../group_options.ts";
 import { type MemberVersions, READS_GATED_ENTRIES } from "./member_versions.ts";
 
-export interface FeatureGateDeps
+interface FeatureGateDeps
   extends Pick<GroupOptions, "log" | "store" | "clock" | "events" | "onGatedEntries"> {
   readonly versions: MemberVersions;
 }

@@ -11,7 +11,7 @@ import { campaignPauseMs } from "./succession.ts";
  */
 const ELECTION_MS = 250;
 
-export interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | "nodeId"> {
+interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | "nodeId"> {
   readonly raft: Pick<
     Raft,
     "forgetLeader" | "campaign" | "term" | "membership" | "allFreeAfterMs" | "status"

@@ -22,7 +22,7 @@ import type { MemberChange, MemberStatus, NewMember } from "../../service/cluste
 import { LeadershipReturn } from "./leadership_return.ts";
 import { choosePreferred, chooseSuccessor, type Successor } from "./succession.ts";
 
-export interface MemberAdminDeps extends
+interface MemberAdminDeps extends
   Pick<
     GroupOptions,
     | "clock"

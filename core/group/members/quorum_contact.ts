@@ -6,8 +6,7 @@ import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
 
-export interface QuorumContactDeps
-  extends Pick<GroupOptions, "nodeId" | "events" | "tickMs" | "electionTimeoutMs"> {
+interface QuorumContactDeps extends Pick<GroupOptions, "nodeId" | "events" | "tickMs" | "electionTimeoutMs"> {
   readonly driver: Pick<Driver, "leader">;
   readonly known: Pick<KnownMembers, "current">;
 }

@@ -5,7 +5,7 @@ import type { GroupCalls } from "../group_calls.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
 
-export interface RemovalCheckDeps extends Pick<GroupOptions, "clock" | "nodeId" | "onFatal"> {
+interface RemovalCheckDeps extends Pick<GroupOptions, "clock" | "nodeId" | "onFatal"> {
   readonly driver: Pick<Driver, "leader">;
   readonly known: Pick<KnownMembers, "others">;
   readonly calls: GroupCalls;

@@ -7,7 +7,7 @@ import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
 import { TokenBucket } from "./token_bucket.ts";
 
 /** The limits of one database. A limit that is undefined does not apply. */
-export interface Quota {
+interface Quota {
   readonly sizeBytes?: number | undefined;
   readonly writesPerSecond?: number | undefined;
   /** The percentage of each node's executors that the database may use. */

@@ -5,7 +5,7 @@ import type { ReadState } from "../../raft/output.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 
-export interface ReadGateDeps {
+interface ReadGateDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly endOfTurn: EndOfTurn;
   readonly raft: Pick<Raft, "readNow" | "readIndex" | "isLeaseRenewalDue">;

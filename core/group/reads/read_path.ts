@@ -17,7 +17,7 @@ import type { ReadGate } from "./read_gate.ts";
 import type { DatabaseDescription } from "../../service/databases.ts";
 import type { AsOf, QueryRequest, QueryResponse, ReadLevel } from "../../service/sql.ts";
 
-export interface ReadPathDeps {
+interface ReadPathDeps {
   readonly store: PageStore;
   readonly pool: SqlPool;
   readonly gate: ReadGate;

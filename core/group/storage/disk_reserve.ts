@@ -12,7 +12,7 @@ const WRITE_SHARE = 1 / 2;
 /** Size of each write that fills the reserve file. */
 const CHUNK_BYTES = 1024 * 1024;
 
-export interface DiskReserveDeps {
+interface DiskReserveDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly events: EventSink;

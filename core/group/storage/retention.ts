@@ -12,7 +12,7 @@ import type { FeatureGate } from "../members/feature_gate.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { DiskReserve } from "./disk_reserve.ts";
 
-export interface RetentionDeps {
+interface RetentionDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly events: EventSink;

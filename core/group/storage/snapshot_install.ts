@@ -18,7 +18,7 @@ import type { Retention } from "./retention.ts";
 import { type OwnPages, SnapshotFetch } from "./snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, removeManifest, writeManifest } from "./snapshot_files.ts";
 
-export interface SnapshotInstallDeps {
+interface SnapshotInstallDeps {
   readonly nodeId: NodeId;
   readonly disk: Disk;
   readonly clock: Clock;

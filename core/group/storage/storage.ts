@@ -11,7 +11,7 @@ import { Retention } from "./retention.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 import { SnapshotSource } from "./snapshot_source.ts";
 
-export interface StorageDeps extends GroupOptions {
+interface StorageDeps extends GroupOptions {
   readonly driver: Driver;
   readonly known: KnownMembers;
   readonly featureGate: FeatureGate;

@@ -10,7 +10,7 @@ import type { LeaderCalls } from "../group_calls.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 
-export interface UploadsDeps {
+interface UploadsDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly pool: SqlPool;
@@ -19,7 +19,7 @@ export interface UploadsDeps {
   readonly quotas: Pick<Quotas, "requireWithinQuota" | "of">;
 }
 
-export interface RestoredFile {
+interface RestoredFile {
   readonly index: LogIndex;
   readonly pages: number;
   readonly pageSize: number;

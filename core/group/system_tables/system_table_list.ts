@@ -38,7 +38,7 @@ const FIRST_TIDY_MS = 60_000;
 /** Maximum number of databases removed from the list per cleanup. */
 const TIDIED_MAX = 1_000;
 
-export interface SystemTableListDeps extends ModuleCodeDeps {
+interface SystemTableListDeps extends ModuleCodeDeps {
   readonly versions: Pick<MemberVersions, "systemTablesRejection" | "version7Rejection">;
   /**
    * On the leader, writes to the settings database (creating it if needed) or to an upload that will replace

@@ -31,7 +31,7 @@ interface ReadTimers {
 const NO_TIMERS: ReadTimers = { timers: [], index: 0 };
 
 /** The result of checking a database's timers. */
-export interface TimerCheck {
+interface TimerCheck {
   /** The log index at which the timers were read. */
   readonly index: LogIndex;
   /** Whether a timer has run since that index. */

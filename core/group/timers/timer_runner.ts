@@ -6,7 +6,7 @@ import { describeDatabase } from "../reads/read_path.ts";
 import { DueTimers, type DueTimersDeps, waitOf } from "./due_timers.ts";
 import { recordKey, type ScheduledRun, ScheduledRuns, type ScheduledRunsDeps } from "./scheduled_runs.ts";
 
-export interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
+interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
   readonly writes: DueTimersDeps["writes"] & ScheduledRunsDeps["writes"];
   readonly store: Pick<PageStore, "find">;
 }

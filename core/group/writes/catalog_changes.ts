@@ -19,7 +19,7 @@ import type { DatabaseWriters } from "./database_writer.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import type { LeaderLog } from "./leader_log.ts";
 
-export interface CatalogChangesDeps {
+interface CatalogChangesDeps {
   readonly log: LeaderLog;
   readonly store: PageStore;
   readonly writers: DatabaseWriters;

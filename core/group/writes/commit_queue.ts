@@ -66,7 +66,7 @@ interface Logged {
   times: BatchTimes | undefined;
 }
 
-export interface CommitQueueDeps {
+interface CommitQueueDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly store: Pick<PageStore, "publishedIndex">;
   readonly log: Pick<Log, "termAt">;

@@ -15,7 +15,7 @@ import type { Reservation } from "./reservation.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { WritePath } from "./write_path.ts";
 
-export interface DeferredTransactionDeps {
+interface DeferredTransactionDeps {
   readonly reads: ReadPath;
   readonly pool: SqlPool;
   readonly writes: WritePath;

@@ -14,7 +14,7 @@ const Header = {
   versionValidFor: 92,
 } as const;
 
-export interface CheckedPages {
+interface CheckedPages {
   readonly frames: readonly Frame[];
   readonly pageCount: number;
 }

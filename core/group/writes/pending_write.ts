@@ -7,7 +7,7 @@ import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Committed } from "./commit_queue.ts";
 import type { WriteLockHolder } from "./write_lock_holder.ts";
 
-export interface WriteResult {
+interface WriteResult {
   readonly fields: EncodedFields;
   /** Whether the idempotency key was already known. If so, this is the original result and nothing was written. */
   readonly replayed: boolean;

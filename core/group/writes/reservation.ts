@@ -6,7 +6,7 @@ import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 export type ReservationOptions = Pick<PendingReservation, "holdMs" | "deadlineMs" | "activityId" | "tokenId">;
 
 /** A database's writer as seen by a reservation. */
-export interface ReservedWriter extends Pick<HeldWriter, "deps" | "leave"> {
+interface ReservedWriter extends Pick<HeldWriter, "deps" | "leave"> {
   /** Removes the request from the queue, if it is still there. */
   remove(pending: PendingReservation): void;
 }

@@ -33,7 +33,7 @@ import type { PageWriter, PageWriterOptions } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest, WriteResponse } from "../../service/sql.ts";
 import type { Pending, PendingWrite, Turn, WriteCommitted } from "./pending_write.ts";
 
-export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate"> {
+interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate"> {
   readonly driver: Driver;
   readonly reads: ReadPath;
   readonly store: PageStore;

@@ -7,8 +7,7 @@ import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { NewMember } from "../../service/cluster.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 
-export interface AnnouncementsDeps
-  extends Pick<NodeRuntimeOptions, "clock" | "events" | "nodeId" | "addresses"> {
+interface AnnouncementsDeps extends Pick<NodeRuntimeOptions, "clock" | "events" | "nodeId" | "addresses"> {
   readonly driver: Pick<Driver, "role" | "raft">;
   readonly known: Pick<KnownMembers, "current">;
   readonly versions: MemberVersions;

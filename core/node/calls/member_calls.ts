@@ -18,7 +18,7 @@ import {
   servePeerCall,
 } from "./peer_calls.ts";
 
-export interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId" | "requestBudget"> {
+interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId" | "requestBudget"> {
   readonly transport: Pick<Transport, "doubt">;
   readonly remote: RemoteCalls;
   /** This node's handlers. They also serve the calls that this node makes to itself. */

@@ -5,7 +5,7 @@ import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { MemberReport } from "../start/bootstrap.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 
-export interface MemberSearchDeps
+interface MemberSearchDeps
   extends Pick<NodeRuntimeOptions, "clock" | "clusterId" | "identity" | "addresses" | "join" | "callOnce"> {
   readonly transport: Pick<Transport, "reached">;
   readonly known: Pick<KnownMembers, "others" | "found">;

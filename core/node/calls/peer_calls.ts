@@ -64,7 +64,7 @@ export interface PeerMethods extends GroupMethods {
   join: { request: NewMember & { birthId?: string }; response: JoinResponse };
 }
 
-export interface JoinResponse {
+interface JoinResponse {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly membership: Membership;
@@ -100,7 +100,7 @@ export interface SentStatement {
 }
 
 /** Transaction options, with the access mode encoded in the form that all versions understand. */
-export interface SentTransactionOptions extends Omit<TransactionOptions, "access" | "timeoutMs" | "signal"> {
+interface SentTransactionOptions extends Omit<TransactionOptions, "access" | "timeoutMs" | "signal"> {
   /** True for any access mode except `write`. */
   readonly isDeferred?: boolean | undefined;
   /** True for the access mode `read`. */

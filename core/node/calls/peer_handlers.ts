@@ -17,7 +17,7 @@ import { decodeResponse, encodeRequest, type PeerHandlers } from "./peer_calls.t
 /** A joining node that takes longer than this to respond counts as unreachable. */
 const REACH_MS_MAX = 2_000;
 
-export interface PeerHandlersDeps {
+interface PeerHandlersDeps {
   readonly options: NodeRuntimeOptions;
   readonly group: Group;
   readonly passed: ForwardedMessages;

@@ -12,7 +12,7 @@ import { statementsSize } from "../../sql/statement_size.ts";
 import type { MemberCalls } from "./member_calls.ts";
 import { RememberedErrors } from "./remembered_errors.ts";
 
-export interface QueuedWritesDeps {
+interface QueuedWritesDeps {
   readonly clock: Clock;
   readonly memory?: MemoryShares | undefined;
   readonly raft: Pick<Raft, "term" | "termBefore">;

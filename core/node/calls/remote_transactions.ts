@@ -178,7 +178,7 @@ export class HeldTransactions {
   }
 }
 
-export interface RemoteTransactionDeps {
+interface RemoteTransactionDeps {
   readonly calls: Pick<MemberCalls, "to" | "atLeader">;
   readonly clock: Pick<Clock, "nowMs">;
   /** See `HeldTransactions.newKey`. */

@@ -10,7 +10,7 @@ import type { ChangesRequest, ChangesResponse, ResetReason } from "../../service
 import type { ChangesPart } from "../../sql/changes/change_reader.ts";
 import { encodeChanges } from "../../sql/changes/encode_changes.ts";
 
-export interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store"> {
+interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store"> {
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "read">;
 }

@@ -22,7 +22,7 @@ export interface Mark {
 }
 
 /** A frame's header, and the index at which to read its page. */
-export interface FrameSource extends FrameHeader {
+interface FrameSource extends FrameHeader {
   readonly index: LogIndex;
 }
 

@@ -18,7 +18,7 @@ import {
   type ViewUpdate,
 } from "./view_messages.ts";
 
-export interface BorrowedViewsOptions extends
+interface BorrowedViewsOptions extends
   Pick<
     ExecutorCoreOptions,
     "engineFor" | "diskOf" | "random" | "sessionBytesMax" | "formats" | "functions"

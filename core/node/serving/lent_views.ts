@@ -17,7 +17,7 @@ import {
 } from "./view_messages.ts";
 
 /** The process that borrows the views. */
-export interface Borrower {
+interface Borrower {
   /** See `ExecutorCoreOptions`. */
   readonly sessionBytesMax: number;
   /** Sends an update. It must arrive before the response to the request that caused it. */

@@ -9,7 +9,7 @@ import { readWholeFile, replaceFile } from "../../log/replace_file.ts";
 import { DEFAULT_ENGINE, type EngineName } from "../../sql/engine.ts";
 
 /** This file exists if the node's cluster started on version 0.1. */
-export const FIRST_RELEASE_NOTE_PATH = "data-as-in-0.1";
+const FIRST_RELEASE_NOTE_PATH = "data-as-in-0.1";
 
 /** The file's contents, which are only for operators to read. */
 const FIRST_RELEASE_NOTE =

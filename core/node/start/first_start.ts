@@ -29,7 +29,7 @@ import {
 } from "../calls/peer_calls.ts";
 import type { NewMember } from "../../service/cluster.ts";
 
-export interface FirstStartOptions {
+interface FirstStartOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;

@@ -22,7 +22,7 @@ import type { NewMember } from "../../service/cluster.ts";
 import { type OwnPages, SnapshotFetch } from "../../group/storage/snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, writeManifest } from "../../group/storage/snapshot_files.ts";
 
-export interface RebuildOptions {
+interface RebuildOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly events: EventSink;

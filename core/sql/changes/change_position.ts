@@ -18,7 +18,7 @@ export interface ChangePlace {
 /** The place before the first table. */
 export const FIRST_PLACE: ChangePlace = { root: 0, paths: [[0], [0]], skip: 0 };
 
-export interface ChangePosition {
+interface ChangePosition {
   /** The reader has every change through this index. Index 0 stands for an empty database. */
   readonly from: LogIndex;
   /** Set if the reader also has a part of the difference between `from` and `to`. */

@@ -41,7 +41,7 @@ export interface DatabaseState {
   inspect<T>(work: (database: ComparedDatabase) => T): T;
 }
 
-export interface ComparedStates {
+interface ComparedStates {
   /** Undefined for an empty database. */
   readonly before: DatabaseState | undefined;
   readonly after: DatabaseState;

@@ -6,7 +6,7 @@ import { quoted } from "../writer/stored_table.ts";
 import { folded, type KeyColumn, type TableShape } from "./compared_database.ts";
 
 /** One ORDER BY term. */
-export interface OrderTerm extends Omit<KeyColumn, "name"> {
+interface OrderTerm extends Omit<KeyColumn, "name"> {
   /** The index of the column in the result. */
   readonly column: number;
 }

@@ -10,7 +10,7 @@ import type { SharedCode } from "./shared_code.ts";
 import { sourceLines } from "./source_lines.ts";
 
 /** A module that this session has looked up for a call. */
-export interface KnownModule {
+interface KnownModule {
   readonly name: string;
   readonly hash: string;
   readonly procedures: readonly string[];

@@ -6,7 +6,7 @@
 import { assert } from "../../base/assert.ts";
 
 /** @param promise a QuickJS value, valid only during the call */
-export type RejectionTracker = (promise: bigint, isHandled: boolean) => void;
+type RejectionTracker = (promise: bigint, isHandled: boolean) => void;
 
 const [TABLE_SECTION, EXPORT_SECTION] = [4, 7];
 const HEADER = [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0];

@@ -7,7 +7,7 @@ const UTF8 = new TextEncoder();
 const TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The parts in which delimited formats differ. */
-export interface DelimitedFormat {
+interface DelimitedFormat {
   readonly delimiter: string;
   readonly lineEnd: string;
   readonly null: string;

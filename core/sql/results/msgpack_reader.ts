@@ -4,7 +4,7 @@ const SHORT_TEXT_BYTES_MAX = 24;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The kind of a scalar value. Callers know from context where arrays and maps occur. */
-export type MsgpackKind = "null" | "integer" | "float" | "text" | "blob";
+type MsgpackKind = "null" | "integer" | "float" | "text" | "blob";
 
 /**
  * Reads responses written by `msgpack_encoder.ts` (https://github.com/msgpack/msgpack/blob/master/spec.md),

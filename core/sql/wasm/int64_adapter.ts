@@ -25,7 +25,7 @@ import {
  */
 export type Signature = string;
 
-export interface AdaptedFunctions {
+interface AdaptedFunctions {
   /** C functions that JavaScript calls. */
   readonly calls: Readonly<Record<string, Signature>>;
   /** JavaScript functions that C calls. Their results must be 32 bits wide. */

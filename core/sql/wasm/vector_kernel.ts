@@ -9,7 +9,7 @@ import type { VectorMetric } from "../vectors/vector_values.ts";
 import { body, type Bytes, FUNCTION_KIND, HEADER, I32, Section, section, text, type } from "./wasm_binary.ts";
 
 /** Each function takes the addresses of two vectors and their common size, which must be a multiple of 4. */
-export type VectorKernel = Readonly<Record<VectorMetric, (a: number, b: number, bytes: number) => number>>;
+type VectorKernel = Readonly<Record<VectorMetric, (a: number, b: number, bytes: number) => number>>;
 
 const [F32, V128] = [0x7d, 0x7b];
 const MEMORY_KIND = 0x02;

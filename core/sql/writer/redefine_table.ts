@@ -17,7 +17,7 @@ import { ForeignKeyCheck } from "./foreign_key_check.ts";
 import { changeSchemaText } from "./schema_text.ts";
 import { quoted, type StoredColumn, type StoredTable, storedTable } from "./stored_table.ts";
 
-export interface TableChange {
+interface TableChange {
   readonly table: string;
   /** The part of CREATE TABLE after the table name. */
   readonly definition: string;

@@ -6,7 +6,7 @@ import type { PageSource } from "../page_source.ts";
 import { TemporaryFile, TemporarySpace } from "../temporary_file.ts";
 import { type PageImage, WalMemory } from "./wal_memory.ts";
 
-export interface WriterFilesOptions {
+interface WriterFilesOptions {
   readonly source: PageSource;
   /** The page size for a new database. An existing database uses the source's page size. */
   readonly pageSize: number;

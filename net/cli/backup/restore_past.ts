@@ -24,7 +24,7 @@ export const PAST = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-export interface PastOptions {
+interface PastOptions {
   readonly database: string;
   readonly from: string | undefined;
   readonly asOf: AsOf;

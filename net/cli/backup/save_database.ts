@@ -21,7 +21,7 @@ export function targetName(path: string): string {
   return isStandardOutput(path) ? "standard output" : path;
 }
 
-export interface SaveOptions extends BackupOptions {
+interface SaveOptions extends BackupOptions {
   /** Whether to overwrite an existing file. */
   readonly replace: boolean;
 }

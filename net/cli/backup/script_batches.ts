@@ -7,7 +7,7 @@ import { requestBytesOf } from "../scripts/divide_statement.ts";
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 /** One statement of a script, or a part of it. */
-export interface ScriptPart {
+interface ScriptPart {
   readonly statement: SqlStatement;
   readonly line: number;
   /** Whether this is the last part of its statement. */

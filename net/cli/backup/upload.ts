@@ -21,7 +21,7 @@ interface LookOptions {
   readonly signal: AbortSignal;
 }
 
-export interface Content {
+interface Content {
   /** The size of the database, or undefined if it has no tables. */
   readonly bytes: number | undefined;
   /** The log index at which the database was inspected, or 0 if it does not exist. */
@@ -91,7 +91,7 @@ function checkHeader({ name, header }: Source, bytes: number): void {
   }
 }
 
-export interface UploadOptions {
+interface UploadOptions {
   readonly timeoutMs: number;
   /**
    * The upload fails if the database changed after this log index. If this field is undefined, the upload

@@ -14,7 +14,7 @@ const CLOCK_SKEW_MS = DAY_MS;
  */
 const OWN_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
-export interface SignedCertificate {
+interface SignedCertificate {
   readonly certificate: string;
   readonly key: string;
 }

@@ -23,7 +23,7 @@ export function databaseArgument(args: Arguments): string | undefined {
 }
 
 /** The options that affect how positional arguments are read. */
-export interface ArgumentSettings {
+interface ArgumentSettings {
   /** Whether a flag, a variable or the config file sets the URL. */
   readonly hasUrl: boolean;
   readonly databaseFlag: string | undefined;

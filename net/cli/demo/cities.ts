@@ -10,7 +10,7 @@ import { PbfReader } from "pbf";
 // package, including that file.
 void cities;
 
-export interface City {
+interface City {
   id: number;
   name: string;
   country: string;
@@ -54,7 +54,7 @@ function citiesFile(): Uint8Array {
  * Decodes about 138,000 rows. Coordinates are stored as deltas from the previous row, in units of 1e-5
  * degrees.
  */
-export function readCities(): City[] {
+function readCities(): City[] {
   const reader = new PbfReader(citiesFile());
   const cities: City[] = [];
   let longitude = 0;

@@ -1,7 +1,7 @@
 import { connect } from "../../client/mod.ts";
 import { type DevelopmentCluster, sleep } from "../cluster/development_cluster.ts";
 
-export interface LeaderLoss {
+interface LeaderLoss {
   readonly name: string;
   readonly nextLeader: string;
   /** The time between killing the leader and the commit of the next write. */

@@ -16,7 +16,7 @@ import { describeError } from "../terminal/describe_error.ts";
 import type { Output } from "../terminal/output.ts";
 import type { ProjectFiles } from "./dev.ts";
 
-export interface ProjectDeps {
+interface ProjectDeps {
   readonly db: Database;
   readonly connection: ConnectionOptions;
   readonly output: Output;

@@ -15,7 +15,7 @@ export const OLD_CLUSTER_OPTIONS = [
   { kind: "integer", name: "wire-port", value: "PORT", min: 1, max: 65_535, ...HIDDEN },
 ] as const satisfies readonly OptionSpec[];
 
-export interface PresentOptions {
+interface PresentOptions {
   readonly options: ReadonlyMap<string, ResolvedOption>;
   readonly warnings: readonly StartWarning[];
 }

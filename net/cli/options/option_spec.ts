@@ -96,7 +96,7 @@ export interface OptionSources {
 }
 
 /** The source of a value, from highest to lowest precedence. */
-export type OptionSource = "flag" | "environment" | "file" | "default";
+type OptionSource = "flag" | "environment" | "file" | "default";
 
 export interface ResolvedOption {
   readonly value: OptionValue;

@@ -10,7 +10,7 @@ import { bundleProgram } from "./bundle_program.ts";
 import { selfExtracting } from "./self_extracting.ts";
 import { denoBinary, esbuildBinary, ownTarget } from "./targets.ts";
 
-export interface BuildOptions {
+interface BuildOptions {
   readonly entryPath: string;
   readonly outputPath: string;
   /** The platform, such as `linux-x64`. */

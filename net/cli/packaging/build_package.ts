@@ -49,7 +49,7 @@ const TSC_OPTIONS =
   "--module esnext --moduleResolution bundler --lib es2023,dom,dom.iterable,dom.asynciterable";
 
 /** Builds the package and returns its path. */
-export async function buildPackage(outputDirectory: string): Promise<string> {
+async function buildPackage(outputDirectory: string): Promise<string> {
   return await withBuiltFiles(async (directory) => {
     const version = await programVersion(import.meta.url);
     const text = `${JSON.stringify({ ...manifest, version }, null, 2)}\n`;

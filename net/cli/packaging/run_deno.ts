@@ -1,4 +1,4 @@
-export interface DenoResult {
+interface DenoResult {
   readonly success: boolean;
   /** Standard output followed by standard error, without colors. */
   readonly output: string;

@@ -8,7 +8,7 @@ export interface NamedFile {
   readonly bytes: Uint8Array;
 }
 
-export interface ExecutableParts {
+interface ExecutableParts {
   /** The platform that the binary was built for. The stub does not run on any other platform. */
   readonly target: string;
   /** The Deno binary, unchanged. */

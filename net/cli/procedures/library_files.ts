@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { onDisk } from "../../../core/host/compiled.ts";
 
-export interface LibraryFiles {
+interface LibraryFiles {
   /** The exports of `walraft/procedures`, and the code that communicates with the node. */
   readonly library: string;
   /** The code that reports a module's migrations and timers to the node. */

@@ -1,13 +1,13 @@
 /** Runs Deno subcommands. A compiled binary has none, so it uses the `deno` on the PATH. */
 import { IS_COMPILED } from "../../../core/host/compiled.ts";
 
-export interface DenoResponse {
+interface DenoResponse {
   readonly success: boolean;
   readonly output: string;
   readonly error: string;
 }
 
-export interface DenoOptions {
+interface DenoOptions {
   readonly cwd?: string;
   /**
    * Deno's cache directory. By default, this program's cache directory is used. An empty string selects the

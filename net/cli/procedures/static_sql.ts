@@ -11,7 +11,7 @@ export interface StaticStatement {
   readonly parts: readonly string[];
 }
 
-export interface ModuleSql {
+interface ModuleSql {
   readonly statements: readonly StaticStatement[];
   /** Whether a procedure creates or alters tables, so that its statements may refer to later objects. */
   readonly changesSchema: boolean;

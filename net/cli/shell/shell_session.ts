@@ -13,7 +13,7 @@ import type { StatementOutcome, StatementRunner } from "./statement_runner.ts";
 import { formatRows, type OutputMode, type ResultStyle } from "./result_format.ts";
 import { ResultTarget } from "./result_target.ts";
 
-export type SessionState = "running" | "failed" | "quit";
+type SessionState = "running" | "failed" | "quit";
 
 /** The maximum length of an input line. A file with a longer line is probably not a script. */
 const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;

@@ -15,7 +15,7 @@ import { alignTable, visible } from "../../common/table_format.ts";
 import { askQuestions } from "./ask_questions.ts";
 import { createUnlinkedFile } from "./spool.ts";
 
-export interface TableLoad {
+interface TableLoad {
   /** The target table. Defaults to the file name. */
   readonly table: string | undefined;
   readonly read: ReadOptions;
@@ -59,7 +59,7 @@ export function isTableFile(name: string, header: Uint8Array): boolean {
 }
 
 /** Derives a table name from the file name, such as `people` from `people.csv.gz`. Throws for a pipe. */
-export function tableNameOf(source: Source): string {
+function tableNameOf(source: Source): string {
   const name = source.path?.split("/").pop()?.replace(/\.gz$/i, "").replace(/\.[A-Za-z0-9]{1,6}$/, "") ?? "";
   const table = name.replace(/[^\p{L}\p{M}\p{N}_]+/gu, "_").replace(/^_+|_+$/g, "");
   if (table === "") throw new Error(`Cannot load ${source.name}: specify the table with --table NAME`);

@@ -16,7 +16,7 @@ import {
 import { TargetCells } from "./target_cells.ts";
 import { convertsNothing, findColumn, requiresNumbers } from "./target_table.ts";
 
-export interface ColumnsResult {
+interface ColumnsResult {
   readonly columns: readonly ColumnPlan[];
   readonly questions: readonly Question[];
   readonly notes: readonly string[];

@@ -119,13 +119,13 @@ export interface Decision {
   readonly dates: "dmy" | "mdy";
 }
 
-export interface Decisions {
+interface Decisions {
   readonly columns: readonly Decision[];
   readonly questions: readonly Question[];
   readonly notes: readonly string[];
 }
 
-export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
+interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
   readonly delimiter: string;
   /** For each column, the type that the user or the table requires. */
   readonly given: readonly (ColumnType | undefined)[];

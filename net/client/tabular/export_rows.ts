@@ -26,7 +26,7 @@ export interface ExportOptions extends WriterOptions {
   readonly onRows?: (rows: number) => void;
 }
 
-export interface ExportResult {
+interface ExportResult {
   readonly rows: number;
   /** Notes about values that the format does not preserve. */
   readonly notes: readonly string[];

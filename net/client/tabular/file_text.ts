@@ -5,7 +5,7 @@ import { toHex } from "../../common/value_text.ts";
 /** The sample size used to detect the encoding, delimiter and header. */
 export const SAMPLE_BYTES = 256 * 1024;
 
-export interface FileEncoding {
+interface FileEncoding {
   /** A `TextDecoder` label. */
   readonly encoding: string;
   readonly isCompressed: boolean;

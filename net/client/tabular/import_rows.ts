@@ -33,7 +33,7 @@ const SLICE_STATEMENTS = 16;
 /** The maximum duration that nodes allow for a transaction. */
 const COPY_MS_MAX = 600_000;
 
-export interface ImportProgress {
+interface ImportProgress {
   readonly rows: number;
   /** The number of file bytes read so far. */
   readonly bytes: number;
@@ -62,7 +62,7 @@ export interface ImportResult {
 export type ImportDatabase = Pick<Database, "query" | "batch" | "transaction" | "lastIndex">;
 
 /** The database methods that are needed for an import into a database without tables. */
-export interface BatchTarget {
+interface BatchTarget {
   batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<BatchOutcome>;
   /**
    * Inserts rows into a table, given its quoted name and the rows' values in one list. Only a local database has

@@ -39,7 +39,7 @@ export const ENCODINGS: Question["choices"] = [
 /** Matches common labels for a totals row. */
 const TOTAL = /^\s*(?:(?:grand |sub)?total|sum|summe|gesamt|somme|suma|totale|итого)\b[\s:]*$/iu;
 
-export interface InspectCall {
+interface InspectCall {
   readonly signal?: AbortSignal;
   /** Receives the number of bytes read so far. */
   readonly onBytes?: (bytes: number) => void;

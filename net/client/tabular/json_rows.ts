@@ -27,7 +27,7 @@ function withoutStrings(json: string): string {
 }
 
 /** The nesting depth of rows: 0 for top-level objects, 1 inside an array, and 2 inside an array in an object. */
-export type RowDepth = 0 | 1 | 2;
+type RowDepth = 0 | 1 | 2;
 
 /** @param text the beginning of the file */
 export function rowDepthOf(text: string): RowDepth {

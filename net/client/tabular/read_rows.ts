@@ -11,7 +11,7 @@ import type { FileLayout, FileSource } from "./tabular_types.ts";
  */
 const CSV_PIECE_BYTES = 16 * 1024;
 
-export interface RowChunk extends Rows {
+interface RowChunk extends Rows {
   /** The number of file bytes read so far. */
   readonly bytes: number;
 }

@@ -5,7 +5,7 @@
 import { type CallOptions, type Database, isWalraftError, type SqlStatement, WalraftError } from "../mod.ts";
 
 /** The steps that copy staged rows into the table. */
-export interface CopySteps {
+interface CopySteps {
   readonly table: string;
   /** The quoted name of the staging table, which has a `line` column. */
   readonly staging: string;

@@ -24,7 +24,7 @@ export interface WriterOptions {
   readonly definition?: TargetTable | undefined;
 }
 
-export interface RowWriter {
+interface RowWriter {
   begin(): string;
   rows(rows: readonly SqlRowArray[]): string;
   end(): string;

@@ -4,7 +4,7 @@ import { TabularError, type TargetColumn, type TargetKind, type TargetTable } fr
 import { sqlLiteral } from "../../common/value_text.ts";
 
 /** Runs a query and returns its rows as arrays. */
-export type RunQuery = (
+type RunQuery = (
   sql: string,
   params: readonly string[],
 ) => Promise<{ readonly rows: readonly SqlRowArray[] }>;

@@ -1,5 +1,5 @@
 /** A line of a diff. `-` marks a removed line and `+` an added one. */
-export type MarkedLine = readonly [sign: " " | "-" | "+", line: string];
+type MarkedLine = readonly [sign: " " | "-" | "+", line: string];
 
 /**
  * Returns a line diff of the two statements in a `SchemaDiff`. Leading and trailing lines that are the same

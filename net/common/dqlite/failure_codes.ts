@@ -163,7 +163,7 @@ export function failureOf(error: unknown): Failure {
 }
 
 /** Like `failureOf`, for an error received from another thread or node. */
-export function failureOfRecord({ code, message, details }: ErrorRecord): Failure {
+function failureOfRecord({ code, message, details }: ErrorRecord): Failure {
   // Test `mayHaveCommitted` instead of listing error codes, so that future errors with an unknown outcome are
   // covered too.
   if (ERROR_CODES[code].mayHaveCommitted) return { code: FailureCode.commitUnknown, message };

@@ -43,7 +43,7 @@ export function writeResponse(writer: TupleWriter, response: Response): void {
 }
 
 /** Writes an untrusted string, replacing NUL characters, which the format cannot represent. */
-export function writeTextWithoutNul(writer: TupleWriter, text: string): void {
+function writeTextWithoutNul(writer: TupleWriter, text: string): void {
   writer.text(text.includes("\0") ? text.replaceAll("\0", "\ufffd") : text);
 }
 

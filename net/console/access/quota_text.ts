@@ -4,7 +4,7 @@ import { formatBytes, formatCount } from "../parts/format.ts";
 
 export type Limit = keyof Quota;
 
-export interface LimitText {
+interface LimitText {
   readonly name: string;
   /** The unit shown after the input field. */
   readonly unit: string;

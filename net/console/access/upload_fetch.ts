@@ -1,7 +1,7 @@
 import type { Fetch } from "../../client/calls/runtime.ts";
 
 /** @param share the fraction of the body sent so far, from 0 to 1 */
-export type OnProgress = (share: number) => void;
+type OnProgress = (share: number) => void;
 
 /**
  * Sends files with `XMLHttpRequest`, because `fetch` does not report upload progress. Other requests use

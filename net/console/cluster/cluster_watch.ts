@@ -37,7 +37,7 @@ export interface Watched {
   readonly samples: ReadonlyMap<number, readonly Sample[]>;
 }
 
-export interface ClusterWatchOptions {
+interface ClusterWatchOptions {
   /** The page's origin. */
   readonly origin: string;
   /** Requests one node's status without retrying. Rejects with `WalraftError`. */

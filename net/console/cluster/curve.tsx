@@ -6,7 +6,7 @@ import { MEMORY_MS } from "./traffic_series.ts";
 
 type Values = readonly (number | null)[];
 
-export interface CurveProps {
+interface CurveProps {
   /** Unix times in seconds. */
   readonly times: readonly number[];
   /** One or two series. The second is drawn in the warning color. */

@@ -2,7 +2,7 @@
 import { formatDuration, formatNumberOf } from "../parts/format.ts";
 import type { ClusterOverview, MemberOverview } from "./overview.ts";
 
-export interface ClusterEvent {
+interface ClusterEvent {
   readonly id: number;
   readonly at: Date;
   readonly mood: "good" | "warn" | "bad" | "plain";

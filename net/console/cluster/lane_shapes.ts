@@ -14,7 +14,7 @@ export interface LaneSize {
   readonly top: number;
 }
 
-export interface LaneShape {
+interface LaneShape {
   readonly state: Sample["state"];
   readonly x: number;
   readonly width: number;

@@ -13,9 +13,9 @@ export type Reply =
   | "hidden";
 
 /** Replies by node ID. */
-export type Replies = ReadonlyMap<number, Reply>;
+type Replies = ReadonlyMap<number, Reply>;
 
-export type MemberState =
+type MemberState =
   | "leads"
   | "follows"
   /** The node is a candidate in an election. */
@@ -52,7 +52,7 @@ export interface ClusterOverview {
 }
 
 /** A node's state in the previous polling round. */
-export type Known = Pick<MemberOverview, "state" | "index">;
+type Known = Pick<MemberOverview, "state" | "index">;
 
 /** A node is unresponsive after this long without contact. Heartbeats are sent ten times per second. */
 const UNRESPONSIVE_MS = 900;
@@ -143,7 +143,7 @@ function toMember(
   };
 }
 
-export interface Summary {
+interface Summary {
   readonly mood: "good" | "warn" | "bad";
   readonly title: string;
   /** The consequences for clients. */

@@ -1,5 +1,5 @@
 /** A pending or completed request. */
-export interface PollRequest<T> {
+interface PollRequest<T> {
   /** The response, or undefined while the request is pending. */
   response: T | undefined;
   /** Whether the caller has stopped waiting for the response. */

@@ -45,7 +45,7 @@ export function remember(memory: TrafficMemory, { members, stepMs }: Traffic): T
 }
 
 /** Series in uPlot's column format, with null for missing values. */
-export interface TrafficSeries {
+interface TrafficSeries {
   /** The end of each step, as a Unix time in seconds. */
   readonly times: readonly number[];
   readonly reads: CallCurves;

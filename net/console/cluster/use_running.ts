@@ -16,7 +16,7 @@ export interface Running {
   readonly entry: ActivityEntry;
 }
 
-export interface RunningResponse {
+interface RunningResponse {
   /** Undefined until the first response arrives. */
   readonly running: readonly Running[] | undefined;
   readonly silentMembers: readonly number[];

@@ -18,7 +18,7 @@ export interface FailedJob {
   readonly error: string | null;
 }
 
-export interface WaitingJob extends FailedJob {
+interface WaitingJob extends FailedJob {
   readonly due_ms: number;
 }
 

@@ -15,7 +15,7 @@ export interface ProcedureInfo {
   readonly timer: TimerInfo | undefined;
 }
 
-export interface TimerInfo {
+interface TimerInfo {
   /** An interval in milliseconds, or a cron expression with its time zone. */
   readonly schedule: number | string;
   readonly next: Date;

@@ -5,7 +5,7 @@ import { type AsOf, type Database, isWalraftError } from "../../client/mod.ts";
 import { pack, unpack } from "../../common/packed_json.ts";
 import { describeChanges, readInput, showValue } from "./call_text.ts";
 
-export interface ProcedureCall {
+interface ProcedureCall {
   readonly database: Database;
   readonly asOf: AsOf | undefined;
   readonly module: string;

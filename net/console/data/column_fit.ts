@@ -5,7 +5,7 @@ import { jsonError } from "./editors/json_text.ts";
 import { parseNumber } from "./row_filter.ts";
 import { affinityOf } from "./table_schema.ts";
 
-export interface Mismatch {
+interface Mismatch {
   /** What the column expects, such as `an integer`. */
   readonly expected: string;
   /** How SQLite would store the input, such as `text`. */

@@ -4,7 +4,7 @@ import type { ReadRows } from "./table_reader.ts";
 
 type Rows = readonly (readonly SqlValue[])[];
 
-export interface LiveReadsDeps<T> {
+interface LiveReadsDeps<T> {
   readonly load: (read: ReadRows) => Promise<T>;
   /** Runs a query once. */
   readonly read: ReadRows;

@@ -40,7 +40,7 @@ export function toParameter(cell: Cell): SqlParameter {
   return cell instanceof CutValue ? cell.mark : cell;
 }
 
-export interface CellUpdate {
+interface CellUpdate {
   readonly column: string;
   /** The full previous value. It is set only if the displayed row holds a truncated version of the value. */
   readonly before: SqlValue | undefined;

@@ -7,7 +7,7 @@ import type { Table, TableColumn } from "./table_schema.ts";
 
 const EXACT = { rows: "arrays", integers: "bigint" } as const;
 
-export interface CellChange {
+interface CellChange {
   readonly database: Database;
   readonly table: Table;
   readonly row: Row;

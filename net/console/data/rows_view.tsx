@@ -12,7 +12,7 @@ import type { Table } from "./table_schema.ts";
 import type { TableViewProps } from "./table_view.tsx";
 import { PAGE_ROWS, useRows } from "./use_rows.ts";
 
-export interface RowsViewProps extends TableViewProps {
+interface RowsViewProps extends TableViewProps {
   /** Why the rows cannot be edited, or undefined if they are editable. */
   readonly readOnlyReason: string | undefined;
 }

@@ -2,7 +2,7 @@
 import type { SqlValue } from "../../client/mod.ts";
 import { groupBy, type ReadRows } from "./table_reader.ts";
 
-export interface TableIndex {
+interface TableIndex {
   readonly name: string;
   readonly isUnique: boolean;
   readonly isPartial: boolean;

@@ -4,7 +4,7 @@ import { type Loaded, useLoaded } from "../parts/use_loaded.ts";
 import { LiveReads } from "./live_reads.ts";
 import { readerOf, type ReadRows } from "./table_reader.ts";
 
-export interface LiveLoaded<T> extends Loaded<T> {
+interface LiveLoaded<T> extends Loaded<T> {
   /** The value before any live update. */
   readonly initial: T | undefined;
   /** Why the value is no longer updated, if a subscription failed. */

@@ -1,7 +1,7 @@
 /** Searches databases by name. */
 import type { DatabaseInfo } from "../../client/mod.ts";
 
-export interface Found {
+interface Found {
   readonly shown: readonly DatabaseInfo[];
   /** The number of matches that are not shown. */
   readonly more: number;

@@ -17,7 +17,7 @@ export class CutValue {
 /** INTEGER values are bigints and REAL values are numbers, so that `3` and `3.0` can be displayed differently. */
 export type Cell = SqlValue | CutValue;
 
-export interface CellText {
+interface CellText {
   readonly text: string;
   readonly kind: "null" | "number" | "text" | "blob";
 }

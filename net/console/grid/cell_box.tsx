@@ -26,7 +26,7 @@ export interface CellEditor {
   readonly toStored: (text: string) => string;
 }
 
-export interface CellBoxProps {
+interface CellBoxProps {
   /** The cell that the box belongs to. */
   readonly anchor: Element;
   readonly name: string;

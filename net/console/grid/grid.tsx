@@ -12,7 +12,7 @@ export interface GridColumn {
   readonly sorted?: "ascending" | "descending" | undefined;
 }
 
-export interface GridProps {
+interface GridProps {
   readonly label: string;
   readonly columns: readonly GridColumn[];
   readonly rows: readonly (readonly Cell[])[];

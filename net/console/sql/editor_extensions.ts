@@ -26,7 +26,7 @@ import { SQLITE_DIALECT } from "./sqlite_dialect.ts";
 /** Column names by table or view name. */
 export type SqlNames = Readonly<Record<string, readonly string[]>>;
 
-export interface EditorCalls {
+interface EditorCalls {
   readonly onChange: (text: string) => void;
   readonly onRun: (what: "current" | "all") => void;
 }

@@ -32,7 +32,7 @@ export class ScriptError extends Error {
   }
 }
 
-export interface ScriptOptions {
+interface ScriptOptions {
   readonly database: Database;
   readonly asOf: AsOf | undefined;
   readonly signal: AbortSignal;

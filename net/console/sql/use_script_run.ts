@@ -8,7 +8,7 @@ import { runScript, ScriptError, type StatementOutcome } from "./run_script.ts";
 import type { ScriptStatement } from "./script.ts";
 import type { TextMark } from "./sql_editor.tsx";
 
-export interface ScriptRun {
+interface ScriptRun {
   readonly id: number;
   readonly outcomes: readonly StatementOutcome[];
   /** The number of outcomes omitted because they exceed `OUTCOMES_MAX`. */

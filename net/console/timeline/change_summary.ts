@@ -100,7 +100,7 @@ const FOUND_MAX = 20;
 /** A pass stops after this many failures, because the node or the archive probably has a problem. */
 const FAILURES_MAX = 3;
 
-export interface SummaryPass {
+interface SummaryPass {
   readonly entries: readonly TimelineEntry[];
   readonly known: Summaries;
   readonly databaseBytes: number;

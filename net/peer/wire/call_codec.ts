@@ -11,7 +11,7 @@ import { ControlReader, encodeControl } from "./control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, FRAME_REST_BYTES_MIN, FrameKind } from "./frame.ts";
 import { WireError } from "./wire_error.ts";
 
-export const METHOD_LENGTH_MAX = 64;
+const METHOD_LENGTH_MAX = 64;
 /** Longer failure messages are truncated. Messages can be long because SQLite errors may quote the statement. */
 const FAILURE_MESSAGE_LENGTH_MAX = 16 * 1024;
 const DETAIL_LENGTH_MAX = 1024;

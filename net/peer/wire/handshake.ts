@@ -84,7 +84,7 @@ export class HandshakeRejected extends Error {
   }
 }
 
-export interface HandshakeStep {
+interface HandshakeStep {
   readonly send?: EncodedFrame;
   /**
    * The result of the handshake. If it is present, this side's handshake is complete as soon as `send` has

@@ -8,10 +8,10 @@ import { WireError } from "./wire_error.ts";
  * `raft` carries one-way messages, `call` carries requests and responses, and `join` carries calls from
  * non-members.
  */
-export const CHANNELS = ["raft", "call", "join"] as const;
+const CHANNELS = ["raft", "call", "join"] as const;
 export type Channel = (typeof CHANNELS)[number];
 
-export const NONCE_BYTES = 32;
+const NONCE_BYTES = 32;
 /** The size of an HMAC-SHA256. */
 export const PROOF_BYTES = 32;
 const CLUSTER_ID_LENGTH_MAX = 64;
@@ -46,17 +46,17 @@ export interface Challenge {
 }
 
 /** The dialer's proof, which is empty if there is no secret. */
-export interface Proof {
+interface Proof {
   readonly proof: Uint8Array;
 }
 
-export interface Accept {
+interface Accept {
   readonly clusterId: string;
   readonly nodeId: number;
   readonly proof: Uint8Array;
 }
 
-export const REJECTION_CODES = {
+const REJECTION_CODES = {
   version: "The two nodes have no protocol version in common.",
   secret: "Only one side has a cluster secret, the secrets differ, or a certificate was rejected.",
   cluster: "The two nodes belong to different clusters.",

@@ -3,7 +3,7 @@ import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
 import { FRAME_HEAD_BYTES, writeHead } from "../../common/dqlite/frame.ts";
 import { ResponseType } from "../../common/dqlite/response.ts";
 
-export interface FileSize {
+interface FileSize {
   readonly name: string;
   /** Must be a multiple of 8, because the protocol does not pad file contents. */
   readonly bytes: number;

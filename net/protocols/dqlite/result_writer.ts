@@ -19,7 +19,7 @@ import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
  * The target size of each Rows message in a result. dqlite uses 4 KiB, but clients accept any size, and a
  * larger size needs fewer messages.
  */
-export const ROWS_PART_BYTES = 64 * 1024;
+const ROWS_PART_BYTES = 64 * 1024;
 
 const UTF8 = new TextDecoder();
 

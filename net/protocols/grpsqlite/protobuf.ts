@@ -15,7 +15,7 @@ interface Scalars {
  * Describes a message by mapping each field name to its number and type. A type of `Fields` denotes a nested
  * message, and `[Fields]` denotes a repeated message.
  */
-export interface Fields {
+interface Fields {
   readonly [name: string]: readonly [number, keyof Scalars | Fields | readonly [Fields]];
 }
 

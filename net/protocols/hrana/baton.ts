@@ -2,7 +2,7 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import type { NodeId } from "../../../core/base/ids.ts";
 
 /** A single-use token that a client presents to continue a stream. Each response carries the next baton. */
-export interface Baton {
+interface Baton {
   /** The node that holds the stream. */
   readonly member: NodeId;
   readonly stream: number;

@@ -72,7 +72,7 @@ export function withPrimaryCode(error: NodeError): HranaFailure {
 }
 
 /** Converts an error, using SQLite's code name if there is one and the uppercased HTTP API code otherwise. */
-export function hranaErrorOf(record: ErrorRecord): HranaError {
+function hranaErrorOf(record: ErrorRecord): HranaError {
   const { code, message, details } = record;
   const { sqlite_code: sqliteCode = 0 } = details;
   const name = SQLITE_NAMES[sqliteCode] ?? SQLITE_NAMES[sqliteCode & 0xff];

@@ -56,7 +56,7 @@ interface TextOrId {
   readonly sql_id?: number | undefined;
 }
 
-export function sqlOf(request: StreamRequest): readonly TextOrId[] {
+function sqlOf(request: StreamRequest): readonly TextOrId[] {
   switch (request.type) {
     case "execute":
       return [request.stmt];

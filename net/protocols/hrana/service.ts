@@ -36,7 +36,7 @@ export type HranaMessage =
   );
 
 /** The name under which Hrana is registered, both as a forwarding protocol and as a result format. */
-export const HRANA = "hrana";
+const HRANA = "hrana";
 /** A WebSocket's stream, which runs either locally or on the leader. */
 export type SocketStream = Stream | ForwardedStream;
 const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, removeEventListener: () => {} };

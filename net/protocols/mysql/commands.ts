@@ -18,7 +18,7 @@ import { PreparedStatement } from "./sql/prepared_statement.ts";
 /** The default value (NULL) that follows each column in a COM_FIELD_LIST response. */
 const NO_DEFAULT = new Uint8Array([NULL_VALUE]);
 
-export interface CommandsDeps extends ClientSessionDeps {
+interface CommandsDeps extends ClientSessionDeps {
   readonly login: Login;
 }
 

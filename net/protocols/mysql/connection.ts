@@ -27,7 +27,7 @@ import { HEAD_BYTES } from "./packets/packet_writer.ts";
 import { Capability, Command, Status } from "./packets/protocol.ts";
 import { Reply } from "./packets/reply.ts";
 
-export interface MysqlConnectionDeps extends ServedMessagesDeps {
+interface MysqlConnectionDeps extends ServedMessagesDeps {
   readonly connectionId: number;
   readonly access: Access;
   readonly createDatabases: boolean;

@@ -10,7 +10,7 @@ export const LARGE_BATCH_BYTES = 256 * 1024;
 /** The number of statements between clock checks. */
 const STATEMENTS_EACH = 64;
 
-export interface Turns {
+interface Turns {
   nowMs(): number;
   /** Yields to the event loop. */
   pause(): Promise<void>;

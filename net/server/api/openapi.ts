@@ -8,7 +8,7 @@ import type { Need, Route } from "./route.ts";
 import { ROUTES } from "./routes.ts";
 import { Parameters, QUERY_SCHEMAS, REQUEST_SCHEMAS, StatementOrText } from "./schemas.ts";
 
-export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
+type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
 const JSON_TYPE = "application/json";
 const MSGPACK_TYPE = "application/msgpack";

@@ -38,7 +38,7 @@ export const QueryAnswer = z.strictObject({
 });
 
 /** The result of one statement. Columns, types and rows are present if it returned rows, as with RETURNING. */
-export const StatementResult = z.strictObject({
+const StatementResult = z.strictObject({
   changes: Count,
   last_insert_rowid: Value,
   columns: Columns.optional(),
@@ -76,7 +76,7 @@ export const ExecuteAnswer = StatementResult.extend(WRITE_FACTS);
  * The result of a procedure call. A read-only call returns the same metadata as a query, and any other call
  * returns the same metadata as a write.
  */
-export const CallAnswer = z.strictObject({
+const CallAnswer = z.strictObject({
   result: z.unknown(),
   printed: z.string().describe("The output that the procedure printed").optional(),
   index: Index,
@@ -434,7 +434,7 @@ export const SetQuotaAnswer = z.strictObject({ index: Index });
  * If a setting is null, the default for all databases applies. If that default is not set either, the
  * built-in default applies.
  */
-export const Compatibility = z.strictObject({
+const Compatibility = z.strictObject({
   database: z.string(),
   mysql_dialect: z.string().nullable(),
   mysql_sql_mode: z.string().nullable(),
@@ -505,7 +505,7 @@ export const QueuedAnswer = z.strictObject({
  * The outcome of a write. A `committed` outcome includes the fields of the original response. A `failed`
  * outcome includes the error.
  */
-export const OutcomeAnswer = StatementResult.partial().extend({
+const OutcomeAnswer = StatementResult.partial().extend({
   results: z.array(StatementResult).optional(),
   outcome: z.enum(["committed", "failed", "waiting", "not_done"]),
   error: ErrorResponse.shape.error.optional(),

@@ -6,7 +6,7 @@ import { Deadline } from "../../common/tcp/deadline.ts";
  * The phase of a connection determines how a timeout is handled. In `head` and `body`, a timeout interrupts
  * the read, so that an error response can still be sent. In the other phases, a timeout closes the socket.
  */
-export type Phase = "idle" | "head" | "body" | "handling" | "writing" | "lingering";
+type Phase = "idle" | "head" | "body" | "handling" | "writing" | "lingering";
 
 /** Thrown when the client does not send its request in time. */
 export class ReadExpired extends Error {}

@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 
 /** The declared body length, or `chunked`. */
-export type BodyFraming = number | "chunked";
+type BodyFraming = number | "chunked";
 
 /** Some proxies still use HTTP/1.0, including Debian's nginx. */
 export type HttpVersion = "1.0" | "1.1";

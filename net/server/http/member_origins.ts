@@ -3,7 +3,7 @@ import { isLoopback } from "../../common/host_port.ts";
 
 export type Scheme = "http" | "https";
 
-export interface MemberOriginsOptions {
+interface MemberOriginsOptions {
   /** The `HOST:PORT` HTTP address of each node. */
   readonly addresses: readonly string[];
   /** The schemes that the nodes serve. */

@@ -55,7 +55,7 @@ export interface ResponseFacts {
 }
 
 /** A streamed response failed partway. The connection must be closed so that the client detects the failure. */
-export class StreamFailed extends Error {}
+class StreamFailed extends Error {}
 
 /** Sends a response. Rejects if the client disconnects, or with StreamFailed if the body's source fails. */
 export function writeResponse(

@@ -7,7 +7,7 @@ import type { Cluster } from "../../../core/service/cluster.ts";
 import type { Principal } from "../../common/principal.ts";
 
 /** A backup that can be downloaded without a token, because browsers do not send a token when following a link. */
-export interface Download {
+interface Download {
   /** The client that created the link. Its permissions are checked again when the link is used. */
   readonly principal: Principal;
   readonly database: string;

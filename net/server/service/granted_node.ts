@@ -23,7 +23,7 @@ import {
 import { keywordOf } from "../../common/sql_text.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
-export type CheckToken = () => void | Promise<void>;
+type CheckToken = () => void | Promise<void>;
 
 /**
  * The access that a method requires:

@@ -16,7 +16,7 @@ export interface JobSelection {
   readonly databases: readonly string[];
 }
 
-export interface ReadyListener {
+interface ReadyListener {
   /** Called after each poll that finds a due job. */
   onReady(): void;
   /** Called once if the set can no longer be maintained. */

@@ -47,7 +47,7 @@ export interface LockWait {
   readonly signal: CancelSignal;
 }
 
-export interface SessionOptions {
+interface SessionOptions {
   readonly format: ResultFormat;
   /** The budget for buffered responses. A query fails if its result does not fit. */
   readonly responses: PendingResponses;
@@ -61,7 +61,7 @@ export interface SessionOptions {
 }
 
 /** A statement's parameters and result columns, as reported by SQLite. */
-export interface StatementDescription {
+interface StatementDescription {
   readonly isReadOnly: boolean;
   readonly isExplain: boolean;
   /** The parameter names including their prefix, or null for `?`. */

@@ -26,7 +26,7 @@ export interface TokenRequest {
   readonly note: string;
 }
 
-export interface Token extends TokenRequest {
+interface Token extends TokenRequest {
   readonly id: string;
   readonly createdMs: Milliseconds;
 }

@@ -31,7 +31,7 @@ export interface ServingSettings
 }
 
 /** A request with its client's token. The main process authenticates and authorizes each one. */
-export interface Signed<Request> {
+interface Signed<Request> {
   readonly request: Request;
   readonly token: string | undefined;
 }

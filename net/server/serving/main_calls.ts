@@ -7,7 +7,7 @@ import type { Access } from "../service/access.ts";
 import type { PendingResponses } from "../service/pending_responses.ts";
 import { type MainCalls, withCommitAge } from "./calls.ts";
 
-export interface MainCallsDeps {
+interface MainCallsDeps {
   readonly node: NodeService;
   readonly access: Access;
   readonly app: HttpHandler;

@@ -16,7 +16,7 @@ import {
   type ServingSettings,
 } from "./calls.ts";
 
-export interface ServingAccessDeps extends Pick<ServingSettings, "clusterId" | "isOpen"> {
+interface ServingAccessDeps extends Pick<ServingSettings, "clusterId" | "isOpen"> {
   readonly main: () => Pick<Channel<ServingCalls, MainCalls>, "call">;
   readonly views: BorrowedViews;
   readonly readNotice: () => Notice;

@@ -16,7 +16,7 @@ import { copySettings } from "./archived_settings.ts";
 import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
 import { beginRestore, endRestore } from "./unfinished_restore.ts";
 
-export interface RestoreAllOptions extends RestoreOptions {
+interface RestoreAllOptions extends RestoreOptions {
   readonly asOf: { readonly wallMs: number } | undefined;
   /** The databases to leave out. */
   readonly skip: readonly string[];

@@ -24,7 +24,7 @@ export interface RestoreOptions {
 /** Thrown if the database already exists and `--replace` was not given. */
 export class DatabaseExists extends Error {}
 
-export interface RestoredState {
+interface RestoredState {
   /** A description of the result for the user. */
   readonly summary: string;
   /**
@@ -34,7 +34,7 @@ export interface RestoredState {
   readonly loss: string | undefined;
 }
 
-export interface OneDatabase {
+interface OneDatabase {
   /**
    * The database's directory in the archive. It may differ from `name`, which is the database's name in the
    * cluster.

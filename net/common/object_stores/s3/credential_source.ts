@@ -29,7 +29,7 @@ export interface Role {
 /** Returns a setting by name, or undefined if the setting is missing or empty. */
 type Lookup = (name: string) => string | undefined;
 
-export interface CredentialSettings {
+interface CredentialSettings {
   readonly variable: Lookup;
   /** Returns undefined if the file is missing or unreadable. */
   readonly readFile: (path: string) => string | undefined;

@@ -11,7 +11,7 @@ const PAUSE_MS_MAX = 15 * 60_000;
 /** The status that acknowledges a part of a resumable upload. */
 const INCOMPLETE = 308;
 
-export interface GoogleWrite {
+interface GoogleWrite {
   /** The action for error messages, such as `write shop/0000/….ltx to s3://bucket`. */
   readonly what: string;
   /** The object's contents. Every part but the last must be a multiple of 256 KiB. */

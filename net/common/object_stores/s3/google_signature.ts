@@ -6,7 +6,7 @@ import { createHash, createHmac } from "node:crypto";
 
 const ALGORITHM = "GOOG4-HMAC-SHA256";
 
-export interface UnsignedRequest {
+interface UnsignedRequest {
   readonly method: string;
   readonly url: string;
   /** Header names must be lowercase. */

@@ -33,7 +33,7 @@ export function readList(text: string): ListPage {
 }
 
 /** A multipart upload that has been neither completed nor aborted. */
-export interface OpenUpload {
+interface OpenUpload {
   readonly key: string;
   readonly uploadId: string;
   readonly begunMs: number;

@@ -8,7 +8,7 @@ const SEARCHED_MAX = 100_000;
 const LABEL_LENGTH = 60;
 const LABEL_NAME = /name|title|label|email/i;
 
-export interface Reference {
+interface Reference {
   readonly value: SqlValue;
   /** A text column of the referenced row, or "". */
   readonly label: string;

@@ -41,7 +41,7 @@ export function lenient(count: Written["count"], run: AddedFunction["run"]): Add
   };
 }
 
-export function wrongCount(): MysqlFailure {
+function wrongCount(): MysqlFailure {
   return new MysqlFailure(1582, "42000", "Incorrect parameter count in the call to a native function");
 }
 

@@ -310,7 +310,7 @@ const ZONES_MAX = 1_000;
 const zones = new RecentMap<string, Intl.DateTimeFormat>(ZONES_MAX);
 
 /** Returns the zone's UTC offset in seconds at `instant`, or undefined for an unknown zone. */
-export function offsetOf(zone: string, instant: number): number | undefined {
+function offsetOf(zone: string, instant: number): number | undefined {
   if (/^(?:SYSTEM|UTC|GMT)$/i.test(zone)) return 0;
   const [, sign, hours, minutes] = OFFSET.exec(zone) ?? [];
   if (hours !== undefined) return (sign === "-" ? -1 : 1) * (Number(hours) * 3_600 + Number(minutes) * 60);

@@ -2,7 +2,7 @@ import type { SqlValue } from "../../../../core/sql/values.ts";
 import { bitsOf, type Functions, numberOf, strict, textOf, unsigned, wholeOf } from "./arguments.ts";
 
 /** Parses a group's values from the output of `json_group_array`. */
-export function gathered(value: SqlValue): readonly (string | number | null)[] {
+function gathered(value: SqlValue): readonly (string | number | null)[] {
   return JSON.parse(textOf(value)) as readonly (string | number | null)[];
 }
 

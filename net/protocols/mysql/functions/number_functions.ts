@@ -182,7 +182,7 @@ function plainDigits(number: Decimal, places?: number): string {
   return number.clampedTo(-Number.MAX_VALUE, Number.MAX_VALUE).toFixed(places);
 }
 
-export function roundedDigits(value: Given, places: number, isRounded: boolean): string {
+function roundedDigits(value: Given, places: number, isRounded: boolean): string {
   return plainDigits(rounded(value, places, isRounded ? "round" : "truncate"), places);
 }
 

@@ -5,9 +5,9 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { MysqlFailure } from "../failure.ts";
 
-export type Test = (codePoint: number) => boolean;
+type Test = (codePoint: number) => boolean;
 
-export type Step =
+type Step =
   | { readonly kind: "test"; readonly test: Test }
   /** Continues matching at both targets. A match found through `first` takes priority. */
   | { readonly kind: "split"; first: number; second: number }
@@ -362,6 +362,6 @@ class Compiler {
   }
 }
 
-export function upper(codePoint: number): number {
+function upper(codePoint: number): number {
   return String.fromCodePoint(codePoint).toUpperCase().codePointAt(0)!;
 }

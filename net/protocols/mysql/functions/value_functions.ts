@@ -13,7 +13,7 @@ const TYPES_MAX = 200;
 const types = new RecentMap<string, MysqlType>(TYPES_MAX);
 
 /** Parses a type argument that `typeArgument` in `sql/expressions/conversions.ts` wrote. */
-export function typeOfArgument(argument: SqlValue | undefined): MysqlType {
+function typeOfArgument(argument: SqlValue | undefined): MysqlType {
   const text = textOf(argument);
   let type = types.get(text);
   if (type === undefined) {

@@ -13,7 +13,7 @@ const TEXT_LENGTH_MAX = 1_000;
 /** An application has few distinct point reads. The limit bounds a connection's memory. */
 const KEPT_MAX = 64;
 
-export interface PointRead {
+interface PointRead {
   readonly statement: ClientStatement;
   readonly values: readonly SqlParameter[];
 }

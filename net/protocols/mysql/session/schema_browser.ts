@@ -16,7 +16,7 @@ import type { Translated } from "../sql/translate.ts";
 
 type Query = Pick<Translated, "text" | "database"> & { readonly parameters: readonly SqlParameter[] };
 
-export interface SchemaBrowserOptions {
+interface SchemaBrowserOptions {
   readonly node: Sql & Databases;
   readonly accounts: Accounts;
   readonly connectionId: number;

@@ -7,7 +7,7 @@ import { isSystemSchema } from "../sql/server_tables.ts";
 import type { DatabaseLock } from "./database_lock.ts";
 
 /** A locked database, and the session through which the client's statements reach it. */
-export interface Locked {
+interface Locked {
   readonly lock: DatabaseLock;
   readonly session: Session;
 }

@@ -314,7 +314,7 @@ export function databaseTablesIn(text: string): readonly string[] {
 }
 
 /** The data, other than SQLite's schema, from which the tables are built. */
-export interface SchemaFacts {
+interface SchemaFacts {
   /** The database name to report. */
   readonly database: string;
   /** Whether the database has a `sqlite_sequence` table. */

@@ -10,7 +10,7 @@ import { MysqlFailure, syntaxFailure } from "../failure.ts";
  * `sqlite`, text that is already translated. A `group` is a pair of parentheses with its contents (see
  * `grammar/statement.ts`).
  */
-export type TokenKind =
+type TokenKind =
   | "word"
   | "name"
   | "string"

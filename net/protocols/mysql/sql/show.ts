@@ -6,7 +6,7 @@ import { ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 import { SERVER_FORMS } from "./show_server.ts";
 import { positionOf } from "./top_level.ts";
 
-export interface Shown {
+interface Shown {
   /** A query for `withSchema`. */
   readonly text: string;
   /** The database to query, or undefined for the client's current database. */

@@ -71,7 +71,7 @@ const STATES: Readonly<Record<number, string>> = {
   3156: "22018",
 };
 /** MySQL also keeps only this many warnings by default. */
-export const WARNINGS_MAX = 1_024;
+const WARNINGS_MAX = 1_024;
 const BYTES = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export function warn(warnings: Warning[] | undefined, code: number, message: string): void {

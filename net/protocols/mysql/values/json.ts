@@ -8,12 +8,12 @@ import { type Given, textOf } from "../functions/arguments.ts";
 import { decimalOf, doubleText } from "./decimals.ts";
 
 /** A number other than a small integer. It keeps its printed form, so `1.0` stays a double and `1.50` a decimal. */
-export class JsonNumber {
+class JsonNumber {
   constructor(readonly text: string) {}
 }
 
 export type Json = null | boolean | number | JsonNumber | string | readonly Json[] | JsonObject;
-export type JsonObject = { readonly [key: string]: Json };
+type JsonObject = { readonly [key: string]: Json };
 
 /** MySQL's limit on nested arrays and objects. It also bounds the recursion in this file. */
 const DEPTH_MAX = 100;

@@ -14,7 +14,7 @@ export type Step =
   | { readonly kind: "index" | "range"; readonly from: Position; readonly to: Position }
   | { readonly kind: "members" | "items" | "descendants" };
 
-export interface Found {
+interface Found {
   readonly value: Json;
   readonly path: string;
 }

@@ -25,7 +25,7 @@ export interface IntegerType {
   readonly isBoolean?: boolean;
 }
 
-export interface DecimalType {
+interface DecimalType {
   readonly kind: "decimal";
   readonly scale: number;
   /** The total number of digits, if a column declares it. */

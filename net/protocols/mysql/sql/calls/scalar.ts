@@ -7,7 +7,7 @@ import { asString, cast, convert, textTypeOf } from "../expressions/conversions.
 import { added, type Context, isGiven, operand, precomputed, type Value } from "../expressions/value.ts";
 import { type CallForm, form, typesOf } from "./call_form.ts";
 
-export interface Implementation {
+interface Implementation {
   /** The name of the walraft function. If it is omitted, `sql` must give MySQL's result for all arguments. */
   readonly own?: string;
   /** Built-in SQL, in which `$1` is the first argument. It stands in for `own` wherever SQL must be portable. */

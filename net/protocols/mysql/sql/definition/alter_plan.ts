@@ -18,7 +18,7 @@ export interface TableState {
   readonly triggers: readonly string[];
 }
 
-export interface IndexState {
+interface IndexState {
   readonly name: string;
   /** Undefined for an index that is part of the table definition. */
   readonly sql: string | undefined;

@@ -53,7 +53,7 @@ export interface NewKey {
   readonly condition: string;
 }
 
-export interface KeyPart {
+interface KeyPart {
   /** Undefined if this part of the key is an expression rather than a column. */
   readonly column: string | undefined;
   readonly text: string;

@@ -3,7 +3,7 @@ import { unquote } from "../../../../../core/base/sql_tokens.ts";
 import { quotedName } from "../literals.ts";
 import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
 
-export type PartKind =
+type PartKind =
   | "PRIMARY"
   | "NOT"
   | "NULL"

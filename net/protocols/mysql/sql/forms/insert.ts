@@ -34,7 +34,7 @@ const PRIORITY = /^(?:LOW_PRIORITY|DELAYED|HIGH_PRIORITY)$/;
 const IS_QUERY: ReadonlySet<string> = new Set(["SELECT", "WITH"]);
 
 /** A parsed INSERT or REPLACE. */
-export interface Insert {
+interface Insert {
   /** The leading keywords, such as `INSERT OR IGNORE` or `REPLACE`. */
   readonly verb: string;
   readonly name: TableName;
@@ -104,7 +104,7 @@ function slotsOf(writer: SqlWriter, { name, columns }: Insert, isListed: boolean
 }
 
 /** @throws MysqlFailure if the statement is malformed */
-export function insertOf(tokens: Tokens): Insert {
+function insertOf(tokens: Tokens): Insert {
   let verb = tokens[0]!.word;
   let at = 1;
   for (; PRIORITY.test(tokens[at]?.word ?? ""); at += 1);

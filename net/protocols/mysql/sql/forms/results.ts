@@ -36,7 +36,7 @@ interface Entry {
   readonly isStar?: boolean;
 }
 
-export interface Results extends Query {
+interface Results extends Query {
   /** The results up to the first unknown one. */
   readonly positioned: readonly Result[];
   readonly named: readonly Result[];

@@ -134,7 +134,7 @@ function windowsText(writer: SqlWriter, tokens: Tokens): string {
   return ` WINDOW ${windows.join(", ")}`;
 }
 
-export interface OrderClause {
+interface OrderClause {
   readonly text: string;
   /** Whether all keys are result columns. */
   readonly isByResults: boolean;

@@ -28,7 +28,7 @@ import { storedIn } from "./definitions.ts";
  * The context of an assignment. With `update` and `upsert`, an invalid value is an error only if the
  * assignment runs. `one row` is a single-row INSERT, which rejects NULL even outside strict mode.
  */
-export type Place = "one row" | "rows" | "update" | "upsert";
+type Place = "one row" | "rows" | "update" | "upsert";
 
 /** The integer types that have more rules than a range. */
 const NOT_PLAIN = /^(?:year|bit)\b/;

@@ -30,7 +30,7 @@ export type AlterAction =
   /** An action that affects how MySQL operates but not what it stores. */
   | { readonly kind: "nothing" };
 
-export interface AlterTable {
+interface AlterTable {
   readonly name: TableName;
   readonly actions: readonly AlterAction[];
 }

@@ -22,7 +22,7 @@ export interface ColumnType {
  * `DEFAULT`, `ON UPDATE`, `COMMENT`, `COLLATE`, `CHARSET`, `GENERATED`, `CHECK`, `REFERENCES` and `AFTER`
  * have a value. `CONSTRAINT` names the next part. `OTHER` is SQLite syntax or an unrecognized word.
  */
-export type ColumnPartKind =
+type ColumnPartKind =
   | "NOT NULL"
   | "NULL"
   | "DEFAULT"
@@ -117,7 +117,7 @@ function one(_tokens: Tokens, at: number): number {
  * Returns the end of a clause such as `REFERENCES t (a) MATCH FULL ON DELETE SET NULL ON UPDATE CASCADE`.
  * `start` is at the table name.
  */
-export function referencesEnd(tokens: Tokens, start: number): number {
+function referencesEnd(tokens: Tokens, start: number): number {
   let at = start + 1;
   if (tokens[at]?.word === ".") at += 2;
   if (tokens[at]?.kind === "group") at += 1;

@@ -213,7 +213,7 @@ export class Driver {
   }
 
   #afterAppend(output: Output): void {
-    const { transport, listener, store } = this.#deps;
+    const { transport, listener, log, store } = this.#deps;
     if (output.membership !== undefined) listener.onMembership(output.membership);
     for (const message of output.sendNow) transport.send(message);
     const isDurable = output.entries.length === 0 && output.hardState === undefined;
@@ -233,6 +233,7 @@ export class Driver {
       listener.onRole(output.role, output.term, output.leader);
     }
     if (output.commitIndex > store.publishedIndex) {
+      assert(output.commitIndex <= log.syncedIndex, "An entry was published before it was durable");
       store.publish(output.commitIndex);
       listener.onPublished(output.commitIndex);
     }

@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, NodeId } from "../base/ids.ts";
 import type { Message, SnapshotMetadata } from "../raft/message.ts";
@@ -263,6 +264,7 @@ export class Group implements DriverListener {
   }
 
   onPublished(index: LogIndex): void {
+    assert(index <= this.options.store.publishedIndex, "Requests were woken for an unpublished index");
     this.#refreshSettings();
     this.writes.onPublished(index);
     this.reads.onPublished(index);

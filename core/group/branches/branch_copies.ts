@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { isDiskFull, NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Database } from "../../pages/database.ts";
@@ -102,6 +103,10 @@ export class BranchCopies {
 
   async #copy(branch: Database, source: Database): Promise<void> {
     const { disk, store, pool, checkpoints, clock, events, onPublished } = this.#deps;
+    assert(
+      source.checkpoint.index <= branch.id,
+      () => `Cannot copy branch ${branch.name}: ${source.name} was checkpointed past entry ${branch.id}`,
+    );
     const startMs = clock.nowMs();
     // The copy reads pages from the Raft log, so keep those entries until it finishes. Otherwise, a
     // checkpoint of the source could allow them to be compacted.

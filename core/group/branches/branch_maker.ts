@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -101,6 +102,7 @@ export class BranchMaker {
     try {
       await this.#untilCopied(branch, request, term, deadlineMs);
       if (request.isTemplate) await this.#instantiate(branch, request, deadlineMs);
+      assert(branch.origin === undefined, "A branch was activated before the leader copied it");
       await catalog.finishImport(branch.id, deadlineMs, { since: 0 });
       return this.#respond(branch);
     } catch (error) {

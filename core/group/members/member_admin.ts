@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { sleep } from "../../base/sleep.ts";
@@ -380,9 +381,11 @@ export class MemberAdmin {
         await writes.barrier(deadlineMs);
         return [];
       }
+      const { nextNodeId } = driver.raft.membership;
       const proposed = driver.raft.proposeMembership(changes);
       driver.schedule();
       if (proposed.rejected === undefined) {
+        assert(proposed.added.every((id) => id >= nextNodeId), "A node ID was reused");
         await writes.barrier(deadlineMs);
         return proposed.added;
       }

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { isDiskFull } from "../../base/errors.ts";
 import type { LogIndex, LogPosition, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
@@ -91,7 +92,7 @@ export class Retention {
       position: goal.startPosition,
       keep: forced > 0 ? "nothing" : "history",
     });
-    if (count > 0) this.#trim((list[count] as SegmentInfo).firstIndex - 1);
+    if (count > 0) this.#trim(list[count] as SegmentInfo);
   }
 
   /**
@@ -110,7 +111,7 @@ export class Retention {
     const { startPosition: position, firstIndex } = next;
     checkpoints.releaseBefore({ position, keep: "views", through: firstIndex - 1 });
     const count = this.#within(list, list.length - 1, this.#neededByMembers(UNRESPONSIVE_TICKS_MAX));
-    if (count > 0) this.#trim((list[count] as SegmentInfo).firstIndex - 1);
+    if (count > 0) this.#trim(list[count] as SegmentInfo);
   }
 
   /**
@@ -233,9 +234,16 @@ export class Retention {
   /**
    * Compacts the log. The catalog and the new base must be durable before any segment is deleted. Otherwise,
    * the shortened log would be unreadable.
+   * @param kept the oldest segment to keep
    */
-  #trim(through: LogIndex): void {
-    const { log, hardState, raft, events, reserve, onFatal } = this.#deps;
+  #trim(kept: SegmentInfo): void {
+    const { log, hardState, raft, store, events, reserve, onFatal } = this.#deps;
+    const through = kept.firstIndex - 1;
+    assert(through <= store.publishedIndex, () => `Cannot compact entry ${through}: it is not published`);
+    assert(
+      !store.needsLogBefore(kept.startPosition),
+      () => `Cannot compact through entry ${through}: a database or reader still needs those entries`,
+    );
     const term = log.termAt(through) as number;
     const hash = log.hashAt(through) as number;
     const trim = async (): Promise<void> => {

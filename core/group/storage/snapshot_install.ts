@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
@@ -173,6 +174,7 @@ export class SnapshotInstall {
   async #put(manifest: Manifest): Promise<void> {
     const { disk, driver, log, hardState, store, pool, onPublished, events } = this.#deps;
     const { metadata } = manifest;
+    assert(!this.#deps.checkpoints.isCopying, "A snapshot was installed during a checkpoint");
     this.#isChangingOver = true;
     await writeManifest(disk, manifest);
     store.expireViews();
@@ -181,6 +183,10 @@ export class SnapshotInstall {
     log.restart(metadata);
     await log.sync();
     store.install(checkpoints, manifest.catalog);
+    assert(
+      store.publishedIndex === log.lastIndex(),
+      "A snapshot left the databases and the log at different indexes",
+    );
     await removeManifest(disk);
     this.#isChangingOver = false;
     this.count++;

@@ -58,9 +58,10 @@ export class Batch implements WriteLockHolder {
   async #run(): Promise<void> {
     const { database, deps: { pool, versions } } = this.#writer;
     const requests = this.#writes.map((write) => toWriteJob(write, this.#startedMs, versions.keyTable));
+    const work = this.#writer.sessionWork();
     let results: WriteResults;
     try {
-      const running = pool.write(database, { kind: "write", requests, ...this.#writer.sessionWork() });
+      const running = pool.write(database, { kind: "write", requests, ...work });
       this.#stop = running.stop;
       results = await this.#writer.noted(await running.results);
     } catch (error) {
@@ -69,6 +70,7 @@ export class Batch implements WriteLockHolder {
       return;
     }
     if (this.#isLost) return;
+    assert(results.batchNumber === work.batchNumber, "A batch received the results of another batch");
     if (results.diedAt !== undefined) this.#onDied(results, results.diedAt);
     else this.#propose(results);
   }
@@ -108,7 +110,7 @@ export class Batch implements WriteLockHolder {
     let at: EntryAt;
     try {
       const sparePages = log.isFull && writes.every(onlyDeletes) ? KEY_PAGES_MAX : 0;
-      at = this.#writer.propose(results.bodies, sparePages);
+      at = this.#writer.propose(this, results.bodies, sparePages);
     } catch (error) {
       // Retry one by one so that small writes and writes that free space can succeed.
       if (isDiskFull(error) && writes.length > 1) return this.#leave(writes, true);
@@ -175,7 +177,7 @@ export class Batch implements WriteLockHolder {
 
   #fail(error: NodeError): void {
     this.#reject(error);
-    this.#writer.leave();
+    this.#writer.leave(this);
   }
 
   /** Cancelled writes always fail with `cancelled`, because another error might make the client retry them. */
@@ -193,7 +195,7 @@ export class Batch implements WriteLockHolder {
     for (const write of again) {
       if (this.#cancelled.has(write)) write.reject(cancelledByOthers("Write stopped"));
     }
-    this.#writer.leave(again.filter((write) => !this.#cancelled.has(write)), oneByOne);
+    this.#writer.leave(this, again.filter((write) => !this.#cancelled.has(write)), oneByOne);
   }
 
   lose(error: NodeError): void {

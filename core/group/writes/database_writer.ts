@@ -120,7 +120,7 @@ export class DatabaseWriter implements HeldWriter {
     const holder = this.#lockHolder;
     if (holder instanceof Reservation && "replaces" in pending && pending.replaces === holder) {
       holder.lose();
-      return this.leave([pending]);
+      return this.leave(holder, [pending]);
     }
     const noWait = "noWait" in pending && pending.noWait === true;
     if (noWait && this.#hasTransaction) {
@@ -236,7 +236,9 @@ export class DatabaseWriter implements HeldWriter {
     }
   }
 
-  propose(bodies: readonly Uint8Array[], sparePages = 0): EntryAt {
+  propose(holder: WriteLockHolder, bodies: readonly Uint8Array[], sparePages = 0): EntryAt {
+    assert(holder === this.#lockHolder, "Pages were proposed without the write lock");
+    assert(this.database.origin === undefined, "A branch was written before it was copied");
     const systemTables = this.#systemTables;
     this.#systemTables = undefined;
     try {
@@ -256,7 +258,12 @@ export class DatabaseWriter implements HeldWriter {
     systemTables.keep(this.database.name, names, log.committed(at, clock.nowMs() + LIMITS.requestMsDefault));
   }
 
-  leave(again: readonly Pending[] = [], oneByOne = false): void {
+  leave(holder: WriteLockHolder, again: readonly Pending[] = [], oneByOne = false): void {
+    // The holder's last step may have ended this node's leadership, which closes the writer.
+    assert(
+      holder === this.#lockHolder || this.#end !== undefined,
+      "The write lock was released by a request that does not hold it",
+    );
     this.#lockHolder = undefined;
     this.#queue.putBack(again, oneByOne);
     this.pump();

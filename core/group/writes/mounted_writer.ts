@@ -108,7 +108,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
       pageCount,
       entryBytesMax: LIMITS.entryBytesMax,
     });
-    const entered = this.#writer.propose(bodies);
+    const entered = this.#writer.propose(this, bodies);
     this.#hasCommitted = true;
     const first = frames[0]?.pageNumber === 1 ? frames[0].bytes : this.#first;
     const committed = this.#settle(entered, first, clock.nowMs() + timeoutMs);
@@ -165,7 +165,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     // The client may have copied in a file that has system tables, so add them to the list. If that fails, it
     // is retried at the next system table change.
     if (this.#hasCommitted) systemTables.addFrom(database).catch(() => {});
-    this.#writer.leave();
+    this.#writer.leave(this);
   }
 
   /** Ends the mount because leadership was lost or the database was dropped. */

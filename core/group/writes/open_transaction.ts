@@ -134,6 +134,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       const outcome = await this.#step({ kind: "commit" });
       if (this.#entered !== undefined) return { index: await this.#replicated(this.#entered, deadlineMs) };
       const index = await this.#seen(deadlineMs);
+      assert(!this.isProvisional, "A transaction committed with unconfirmed results");
       valueOf(outcome);
       return { index };
     });
@@ -160,6 +161,12 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   /** Resolves once a majority has committed the entry. */
   async #replicated(entered: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
+    // The entry confirms the starting state only if it cannot commit without that state.
+    const { tip } = assertDefined(this.#start, "the starting state");
+    assert(
+      entered.term === tip.term && entered.index > tip.index,
+      "A transaction's entry does not follow its starting state in the same term",
+    );
     try {
       return this.#committedIndex = await this.#writer.deps.log.committed(entered, deadlineMs);
     } catch (error) {
@@ -212,6 +219,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   #send(step: TransactionStep, settle?: RunningStep["settle"]): void {
     assert(this.#running === undefined, "A transaction step started while another was running");
+    assert(this.#phase !== "over", "A transaction step started after the write lock was released");
     const { database, deps: { pool } } = this.#writer;
     const running: RunningStep = this.#running = { kind: step.kind, stop: () => {}, settle };
     const { results, stop } = pool.transaction(database, {
@@ -289,7 +297,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #onCommitted(step: RunningStep, outcome: Outcome<EncodedFields>, results: TransactionResults): void {
     if (outcome.ok) {
       try {
-        if (results.bodies.length > 0) this.#entered = this.#writer.propose(results.bodies);
+        if (results.bodies.length > 0) this.#entered = this.#writer.propose(this, results.bodies);
       } catch (error) {
         const failure = toNodeError(error);
         this.#finish(failure, true);
@@ -332,7 +340,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     const { database, deps: { pool } } = this.#writer;
     if (!isSessionIntact) pool.closeWriter(database);
     else if (this.#isBeginPending) pool.unpinWriter(database);
-    this.#writer.leave();
+    this.#writer.leave(this);
   }
 
   /**
@@ -345,10 +353,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (isLost && !error.isCulprit && this.#phase === "beginning" && this.#end === undefined) {
       this.#phase = "over";
       this.#running = undefined;
-      return this.#writer.leave([this.#pending]);
+      return this.#writer.leave(this, [this.#pending]);
     }
     this.lose(isLost ? engineLost("Transaction ended: the executor") : error as NodeError);
-    this.#writer.leave();
+    this.#writer.leave(this);
   }
 
   lose(error: NodeError): void {

@@ -49,7 +49,7 @@ export class Reservation implements WriteLockHolder {
       this.pending.resolve(false);
     } else {
       this.lose();
-      this.#writer.leave();
+      this.#writer.leave(this);
     }
   }
 

@@ -10,8 +10,8 @@ import type { WriterDeps } from "./write_lock_holder.ts";
  * data that is stale or will never commit.
  */
 export class StartingState {
+  readonly tip: EntryAt;
   readonly #deps: Pick<WriterDeps, "log" | "clock">;
-  readonly #tip: EntryAt;
   /**
    * There is only one attempt. A second one could succeed after this node is reelected, even though another
    * leader had changed the database before the transaction began.
@@ -22,7 +22,7 @@ export class StartingState {
   /** @throws NodeError `not_leader` */
   constructor(deps: Pick<WriterDeps, "log" | "clock">) {
     this.#deps = deps;
-    this.#tip = deps.log.tip();
+    this.tip = deps.log.tip();
   }
 
   get isConfirmed(): boolean {
@@ -42,7 +42,7 @@ export class StartingState {
 
   async #confirm(deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
-      const index = await this.#deps.log.confirmed(this.#tip, deadlineMs);
+      const index = await this.#deps.log.confirmed(this.tip, deadlineMs);
       this.#isConfirmed = true;
       return index;
     } catch (error) {

@@ -69,13 +69,13 @@ export interface HeldWriter {
    * Proposes the pages that the lock holder changed.
    * @throws NodeError if the proposal fails, in which case none of the pages take effect
    */
-  propose(bodies: readonly Uint8Array[], sparePages?: number): EntryAt;
+  propose(holder: WriteLockHolder, bodies: readonly Uint8Array[], sparePages?: number): EntryAt;
   /**
    * Passes the write lock to the next request.
    * @param again requests to retry ahead of all others
    * @param oneByOne whether each retried request must run in a separate batch
    */
-  leave(again?: readonly Pending[], oneByOne?: boolean): void;
+  leave(holder: WriteLockHolder, again?: readonly Pending[], oneByOne?: boolean): void;
 }
 
 /** The holder of a database's write lock: a batch of writes, an interactive transaction, a reservation or a mount. */

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { bufferLimits } from "../../base/buffer_limits.ts";
 import type { MemoryShares } from "../../base/memory_budget.ts";
 import { NodeError } from "../../base/errors.ts";
@@ -111,7 +112,7 @@ export class WritePath {
     isForwarded: boolean,
     onQueued: () => void = () => {},
   ): Promise<WriteResponse> {
-    const { clock, quotas, quarantine } = this.#deps;
+    const { clock, quotas, quarantine, store } = this.#deps;
     const queuedMs = clock.nowMs();
     this.#log.requireLeadership();
     const runsAlone = quarantine.admit(request);
@@ -128,6 +129,7 @@ export class WritePath {
         this.#writers.open(database).add(write);
         onQueued();
       });
+      assert(index <= store.publishedIndex, "A write succeeded before its state was committed");
       if (runsAlone) quarantine.exonerate(request);
       if (request.isDry === true) await this.catalog.dropUnused(database, deadlineMs);
       else this.catalog.keep(database);

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { bufferLimits, orRaiseMemory } from "../../base/buffer_limits.ts";
 import type { MemoryShares } from "../../base/memory_budget.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
@@ -135,6 +136,7 @@ export class QueuedWrites {
   #note(request: WriteRequest, count: 1 | -1, bytes: number): void {
     const name = nameOf(request.database, request.idempotencyKey);
     const left = (this.#waiting.get(name) ?? 0) + count;
+    assert(left >= 0, "A queued write finished twice");
     if (left > 0) this.#waiting.set(name, left);
     else this.#waiting.delete(name);
     const owner = ownerOf(request);

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Caller, CallOnce, Clock, Disk, EventSink, Random } from "../../base/ports.ts";
@@ -102,11 +103,18 @@ export class FirstStart {
       const reports = await this.#askAll(own);
       const step = nextStep(own, reports, this.#savers, () => drawId(random));
       if (step.kind === "save") {
+        assert(own.kind === "empty" || step.first === undefined, "A saved bootstrap plan was replaced");
         if (step.first === undefined) this.#removeLog();
         own = await this.#save(birthId, step.first);
         continue;
       }
-      if (step.kind === "begin") return await this.#become(birthId, await this.#begin(birthId, step.first));
+      if (step.kind === "begin") {
+        assert(
+          own.kind === "founding" && own.first === step.first,
+          "A node started from a plan that it had not saved",
+        );
+        return await this.#become(birthId, await this.#begin(birthId, step.first));
+      }
       if (step.kind === "wait") this.#notify(step.reason);
       const place = step.kind === "join" ? await this.#joinThrough(step.addresses, own.self) : undefined;
       if (place !== undefined) {

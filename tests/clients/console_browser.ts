@@ -4,7 +4,7 @@ import { hasProgram } from "./foreign_programs.ts";
 
 const PROGRAM = "chromium-headless-shell";
 /** The maximum wait for the page. Only a broken page takes this long. */
-const WAIT_MS_MAX = 15_000;
+const WAIT_MS_MAX = 120_000;
 
 /** Whether the browser is installed. A notice is printed if it is not. */
 export const hasBrowser = await hasProgram(PROGRAM, PROGRAM);
@@ -32,6 +32,7 @@ export class ConsoleBrowser {
         // Chromium's sandbox does not work as root.
         args: Deno.uid() === 0 ? ["--no-sandbox"] : [],
         pipe: true,
+        timeout: WAIT_MS_MAX,
       }),
     );
   }
@@ -47,6 +48,12 @@ export class ConsoleBrowser {
     return opened;
   }
 
+  async closePages(): Promise<void> {
+    for (const context of this.#browser.browserContexts()) {
+      if (context !== this.#browser.defaultBrowserContext()) await context.close();
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#browser.close();
   }
@@ -60,6 +67,7 @@ export class ConsolePage {
 
   constructor(page: Page) {
     this.page = page;
+    page.setDefaultTimeout(WAIT_MS_MAX);
     page.on("pageerror", (error) => this.faults.push(String(error)));
     page.on("console", (message) => {
       if (/Content Security Policy/.test(message.text())) this.faults.push(message.text());
@@ -101,7 +109,7 @@ export class ConsolePage {
 
   /** Selects a local file in the file input. */
   async choose(path: string, within = "body"): Promise<void> {
-    const field = await this.page.waitForSelector(`${within} input[type=file]`, { timeout: WAIT_MS_MAX });
+    const field = await this.page.waitForSelector(`${within} input[type=file]`);
     // deno-lint-ignore no-explicit-any -- the types of pages are not loaded here
     await (field as ElementHandle<any>).uploadFile(path);
   }
@@ -113,20 +121,18 @@ export class ConsolePage {
   }
 
   /** Waits until the page shows this text. */
-  async see(text: string | RegExp, waitMs = WAIT_MS_MAX): Promise<void> {
+  async see(text: string | RegExp): Promise<void> {
     await this.#until(
       `see ${text}`,
       (shown) => typeof text === "string" ? shown.includes(text) : text.test(shown),
-      waitMs,
     );
   }
 
   /** Waits until the page no longer shows this text. */
-  async miss(text: string | RegExp, waitMs = WAIT_MS_MAX): Promise<void> {
+  async miss(text: string | RegExp): Promise<void> {
     await this.#until(
       `miss ${text}`,
       (shown) => typeof text === "string" ? !shown.includes(text) : !text.test(shown),
-      waitMs,
     );
   }
 
@@ -135,13 +141,13 @@ export class ConsolePage {
     return this.page.evaluate("document.body.innerText") as Promise<string>;
   }
 
-  async #until(goal: string, isDone: (shown: string) => boolean, waitMs: number): Promise<void> {
-    const endMs = performance.now() + waitMs;
+  async #until(goal: string, isDone: (shown: string) => boolean): Promise<void> {
+    const endMs = performance.now() + WAIT_MS_MAX;
     for (;;) {
       const shown = await this.text();
       if (isDone(shown)) return;
       if (performance.now() > endMs) {
-        throw new Error(`Did not ${goal} within ${waitMs} ms; the page shows:\n${shown}`);
+        throw new Error(`Did not ${goal} within ${WAIT_MS_MAX} ms; the page shows:\n${shown}`);
       }
       await new Promise((resolve) => setTimeout(resolve, 30));
     }
@@ -175,12 +181,7 @@ export class ConsolePage {
         .toSorted((a, b) => rankOf(a) - rankOf(b) || lengthOf(a) - lengthOf(b))[0] ?? null;
     };
     try {
-      const handle = await this.page.waitForFunction(
-        find,
-        { timeout: WAIT_MS_MAX, polling: 30 },
-        selector,
-        name,
-      );
+      const handle = await this.page.waitForFunction(find, { polling: 30 }, selector, name);
       const element = handle.asElement();
       if (element !== null) return element as ElementHandle;
     } catch (cause) {

@@ -1,0 +1,190 @@
+/** Browser tests for the console's Timeline view. */
+import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
+import { connect, type Database, type Grant } from "../../../net/client/mod.ts";
+import { toLocalInput } from "../../../net/console/frame/point_in_time.ts";
+import { eventually, ProcessCluster } from "../../cluster/process_cluster.ts";
+import { deployment } from "../../support/module_text.ts";
+import { type ConsolePage, hasBrowser } from "../console_browser.ts";
+import { sharedBrowser, TOKEN } from "./fixtures.ts";
+
+/** Waits before writing, because the history merges changes that are close together. */
+async function change(database: Database, sql: string): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, 2_100));
+  await database.execute(sql);
+}
+
+Deno.test({
+  name: "the timeline shows changes, creates branches and rolls back",
+  ignore: !hasBrowser,
+  fn: async (test) => {
+    const archive = await Deno.makeTempDir({ prefix: "walraft-console-" });
+    await using _removed = { [Symbol.asyncDispose]: () => Deno.remove(archive, { recursive: true }) };
+    const past = ["--retain", "1h", "--archive", archive, "--archive-every", "1s"];
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--token", TOKEN, ...past]);
+    const browser = await sharedBrowser();
+    const { url } = cluster.nodes[0]!;
+    const client = connect(url, { token: TOKEN });
+    const shop = client.database("shop");
+    const count = async (name = "shop") => (await client.database(name).first(`SELECT count(*) n FROM "<b>item</b>"`))?.n;
+    const open = async (token: string, name = "shop"): Promise<ConsolePage> => {
+      const page = await browser.open(`${url}/console/#/timeline/${name}`);
+      await page.fill("Token", token);
+      await page.click("Sign in");
+      return page;
+    };
+    const openWith = async (...grants: Grant[]) => open((await client.createToken({ role: "client", grants })).token);
+    await shop.batch([
+      `CREATE TABLE "<b>item</b>" (id INTEGER PRIMARY KEY, "<u>name</u>", price)`,
+      `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30)
+       INSERT INTO "<b>item</b>" SELECT i, '<img src=x> ' || i, 1 FROM n`,
+    ]);
+    await change(shop, `UPDATE "<b>item</b>" SET price = 1.0 WHERE id = 7`);
+    await change(shop, `DELETE FROM "<b>item</b>" WHERE id > 2`);
+    const endMs = Date.now() + 1_000;
+    const page = await open(TOKEN);
+    /**
+     * The URL of one database state. The URL must still identify that state after the list has merged some
+     * changes.
+     */
+    let beforeDelete = "";
+
+    await test.step("each change shows its rows, with markup escaped", async () => {
+      await page.see("Browse rows");
+      // Search with a fixed end time, because the live list merges these changes as they get older.
+      await eventually("the end time has passed", () => Promise.resolve(Date.now() > endMs));
+      await page.fill("Changes before", toLocalInput(new Date(endMs)));
+      await page.click("Search");
+      await page.see("Show the newest changes");
+      await page.see(/rows of <b>item<\/b>\s+28 removed/);
+      await page.see("8 more rows");
+      await page.click("Show more");
+      await page.see("<img src=x> 30");
+      equal((await page.page.$$("main :is(img, b, u)")).length, 0);
+      doesNotMatch(await page.text(), /undo later changes/);
+      await page.click("Go to the previous state");
+      await page.see(/1 changed[^]*<img src=x> 7\s+1\s+1\.0/);
+      beforeDelete = new URL(page.page.url()).hash;
+      await page.click("Later changes");
+      await page.see("28 removed");
+      await page.page.click(".change-list section .stop");
+      await page.see("No differences");
+    });
+
+    await test.step("actions that the token cannot perform are hidden", async () => {
+      const reader = await openWith({ database: "shop", right: "read" });
+      await reader.see("Browse rows");
+      await reader.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await reader.click("Later changes");
+      await reader.see("28 removed");
+      doesNotMatch(await reader.text(), /Branch…|undo later changes|Undo this|Restore…/);
+      await reader.click("Browse rows");
+      await reader.click("<b>item</b>");
+      await reader.see("<img src=x> 7");
+      await reader.see("This view is read-only");
+      await (await openWith({ database: "blog", right: "read" })).see("not allowed to view the history of shop");
+    });
+
+    await test.step("a branch has the selected state and can be compared", async () => {
+      await page.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await page.see("Keep this, undo later changes…");
+      await page.click("Branch…");
+      await page.fill("Branch name", "try", "dialog");
+      await page.click("Create branch", "dialog");
+      await page.see("Created try, a branch of shop");
+      equal(await count("try"), 30);
+      await page.click("Timeline");
+      await page.click("Now");
+      await page.fill("Other database", "shop");
+      await page.click("Compare");
+      await page.see("28 added");
+    });
+
+    await test.step("a rollback keeps the previous state and can be undone", async () => {
+      await page.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await page.click("Keep this, undo later changes…");
+      await page.fill("Keep the current state as", "mistake", "dialog");
+      await page.click("Roll back", "dialog .buttons");
+      await page.see("The previous state was saved as database mistake");
+      deepEqual([await count(), await count("mistake")], [30, 2]);
+      await page.click("Undo the rollback…");
+      await page.click("Roll back", "dialog .buttons");
+      await page.see("saved as database shop-undone-");
+      equal(await count(), 2);
+    });
+
+    await test.step("a token that cannot create databases restores in place after confirmation", async () => {
+      const owner = await openWith({ database: "shop", right: "schema" });
+      await owner.see("Changes before");
+      await owner.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await owner.click("Keep this, undo later changes…");
+      doesNotMatch(await owner.text(), /Branch…/);
+      await owner.fill("Type shop", "shop", "dialog");
+      await owner.click("Restore database", "dialog");
+      await owner.see("Restored shop to its state at");
+      equal(await count(), 30);
+      deepEqual(owner.faults, []);
+    });
+
+    await test.step("a dropped database can be restored from the archive", async () => {
+      await client.dropDatabase("try");
+      const dropped = await open(TOKEN, "try");
+      await dropped.see("This database was dropped");
+      await dropped.click("Restore…");
+      await dropped.click("Restore database", "dialog");
+      await dropped.see("Restored try to its state at");
+      equal(await count("try"), 30);
+    });
+
+    await test.step("the Cluster view shows archive lag and upload failures", async () => {
+      await page.click("Cluster");
+      await page.see(/Changes\s+all archived/);
+      // Put a file where the new database's archive directory would go, so that the directory cannot be
+      // created.
+      await Deno.writeTextFile(`${archive}/blocked`, "");
+      await client.database("blocked").execute("CREATE TABLE t (a)");
+      await page.see(/Changes are not being archived: [^]*Changes\s+cannot be archived/);
+    });
+    deepEqual(page.faults, []);
+  },
+});
+
+Deno.test({
+  name: "the timeline hides idle timer runs, and undoes a change along with later ones",
+  ignore: !hasBrowser,
+  fn: async () => {
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
+    const browser = await sharedBrowser();
+    const { url } = cluster.nodes[0]!;
+    const board = connect(url).database("board");
+    const count = async (table: string) => (await board.first(`SELECT count(*) AS n FROM ${table}`))?.n;
+    await board.batch([
+      "CREATE TABLE task (id)",
+      "CREATE TABLE note (id)",
+      "INSERT INTO task VALUES (1), (2), (3)",
+      { sql: "CALL modules.deploy(?)", params: [deployment("board", "idle: () => {}", [], { idle: { every_ms: 1_000 } })] },
+    ]);
+    const runs = async () => Number((await board.first("SELECT moment FROM sqlite_walraft_timers"))?.moment);
+    const awaitRuns = async () => {
+      const start = await runs();
+      await eventually("three timer runs", async () => await runs() >= start + 3);
+    };
+    await awaitRuns();
+    await board.execute("DELETE FROM task");
+    await awaitRuns();
+
+    const page = await browser.open(`${url}/console/#/timeline/board`);
+    await page.see(/rows of task\s+3 removed/);
+    await page.see(/task −3\s+\S+\s+oldest known state/);
+    doesNotMatch(await page.text(), /No differences|no row changes|KiB/);
+    await page.click("Show entries without row changes");
+    await page.see("no row changes");
+
+    await board.execute("INSERT INTO note VALUES (1), (2)");
+    await page.click("Undo this change…");
+    await page.see("This also undoes all later changes: note +2.");
+    await page.click("Undo change", "dialog");
+    await page.see("The previous state was saved as database");
+    deepEqual([await count("task"), await count("note")], [3, 0]);
+    deepEqual(page.faults, []);
+  },
+});

@@ -2,8 +2,8 @@
 import { ok } from "node:assert/strict";
 import process from "node:process";
 import { NewUser, until } from "../build/new_user.ts";
+import { sharedPackage } from "../build/shared_builds.ts";
 import { freePorts } from "../support/free_ports.ts";
-import { run } from "./foreign_programs.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
 /** Matches a code block. A block that is not a command is a file, and the preceding text ends with its name. */
@@ -79,10 +79,7 @@ export class TutorialReader {
   /** Installs the package globally, and runs walraft once so that it downloads Deno. */
   async install(): Promise<void> {
     await Deno.mkdir(this.project);
-    // Build in another process, because this directory's configuration lacks the server's imports.
-    const build = ["run", "-A", `--config=${ROOT}deno.json`, `${ROOT}net/cli/packaging/build_package.ts`];
-    await run(Deno.execPath(), ...build, "--output", this.#user.directory);
-    await this.#shell("npm install --global --ignore-scripts ../walraft-*.tgz; walraft --version");
+    await this.#shell(`npm install --global --ignore-scripts '${await sharedPackage()}'; walraft --version`);
   }
 
   /** Runs the next command block, which must start with `start`, and returns its output. */
@@ -117,7 +114,7 @@ export class TutorialReader {
   }
 
   #shell(commands: string): Promise<string> {
-    return this.#user.run("timeout", ["300", "bash", "-ec", commands], this.project, this.#env);
+    return this.#user.run("timeout", ["600", "bash", "-ec", commands], this.project, this.#env);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

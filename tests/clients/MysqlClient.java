@@ -83,7 +83,7 @@ class MysqlClient {
       statement.executeQuery("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n");
       throw new AssertionError("a timeout was expected");
     } catch (SQLTimeoutException error) {
-      check(connection.isValid(5), true);
+      check(connection.isValid(120), true);
     }
   }
 

@@ -2,6 +2,7 @@
  * Runs external programs for the client tests, and prints a notice when a test is skipped because a program
  * is missing.
  */
+import { sharedDirectory } from "../support/shared_directory.ts";
 
 /** Java programs exit too soon to benefit from the optimizing compiler. */
 const ENV = { JAVA_TOOL_OPTIONS: `-XX:TieredStopAtLevel=1 ${Deno.env.get("JAVA_TOOL_OPTIONS") ?? ""}` };
@@ -29,34 +30,15 @@ export async function hasProgram(program: string, debianPackage: string): Promis
   }
 }
 
-/** Creates a temporary directory that is removed when the test file finishes. */
-async function directoryOfTests(prefix: string): Promise<string> {
-  const directory = await Deno.makeTempDir({ prefix });
-  addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
-  return directory;
-}
-
-/** The Maven artifact name, group and version of each driver. */
-export const JDBC_DRIVERS = [
-  ["mysql-connector-j", "com.mysql", "9.4.0"],
-  ["mariadb-java-client", "org.mariadb.jdbc", "3.5.6"],
-] as const;
-
-/**
- * Downloads a JAR from Maven Central and returns its path. On failure, prints the reason and returns
- * undefined.
- */
-export async function installJar(group: string, name: string, version: string): Promise<string | undefined> {
-  const directory = await directoryOfTests("walraft-jar-");
-  const artifact = `-Dartifact=${group}:${name}:${version}`;
-  try {
-    await run("java", "--version");
-    await run("mvn", "-q", "-B", "dependency:copy", artifact, `-DoutputDirectory=${directory}`);
-    return `${directory}/${name}-${version}.jar`;
-  } catch (error) {
-    console.error(`SKIPPED: ${name} needs java and mvn, and Maven Central: ${String(error).slice(0, 300)}`);
-    return undefined;
-  }
+async function createEnvironment(directory: string, packages: readonly string[]): Promise<void> {
+  const python = `${directory}/bin/python`;
+  // Installing pip into the environment takes longer than the packages do, so prefer the system's pip.
+  await run("python3", "-m", "venv", "--without-pip", directory);
+  const install = ["install", "--quiet", "--no-compile", ...packages];
+  await run("python3", "-m", "pip", "--python", python, ...install).catch(async () => {
+    await run(python, "-m", "ensurepip");
+    await run(python, "-m", "pip", ...install);
+  });
 }
 
 /**
@@ -64,17 +46,9 @@ export async function installJar(group: string, name: string, version: string): 
  * returns undefined.
  */
 export async function installPython(...packages: readonly string[]): Promise<string | undefined> {
-  const directory = await directoryOfTests("walraft-python-");
-  const python = `${directory}/bin/python`;
+  const name = `python-${packages.join("-")}`;
   try {
-    // Installing pip into the environment takes longer than the packages do, so prefer the system's pip.
-    await run("python3", "-m", "venv", "--without-pip", directory);
-    const install = ["install", "--quiet", "--no-compile", ...packages];
-    await run("python3", "-m", "pip", "--python", python, ...install).catch(async () => {
-      await run(python, "-m", "ensurepip");
-      await run(python, "-m", "pip", ...install);
-    });
-    return python;
+    return `${await sharedDirectory(name, (empty) => createEnvironment(empty, packages))}/bin/python`;
   } catch (error) {
     console.error(`SKIPPED: ${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`);
     return undefined;

@@ -13,6 +13,7 @@ import { type Generated, Kysely } from "kysely";
 import { assertDefined } from "../../core/base/assert.ts";
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { installPython, run } from "./foreign_programs.ts";
+import { compareEncodings } from "./hrana.ts";
 
 const baseUrl = (node: NodeProcess, database: string): string => `${node.url}/v1/databases/${database}/`;
 const codeOf = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
@@ -176,7 +177,10 @@ async function useDBeaverRequests(url: string): Promise<void> {
       q: "SELECT a AS a, :b AS b FROM t WHERE b = 1.5",
       params: { b: { base64: "AQI=" } },
     }),
-    [200, `[${respond("", "", 0)},${respond("", "", 1)},${respond('"a","b"', '["x",{"base64":"AQI="}]', 0)}]`],
+    [
+      200,
+      `[${respond("", "", 0)},${respond("", "", 1)},${respond('"a","b"', '["x",{"base64":"AQI="}]', 0)}]`,
+    ],
   );
   deepStrictEqual(await send("DELETE FROM t", "SELEC"), [
     400,
@@ -218,6 +222,8 @@ Deno.test("libSQL's clients with three nodes", async (test) => {
       client.close();
     });
   }
+  await test.step("@libsql/hrana-client gets the same results in JSON and Protocol Buffers, over HTTP and WebSockets", () =>
+    compareEncodings(baseUrl(leader, "hrana")));
   await test.step("drizzle-orm with its migrator", () => useDrizzle(baseUrl(follower, "drizzle")));
   await test.step("@libsql/kysely-libsql", () => useKysely(baseUrl(follower, "kysely")));
   await test.step("@tursodatabase/serverless", () => useServerless(baseUrl(follower, "serverless")));

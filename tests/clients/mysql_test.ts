@@ -5,8 +5,11 @@ import { boolean, int, mysqlTable, varchar } from "drizzle-orm/mysql-core";
 import { drizzle } from "drizzle-orm/mysql2";
 import type { Connection, ResultSetHeader } from "mysql2/promise";
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
-import { hasProgram, installJar, installPython, JDBC_DRIVERS, run } from "./foreign_programs.ts";
+import { hasProgram, installPython, run } from "./foreign_programs.ts";
 import { connectMysql } from "./connect_mysql.ts";
+import { installJdbc, JDBC_DRIVERS } from "./jdbc.ts";
+import { administer } from "./mysql_admin.ts";
+import { callProcedures } from "./procedure_calls.ts";
 
 /** A value that breaks out of a string literal unless it is escaped correctly. */
 const ATTACK = `x'y\\z" OR 1=1 -- \0é`;
@@ -165,24 +168,26 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     },
   });
 
-  for (const [name, group, version] of JDBC_DRIVERS) {
-    const jar = await installJar(group, name, version);
+  const classPath = await installJdbc();
+  for (const { name, scheme } of JDBC_DRIVERS) {
     await test.step({
       name: `${name}: metadata, queries, timeouts`,
-      ignore: jar === undefined,
+      ignore: classPath === undefined,
       fn: async () => {
         for (const options of ["", "?useServerPrepStmts=true"]) {
           const database = `${name}${options}`.replace(/\W/g, "_");
           const connection = await connectMysql(follower);
           await connection.query(`CREATE DATABASE ${database}`);
           await connection.end();
-          const scheme = name.startsWith("mysql") ? "mysql" : "mariadb";
           const url = `jdbc:${scheme}://${follower.protocolAddress}/${database}${options}`;
-          await run("java", "-cp", jar!, `${import.meta.dirname}/MysqlClient.java`, url);
+          await run("java", "-cp", classPath!, "MysqlClient", url);
         }
       },
     });
   }
+
+  await test.step("administration", (step) => administer(step, cluster));
+  await test.step("procedure calls", (step) => callProcedures(step, cluster, classPath));
 
   await test.step("KILL QUERY cancels a query or write on another node", async () => {
     const victim = await connectMysql(follower);

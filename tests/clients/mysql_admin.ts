@@ -1,11 +1,10 @@
 /** Tests MySQL administration tools and lock waits against three nodes. */
 import { match, rejects, strictEqual } from "node:assert/strict";
-import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, run } from "./foreign_programs.ts";
 import { connectMysql } from "./connect_mysql.ts";
 
-Deno.test("MySQL administration with three nodes", async (test) => {
-  await using cluster = await ProcessCluster.serving("mysql");
+export async function administer(test: Deno.TestContext, cluster: ProcessCluster): Promise<void> {
   const leader = await cluster.leader();
   const [follower, other] = await cluster.followers() as [NodeProcess, NodeProcess];
   const connection = await connectMysql(follower);
@@ -42,4 +41,4 @@ Deno.test("MySQL administration with three nodes", async (test) => {
     strictEqual(JSON.stringify(rows), '[{"n":2}]');
   });
   await connection.end();
-});
+}

@@ -2,10 +2,11 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
-import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
+import type { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { deployment } from "../support/module_text.ts";
-import { hasProgram, installJar, JDBC_DRIVERS, run } from "./foreign_programs.ts";
+import { hasProgram, run } from "./foreign_programs.ts";
 import { connectMysql } from "./connect_mysql.ts";
+import { JDBC_DRIVERS } from "./jdbc.ts";
 
 const ORDERS = `
   buy: ({ item }) => {
@@ -16,8 +17,12 @@ const ORDERS = `
   stock: ({ item }) => ask("SELECT stock FROM item WHERE id = ?", item)[0].stock`;
 const INPUT = '{"item":7}';
 
-Deno.test("clients of other databases call procedures on any node", async (test) => {
-  await using cluster = await ProcessCluster.serving("mysql");
+/** @param classPath the result of `installJdbc` */
+export async function callProcedures(
+  test: Deno.TestContext,
+  cluster: ProcessCluster,
+  classPath: string | undefined,
+): Promise<void> {
   const nodes = [await cluster.leader(), ...await cluster.followers()];
   const url = (node: NodeProcess) => `${node.url}/v1/databases/main/`;
   const setup = createHttpClient({ url: url(nodes[0]!) });
@@ -72,20 +77,18 @@ Deno.test("clients of other databases call procedures on any node", async (test)
       await connection.end();
     });
   }
-  for (const [name, group, version] of JDBC_DRIVERS) {
-    const jar = await installJar(group, name, version);
+  for (const { name, scheme } of JDBC_DRIVERS) {
     await test.step({
       name: `${name}, prepared by the server and by the driver`,
-      ignore: jar === undefined,
+      ignore: classPath === undefined,
       fn: async () => {
         for (const isPrepared of [false, true]) {
-          const scheme = name.startsWith("mysql") ? "mysql" : "mariadb";
           const address = `${nodes[1]!.protocolAddress}/main?useServerPrepStmts=${isPrepared}`;
           const shown = await run(
             "java",
             "-cp",
-            jar!,
-            `${import.meta.dirname}/MysqlCall.java`,
+            classPath!,
+            "MysqlCall",
             `jdbc:${scheme}://${address}`,
             INPUT,
           );
@@ -104,4 +107,4 @@ Deno.test("clients of other databases call procedures on any node", async (test)
       strictEqual(shown, `{"left":${--stock}}\tNULL\nnext\n`);
     },
   });
-});
+}

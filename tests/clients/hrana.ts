@@ -1,7 +1,6 @@
 /** Tests libSQL's protocol with its low-level client, in both encodings and over both transports. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { type Batch, BatchCond, openHttp, openWs, type Stream } from "@libsql/hrana-client";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
 
 const VALUES = [
   null,
@@ -57,10 +56,8 @@ async function use(stream: Stream, hasCursors: boolean): Promise<unknown[]> {
   return heard;
 }
 
-Deno.test("libSQL's protocol returns the same results in JSON and Protocol Buffers, over HTTP and WebSockets", async () => {
-  await using cluster = await ProcessCluster.start(1);
-  const [node] = cluster.nodes;
-  const url = `${node!.url}/v1/databases/main/`;
+/** Checks that all protocol versions and transports return the same results for the database at `url`. */
+export async function compareEncodings(url: string): Promise<void> {
   const responses: [string, unknown[]][] = [];
   for (const version of [2, 3] as const) {
     const http = openHttp(url, undefined, undefined, undefined, version);
@@ -70,7 +67,11 @@ Deno.test("libSQL's protocol returns the same results in JSON and Protocol Buffe
       const heard = await use(client.openStream(), version === 3);
       responses.push([`${name} ${version}`, heard.slice(0, 8)]);
       if (version === 3) {
-        deepStrictEqual(heard.slice(8), heard.slice(4, 8), "a cursor must return the same results as a batch");
+        deepStrictEqual(
+          heard.slice(8),
+          heard.slice(4, 8),
+          "a cursor must return the same results as a batch",
+        );
       }
       if (version === 3) strictEqual(await client.openStream().getAutocommit(), true);
     }
@@ -79,4 +80,4 @@ Deno.test("libSQL's protocol returns the same results in JSON and Protocol Buffe
   }
   const [[, expected] = []] = responses;
   for (const [name, heard] of responses) deepStrictEqual(heard, expected, name);
-});
+}

@@ -1,0 +1,39 @@
+/** Downloads the JDBC drivers and compiles the Java programs of this directory, once per test run. */
+import { sharedDirectory } from "../support/shared_directory.ts";
+import { run } from "./foreign_programs.ts";
+
+/** The Maven coordinates and URL scheme of each driver. */
+export const JDBC_DRIVERS = [
+  { name: "mysql-connector-j", group: "com.mysql", version: "9.4.0", scheme: "mysql" },
+  { name: "mariadb-java-client", group: "org.mariadb.jdbc", version: "3.5.6", scheme: "mariadb" },
+] as const;
+const PROGRAMS = ["MysqlCall", "MysqlClient", "MysqlFailover"];
+
+/** The downloads run one at a time, because Maven does not lock its local repository. */
+async function downloadDrivers(directory: string): Promise<void> {
+  await run("javac", "--version");
+  for (const { group, name, version } of JDBC_DRIVERS) {
+    const artifact = `-Dartifact=${group}:${name}:${version}`;
+    await run("mvn", "-q", "-B", "dependency:copy", artifact, `-DoutputDirectory=${directory}`);
+  }
+}
+
+function compilePrograms(directory: string): Promise<string> {
+  const sources = PROGRAMS.map((name) => `${import.meta.dirname}/${name}.java`);
+  return run("javac", "-encoding", "UTF-8", "-d", directory, ...sources);
+}
+
+/**
+ * Returns a class path with the programs and both drivers. The URL's scheme selects the driver. If the drivers
+ * cannot be downloaded, prints the reason and returns undefined.
+ */
+export async function installJdbc(): Promise<string | undefined> {
+  let drivers: string;
+  try {
+    drivers = await sharedDirectory("jdbc-drivers", downloadDrivers);
+  } catch (error) {
+    console.error(`SKIPPED: JDBC needs a JDK, mvn and Maven Central: ${String(error).slice(0, 300)}`);
+    return undefined;
+  }
+  return `${await sharedDirectory("jdbc-programs", compilePrograms)}:${drivers}/*`;
+}

@@ -10,7 +10,7 @@ import { createPool } from "mysql2/promise";
 import { connect } from "../../net/client/mod.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram } from "./foreign_programs.ts";
-import { startProxy } from "./haproxy.ts";
+import { startProxy, untilForwarding } from "./haproxy.ts";
 import { installJdbc, JDBC_DRIVERS } from "./jdbc.ts";
 
 const INSERT = "INSERT INTO visit (client) VALUES";
@@ -43,6 +43,8 @@ async function useProxy(cluster: ProcessCluster): Promise<void> {
   await overHttp.execute("CREATE TABLE visit (client TEXT)");
   for (const visit of Object.values(clients)) await visit();
   await killEach(cluster, async () => {
+    await cluster.ready();
+    await untilForwarding(proxy);
     for (const visit of Object.values(clients)) await visit();
   });
   const { rows } = await overHttp.execute("SELECT client, count(*) AS n FROM visit GROUP BY client");

@@ -30,17 +30,26 @@ async function writeConfiguration(
   return path;
 }
 
+/** Waits until both ports reach a node. The proxy considers every node down during a long election. */
+export function untilForwarding(
+  { httpPort, mysqlPort }: Pick<Proxy, "httpPort" | "mysqlPort">,
+): Promise<void> {
+  return eventually("the proxy forwards connections", async () => {
+    const response = await fetch(`http://127.0.0.1:${httpPort}/readyz`);
+    await response.body?.cancel();
+    using mysql = await Deno.connect({ hostname: "127.0.0.1", port: mysqlPort });
+    const hasGreeting = await mysql.read(new Uint8Array(1)) !== null;
+    return response.ok && hasGreeting;
+  });
+}
+
 /** Starts the proxy and waits until it forwards requests. */
 export async function startProxy(cluster: ProcessCluster): Promise<Proxy> {
   const [httpPort, mysqlPort] = [freePorts(1), freePorts(1)];
   const path = await writeConfiguration(cluster, { 4000: httpPort, 3306: mysqlPort });
   const program = new Deno.Command("haproxy", { args: ["-db", "-f", path], stdout: "null", stderr: "null" })
     .spawn();
-  await eventually("the proxy responds", async () => {
-    const response = await fetch(`http://127.0.0.1:${httpPort}/readyz`);
-    await response.body?.cancel();
-    return response.ok;
-  });
+  await untilForwarding({ httpPort, mysqlPort });
   return {
     httpPort,
     mysqlPort,

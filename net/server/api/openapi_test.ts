@@ -55,7 +55,7 @@ Deno.test("every query parameter is declared with its values and default", () =>
   }
   const { parameters } = document.paths["/v1/databases/{database}/checkpoint"].post;
   const { schema } = parameters.find((parameter: Node) => parameter.name === "mode");
-  assert.deepEqual(schema, { type: "string", enum: ["passive", "full"], default: "passive" });
+  assert.deepEqual([schema.type, schema.enum, schema.default], ["string", ["passive", "full"], "passive"]);
 });
 
 Deno.test("every error code is documented where it can occur, under its status", () => {

@@ -15,7 +15,7 @@ const SHOP = `
 
 Deno.test("a call runs exactly once across a failover, and can be listed and canceled like a statement", async () => {
   await using cluster = await ProcessCluster.start(3);
-  const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
+  const db = connect(cluster.nodes.map(({ url }) => url), { database: "main", timeoutMs: 120_000 });
   await db.batch([
     "CREATE TABLE item (stock INTEGER)",
     "INSERT INTO item VALUES (1000)",

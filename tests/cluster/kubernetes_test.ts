@@ -82,17 +82,12 @@ async function bootstrapCluster(
   try {
     const { path, scheme } = spec.containers[0].readinessProbe.httpGet;
     const urls = pods.map((_, i) => `${scheme.toLowerCase()}://127.0.0.${i + 2}:${http}`);
-    const start = Date.now();
     for (const url of urls) {
-      const isReady = () =>
-        fetch(url + path, { client }).then(
-          (response) => response.text().then(() => response.ok),
-          () => false,
-        );
-      while (!await isReady()) {
-        assert.ok(Date.now() - start < READY_MS_MAX, `${url} is not ready`);
-        await new Promise((resolve) => setTimeout(resolve, 50));
-      }
+      await eventually(`${url} is ready`, async () => {
+        const response = await fetch(url + path, { client });
+        await response.text();
+        return response.ok;
+      });
     }
     const headers = { authorization: `Bearer ${TOKEN}` };
     const { members } = await (await fetch(`${urls[0]}/v1/cluster`, { client, headers })).json();

@@ -1,7 +1,7 @@
 import { match, strictEqual } from "node:assert/strict";
 import { CERTS } from "../../net/cli/certs/certs.ts";
 import { capturedContext } from "../support/captured_context.ts";
-import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
+import { eventually, type NodeProcess, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
 
 const SECRET = ["--cluster-secret", "c06d5f1a-c06d5f1a-c06d5f1a-c06d5"];
 
@@ -16,7 +16,7 @@ async function makeCertificate(authority: string, name: string): Promise<string>
 async function restartEach(cluster: ProcessCluster, optionsOf: (node: NodeProcess) => readonly string[]) {
   for (const node of cluster.nodes) {
     await node.stop();
-    node.extra.splice(0, Infinity, ...optionsOf(node));
+    node.extra.splice(0, Infinity, ...optionsOf(node), STABLE_LEADER);
     node.start();
     await cluster.ready();
   }

@@ -5,7 +5,8 @@ import { freePorts } from "../support/free_ports.ts";
 
 /** The `main.ts` of this source tree. */
 export const PRESENT_PROGRAM = new URL("../../main.ts", import.meta.url).pathname;
-const CONDITION_MS_MAX = 60_000;
+/** This limit only detects a hang. On an overloaded machine, a node can take over a minute to become ready. */
+const CONDITION_MS_MAX = 180_000;
 /**
  * The election timeout of a `ProcessCluster` whose options set none. A busy machine can stall a node for longer
  * than the product's default, and the resulting election would fail most tests. A longer value would slow down

@@ -4,7 +4,7 @@
  */
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
-import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { RELEASE_0_2, testReleases } from "./older_program.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 const FIRST = "the-first-admin";
@@ -75,29 +75,24 @@ Deno.test("every node accepts requests from other nodes' consoles and enforces t
   });
 });
 
-Deno.test("during an upgrade, 0.2 nodes are listed as unresponsive and the client falls back to newer nodes", async (test) => {
-  const directory = await Deno.makeTempDir({ prefix: "walraft-older-" });
-  const missing = await writeOlderProgram(RELEASES[2]!, directory);
-  await test.step({
-    name: missing ?? "with one 0.2 node",
-    ignore: missing !== undefined,
-    fn: async () => {
-      await using cluster = await ProcessCluster.start(2, ["--exit-with-parent"]);
-      const older = cluster.addNode();
-      older.program = `${directory}/main.ts`;
-      older.start();
-      await cluster.ready();
-      const client = connect([older.url, cluster.nodes[0]!.url]);
-      const main = client.database("main");
-      await main.execute("CREATE TABLE t (a)");
-      for (let count = 0; count < 3; count++) {
-        equal((await client.me()).role, "admin");
-        const { members, silentMembers } = await client.traffic();
-        deepStrictEqual([members.map(({ id }) => id), silentMembers], [[1, 2], [3]]);
-        match((await main.backupLink()).path, /^\/v1\/links\//);
-      }
-      deepStrictEqual((await client.health()).trouble, []);
-    },
-  });
-  await Deno.remove(directory, { recursive: true });
-});
+testReleases(
+  "older nodes are listed as unresponsive, and the client uses newer ones",
+  [RELEASE_0_2],
+  async ({ program }) => {
+    await using cluster = await ProcessCluster.start(2, ["--exit-with-parent"]);
+    const older = cluster.addNode();
+    older.program = program;
+    older.start();
+    await cluster.ready();
+    const client = connect([older.url, cluster.nodes[0]!.url]);
+    const main = client.database("main");
+    await main.execute("CREATE TABLE t (a)");
+    for (let count = 0; count < 3; count++) {
+      equal((await client.me()).role, "admin");
+      const { members, silentMembers } = await client.traffic();
+      deepStrictEqual([members.map(({ id }) => id), silentMembers], [[1, 2], [3]]);
+      match((await main.backupLink()).path, /^\/v1\/links\//);
+    }
+    deepStrictEqual((await client.health()).trouble, []);
+  },
+);

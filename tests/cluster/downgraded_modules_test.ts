@@ -1,26 +1,15 @@
-/** Tests a module with contract 2 in a cluster where one node is downgraded to release 365f2a9a. */
+/** Tests a module with contract 2 in a cluster where one node is downgraded to release 0.3. */
 import { deepEqual, equal, match } from "node:assert/strict";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { connect } from "../../net/client/mod.ts";
-import { temporaryDirectory } from "../archive/restore_command.ts";
-import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { type Release, RELEASE_0_3, testReleases } from "./older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
 const MODULES = new URL("../formats/modules/", import.meta.url).pathname;
 
-Deno.test("modules that depend on their caller fail closed on a node of release 365f2a9", async (test) => {
-  using release = temporaryDirectory();
-  const missing = await writeOlderProgram(RELEASES[3]!, release.path);
-  await test.step({
-    name: missing === undefined
-      ? "as a follower and as the leader"
-      : `skipped without the history: ${missing}`,
-    ignore: missing !== undefined,
-    fn: () => downgrade(`${release.path}/main.ts`),
-  });
-});
+testReleases("modules that depend on their caller fail closed on an older node", [RELEASE_0_3], downgrade);
 
-async function downgrade(older: string): Promise<void> {
+async function downgrade({ program: older }: Release): Promise<void> {
   await using cluster = await ProcessCluster.start(2, ["--exit-with-parent", "--readers=1"]);
   const [current, other] = [cluster.nodes[0]!, cluster.nodes[1]!];
   type Node = typeof current;

@@ -1,12 +1,10 @@
 /** Tests MySQL and libSQL clients across upgrades from earlier releases. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { PacketClient } from "../mysql/packet_client.ts";
-import { freePorts } from "../support/free_ports.ts";
-import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { RELEASE_0_2, RELEASE_0_3, testReleases } from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
-const [, , VERSION_0_2, UNTYPED_RELEASE] = RELEASES as [string, string, string, string];
 const FLAGS = ["--exit-with-parent", "--readers=1"];
 
 /** Starts a cluster of an earlier release in which each node also serves MySQL clients. */
@@ -16,29 +14,17 @@ function fromRelease(
   size: number,
   body: (cluster: ProcessCluster, program: string) => Promise<void>,
 ): void {
-  Deno.test(`upgrade from ${commit.slice(0, 7)}: ${name}`, async (test) => {
-    const directory = await Deno.makeTempDir({ prefix: "walraft-upgrade-" });
-    const program = `${directory}/main.ts`;
-    await using cluster = new ProcessCluster(directory, FLAGS, program);
-    const missing = await writeOlderProgram(commit, directory);
-    await test.step({
-      name: missing === undefined ? "clients keep working" : `skipped without the history: ${missing}`,
-      ignore: missing !== undefined,
-      fn: async () => {
-        for (let i = 0; i < size; i++) {
-          const node = cluster.addNode();
-          node.extra.push(`--listen=mysql=127.0.0.1:${freePorts(1)}`);
-          node.start();
-        }
-        await cluster.ready();
-        await body(cluster, program);
-      },
-    });
+  testReleases(name, [commit], async ({ program }) => {
+    await using cluster = await ProcessCluster.empty(FLAGS, program);
+    for (let i = 0; i < size; i++) cluster.addNode().listen("mysql");
+    for (const node of cluster.nodes) node.start();
+    await cluster.ready();
+    await body(cluster, program);
   });
 }
 
 async function connect(node: NodeProcess): Promise<PacketClient & Disposable> {
-  const client = await PacketClient.connect(Number(node.extra.at(-1)!.split(":")[1]));
+  const client = await PacketClient.connect(node.protocolPort);
   strictEqual(await client.logIn("anyone"), 0);
   return Object.assign(client, { [Symbol.dispose]: () => client.close() });
 }
@@ -56,7 +42,7 @@ async function compat(node: NodeProcess, ...words: string[]): Promise<string> {
   return stdout;
 }
 
-fromRelease("compatibility settings apply from the first statement", VERSION_0_2, 1, async (cluster) => {
+fromRelease("compatibility settings apply from the first statement", RELEASE_0_2, 1, async (cluster) => {
   const [node] = cluster.nodes as [NodeProcess];
   const duplicateCodes = async (): Promise<string[]> => {
     const stmt = { sql: "INSERT INTO t VALUES ('aB')" };
@@ -94,7 +80,7 @@ fromRelease("compatibility settings apply from the first statement", VERSION_0_2
 });
 
 /**
- * The default translation of each statement uses a function or collation that `UNTYPED_RELEASE` lacks. These
+ * The default translation of each statement uses a function or collation that release 0.3 lacks. These
  * statements must therefore be translated specifically for that release.
  */
 const STATEMENTS = [
@@ -108,7 +94,7 @@ const STATEMENTS = [
 
 fromRelease(
   "no MySQL statement fails in a rolling upgrade or downgrade",
-  UNTYPED_RELEASE,
+  RELEASE_0_3,
   3,
   async (cluster, older) => {
     const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];

@@ -2,13 +2,8 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
-import { writeOlderProgram } from "./older_program.ts";
+import { COVERED_RELEASES, FIRST_RELEASE, releaseStep, testReleases } from "./older_program.ts";
 import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
-
-const SURFACES = new URL("../formats/surface/", import.meta.url);
-const commits: string[] = [...Deno.readDirSync(SURFACES)].map(({ name }) =>
-  JSON.parse(Deno.readTextFileSync(new URL(name, SURFACES))).commit
-);
 
 // deno-lint-ignore no-explicit-any walraft/no-any -- the module's types belong to another version
 type OldModule = any;
@@ -71,79 +66,58 @@ async function useWireClient({ WireDatabase }: OldModule, address: string): Prom
 
 Deno.test("clients of older versions work with current nodes", async (test) => {
   const port = freePorts(1);
-  await using cluster = await ProcessCluster.start(3, ["--exit-with-parent"]);
-  const [first] = cluster.nodes as [NodeProcess];
-  await first.stop();
+  await using cluster = await ProcessCluster.empty(["--exit-with-parent"]);
+  const first = cluster.addNode();
   first.extra.push("--wire", `127.0.0.1:${port}`);
-  first.start();
+  cluster.addNode();
+  for (const node of cluster.nodes) node.start();
   await cluster.ready();
-  for (const commit of commits) {
-    const directory = await Deno.makeTempDir({ prefix: "walraft-client-" });
-    const missing = await writeOlderProgram(commit, directory);
-    await test.step({
-      name: missing === undefined ? commit.slice(0, 7) : `${commit}: skipped without the history: ${missing}`,
-      ignore: missing !== undefined,
-      fn: async () => {
-        await useClient(await import(`${directory}/net/client/mod.ts`), cluster.nodes.map(({ url }) => url));
-        const wire = `${directory}/net/client/wire.ts`;
-        if (await Deno.stat(wire).catch(() => undefined)) {
-          await useWireClient(await import(wire), `127.0.0.1:${port}`);
-          await connect(first.url).dropDatabase("wire");
-        }
-      },
+  for (const commit of COVERED_RELEASES) {
+    await releaseStep(test, commit, async ({ directory }) => {
+      await useClient(await import(`${directory}/net/client/mod.ts`), cluster.nodes.map(({ url }) => url));
+      const wire = JSON.parse(await Deno.readTextFile(`${directory}/deno.json`)).exports?.["./wire"];
+      if (wire === undefined) return;
+      await useWireClient(await import(`${directory}/${wire}`), `127.0.0.1:${port}`);
+      await connect(first.url).dropDatabase("wire");
     });
-    await Deno.remove(directory, { recursive: true });
   }
 });
 
-Deno.test("a 0.1 data directory still works with its original options", async (test) => {
-  await using cluster = await ProcessCluster.empty([
-    "--exit-with-parent",
-    "--cluster-secret=short",
-  ]);
-  const commit = commits.find((each) => each.startsWith("e4ba31a")) as string;
-  const missing = await writeOlderProgram(commit, cluster.directory);
-  await test.step({
-    name: missing === undefined
-      ? "and warnings name the options to use instead"
-      : `skipped without the history: ${missing}`,
-    ignore: missing !== undefined,
-    fn: async () => {
-      const older = `${cluster.directory}/main.ts`;
-      for (let i = 0; i < 3; i++) {
-        cluster.addNode().program = older;
-        cluster.nodes[i]?.start();
+testReleases(
+  "a 0.1 data directory accepts its original options, with warnings",
+  [FIRST_RELEASE],
+  async ({ program: older }) => {
+    await using cluster = await ProcessCluster.empty(["--exit-with-parent", "--cluster-secret=short"], older);
+    for (let i = 0; i < 3; i++) cluster.addNode().start();
+    await cluster.ready();
+    const [node] = cluster.nodes as [NodeProcess];
+    equal((await node.execute("CREATE TABLE t (a)")).status, 200);
+    // Upgrade and then downgrade, one node at a time.
+    for (const program of [PRESENT_PROGRAM, older]) {
+      for (const each of cluster.nodes) {
+        await each.stop();
+        if (each.program === PRESENT_PROGRAM) await assertWarnings(each);
+        each.program = program;
+        each.start();
+        await cluster.ready();
+        equal((await each.execute("INSERT INTO t VALUES (1)")).status, 200);
       }
-      await cluster.ready();
-      const [node] = cluster.nodes as [NodeProcess];
-      equal((await node.execute("CREATE TABLE t (a)")).status, 200);
-      // Upgrade and then downgrade, one node at a time.
-      for (const program of [PRESENT_PROGRAM, older]) {
-        for (const each of cluster.nodes) {
-          await each.stop();
-          if (each.program === PRESENT_PROGRAM) await assertWarnings(each);
-          each.program = program;
-          each.start();
-          await cluster.ready();
-          equal((await each.execute("INSERT INTO t VALUES (1)")).status, 200);
-        }
-      }
-      deepEqual((await node.query("SELECT count(*) FROM t")).body.rows, [[6]]);
-      await node.stop();
-      node.program = PRESENT_PROGRAM;
-      node.start();
-      await cluster.ready();
-      // Simulates a request forwarded by a proxy.
-      const forwarded = { "x-forwarded-for": "203.0.113.7" };
-      equal((await node.request("GET", "/v1/cluster", undefined, forwarded)).status, 200);
-      await node.stop();
-      await assertWarnings(node);
-      Deno.removeSync(`${node.dataDirectory}/options-as-in-0.1`);
-      node.start();
-      equal((await node.ended()).code, 2, "without the marker file, the node must reject the old options");
-    },
-  });
-});
+    }
+    deepEqual((await node.query("SELECT count(*) FROM t")).body.rows, [[6]]);
+    await node.stop();
+    node.program = PRESENT_PROGRAM;
+    node.start();
+    await cluster.ready();
+    // Simulates a request forwarded by a proxy.
+    const forwarded = { "x-forwarded-for": "203.0.113.7" };
+    equal((await node.request("GET", "/v1/cluster", undefined, forwarded)).status, 200);
+    await node.stop();
+    await assertWarnings(node);
+    Deno.removeSync(`${node.dataDirectory}/options-as-in-0.1`);
+    node.start();
+    equal((await node.ended()).code, 2, "without the marker file, the node must reject the old options");
+  },
+);
 
 async function assertWarnings(node: NodeProcess): Promise<void> {
   const said = (await node.printed).split("\n").filter((line) => line.includes(" old_folder_accepted "));

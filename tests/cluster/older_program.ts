@@ -1,60 +1,116 @@
-/** Extracts older versions from this repository's Git history. */
+/** Extracts releases from this repository's Git history, and registers tests that need them. */
 import { fail } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { rotating } from "../support/rotation.ts";
 
-/**
- * The commits of all releases, oldest first. Tests upgrade a cluster from each release and then downgrade the
- * cluster again.
- */
+/** The first two releases both report version 0.1.0. */
+export const FIRST_RELEASE = "e4ba31a8c4ee87bb5da9cd273acaa4c22901f282";
+export const SECOND_RELEASE = "d8f59a3de960a67902263e694d3df98a9c0d0be4";
+export const RELEASE_0_2 = "59d569dc0b9439c22b310d7e3d75e79339a8bbcd";
+export const RELEASE_0_3 = "365f2a9a96a93ac798e61f7ada41337e3ec16170";
+
+/** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
-  "e4ba31a8c4ee87bb5da9cd273acaa4c22901f282",
-  "d8f59a3de960a67902263e694d3df98a9c0d0be4",
-  "59d569dc0b9439c22b310d7e3d75e79339a8bbcd",
-  "365f2a9a96a93ac798e61f7ada41337e3ec16170",
+  FIRST_RELEASE,
+  SECOND_RELEASE,
+  RELEASE_0_2,
+  RELEASE_0_3,
   "e607fefe27d4435d8d6362eea2a59eea09e7f1b1",
 ];
 
-/** The releases up to 0.2, which have no procedures, write options, branches or archive. */
-export const RELEASES_TO_0_2: readonly string[] = RELEASES.slice(0, 3);
+/** The releases that have no procedures, write options, branches or archive. */
+export const RELEASES_TO_0_2: readonly string[] = RELEASES.slice(0, RELEASES.indexOf(RELEASE_0_3));
+export const RELEASES_FROM_0_3: readonly string[] = RELEASES.slice(RELEASES.indexOf(RELEASE_0_3));
 
-/** The paths needed to run a node. */
-const PROGRAM = ["core", "net", "main.ts", "deno.json", "deno.lock"];
-const GIT_MS_MAX = 60_000;
-const REPOSITORY = new URL("../..", import.meta.url).pathname;
+/** The releases that this run covers. A rotating run covers the newest release and one older one. */
+export const COVERED_RELEASES: readonly string[] = [
+  ...rotating("older releases", RELEASES.slice(0, -1), 1),
+  ...RELEASES.slice(-1),
+];
 
-/**
- * Extracts the program's files, or other given paths, from a commit into `directory`. In a shallow clone, the
- * commit is fetched first. In CI, a missing commit fails the test.
- * @param commit the full 40-digit hash, because Git servers reject abbreviated hashes
- * @returns the reason for a failure, or undefined on success
- */
-export async function writeOlderProgram(
-  commit: string,
-  directory: string,
-  paths: readonly string[] = PROGRAM,
-): Promise<string | undefined> {
-  const archive = `${directory}/program.tar`;
-  const isMissing = await run("git", ["cat-file", "-e", commit]) !== undefined;
-  const reason = (isMissing ? await run("git", ["fetch", "--depth=1", "origin", commit]) : undefined) ??
-    await run("git", ["archive", "--output", archive, commit, "--", ...paths]) ??
-    await run("tar", ["-xf", archive, "-C", directory]);
-  if (reason !== undefined && Deno.env.has("CI")) {
-    fail(`CI needs the history, and ${commit} is missing: ${reason}`);
-  }
-  return reason;
+export interface Release {
+  readonly commit: string;
+  /** The release's source tree. All tests share it, so they must not write to it. */
+  readonly directory: string;
+  /** The release's `main.ts`. */
+  readonly program: string;
 }
 
-/** Returns the command's error output if it fails, or undefined on success. */
-async function run(command: string, args: readonly string[]): Promise<string | undefined> {
-  try {
-    const { success, stderr } = await new Deno.Command(command, {
-      args: [...args],
-      cwd: REPOSITORY,
-      env: { GIT_TERMINAL_PROMPT: "0" },
-      stdin: "null",
-      signal: AbortSignal.timeout(GIT_MS_MAX),
-    }).output();
-    return success ? undefined : `${command} ${args[0]}: ${new TextDecoder().decode(stderr).trim()}`;
-  } catch (error) {
-    return `${command}: ${String(error)}`;
+/** The files needed to run a node, and the golden files. */
+const PATHS = ["core", "net", "main.ts", "deno.json", "deno.lock", "tests/formats"];
+/** Deno caches transpiled modules by path, so a release starts faster if its path never changes. */
+const CACHE = `${Deno.env.get("XDG_CACHE_HOME") || `${homedir()}/.cache`}/walraft-test-releases`;
+const COMMAND_MS_MAX = 180_000;
+const REPOSITORY = new URL("../..", import.meta.url).pathname;
+
+/** Registers one test for each of the given releases, and skips those that are not in `covered`. */
+export function testReleases(
+  name: string,
+  commits: readonly string[],
+  body: (release: Release) => Promise<void>,
+  covered: readonly string[] = COVERED_RELEASES,
+): void {
+  for (const commit of commits) {
+    Deno.test(
+      `${name} (${commit.slice(0, 7)})`,
+      { ignore: !covered.includes(commit) },
+      (test) =>
+        releaseStep(test, commit, async (release) => {
+          // Otherwise, the nodes of the first cluster would each transpile the release.
+          await run(Deno.execPath(), "cache", `--config=${release.directory}/deno.json`, release.program);
+          await body(release);
+        }),
+    );
   }
+}
+
+/** Runs a test step with a release. Without the Git history, the step fails in CI and is skipped elsewhere. */
+export async function releaseStep(
+  test: Deno.TestContext,
+  commit: string,
+  body: (release: Release) => void | Promise<void>,
+): Promise<void> {
+  const name = `release ${commit.slice(0, 7)}`;
+  let release: Release;
+  try {
+    release = await extractRelease(commit);
+  } catch (error) {
+    if (Deno.env.has("CI")) fail(`CI needs the Git history, but ${name} is missing: ${error}`);
+    await test.step({ name: `${name}: skipped without the history: ${error}`, ignore: true, fn() {} });
+    return;
+  }
+  await test.step(name, () => body(release));
+}
+
+/** Extracts a commit unless it is already cached. In a shallow clone, the commit is fetched first. */
+export async function extractRelease(commit: string): Promise<Release> {
+  const directory = `${CACHE}/${commit}`;
+  const release = { commit, directory, program: `${directory}/main.ts` };
+  if (existsSync(directory)) return release;
+  await run("git", "cat-file", "-e", commit).catch(() => run("git", "fetch", "--depth=1", "origin", commit));
+  await Deno.mkdir(CACHE, { recursive: true });
+  const staging = await Deno.makeTempDir({ dir: CACHE, prefix: "staging-" });
+  try {
+    await run("git", "archive", "--prefix=tree/", "--output", `${staging}/tree.tar`, commit, "--", ...PATHS);
+    await run("tar", "-xf", `${staging}/tree.tar`, "-C", staging);
+    await Deno.rename(`${staging}/tree`, directory);
+  } catch (error) {
+    // The rename fails if a parallel test extracted the same release first.
+    if (!existsSync(directory)) throw error;
+  } finally {
+    await Deno.remove(staging, { recursive: true });
+  }
+  return release;
+}
+
+async function run(command: string, ...args: string[]): Promise<void> {
+  const { success, stderr } = await new Deno.Command(command, {
+    args,
+    cwd: REPOSITORY,
+    env: { GIT_TERMINAL_PROMPT: "0" },
+    stdin: "null",
+    signal: AbortSignal.timeout(COMMAND_MS_MAX),
+  }).output();
+  if (!success) throw new Error(`${command} ${args[0]}: ${new TextDecoder().decode(stderr).trim()}`);
 }

@@ -2,7 +2,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { connect, type Database, isWalraftError } from "../../net/client/mod.ts";
 import { capturedContext } from "../support/captured_context.ts";
-import { writeOlderProgram } from "./older_program.ts";
+import { SECOND_RELEASE, testReleases } from "./older_program.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -29,8 +29,8 @@ async function childRows(db: Database): Promise<number> {
   return Number((await db.first<{ n: number }>("SELECT count(*) AS n FROM child"))?.n);
 }
 
-Deno.test("a referenced table can be rebuilt through any node without losing rows", async () => {
-  await using cluster = await ProcessCluster.start(3);
+Deno.test("a referenced table can be rebuilt through the leader and a follower without losing rows", async () => {
+  await using cluster = await ProcessCluster.start(2);
   const urls = cluster.nodes.map(({ url }) => url);
   for (const [number, url] of urls.entries()) {
     const db = connect(url, { database: `file${number}`, discover: false });
@@ -134,12 +134,14 @@ class Scene implements AsyncDisposable {
 const rowsOf = async (db: Database, sql: string): Promise<unknown[]> =>
   (await db.query(sql, [], { rows: "arrays" })).rows;
 
-Deno.test("load, .read and standard input import a whole script into new and existing databases", async (test) => {
+Deno.test("SQL scripts", async (test) => {
   await using scene = await Scene.start();
-  const scripts: { name: string; sql: string; query: string; rows: unknown[][] }[] = [
-    {
-      name: "a child table before its parent",
-      sql: `PRAGMA foreign_keys=OFF;
+
+  await test.step("load, .read and standard input import a whole script into new and existing databases", async (test) => {
+    const scripts: { name: string; sql: string; query: string; rows: unknown[][] }[] = [
+      {
+        name: "a child table before its parent",
+        sql: `PRAGMA foreign_keys=OFF;
         BEGIN TRANSACTION;
         CREATE TABLE level (id INTEGER PRIMARY KEY, map_id INTEGER REFERENCES map (id) ON DELETE CASCADE);
         INSERT INTO level VALUES (1, 1);
@@ -149,18 +151,18 @@ Deno.test("load, .read and standard input import a whole script into new and exi
         INSERT INTO map VALUES (1);
         INSERT INTO map VALUES (2);
         COMMIT;`,
-      query: "SELECT level.id, map_id FROM level JOIN map ON map.id = map_id",
-      rows: [[1, 1], [2, 2]],
-    },
-    {
-      name: "a table that is rebuilt",
-      sql: `${FAMILY.join(";\n")};\n${REBUILD}`,
-      query: "SELECT count(*) FROM child",
-      rows: [[3]],
-    },
-    {
-      name: "a sqlite3 dump with AUTOINCREMENT, full-text search and file PRAGMAs",
-      sql: `PRAGMA foreign_keys=OFF;
+        query: "SELECT level.id, map_id FROM level JOIN map ON map.id = map_id",
+        rows: [[1, 1], [2, 2]],
+      },
+      {
+        name: "a table that is rebuilt",
+        sql: `${FAMILY.join(";\n")};\n${REBUILD}`,
+        query: "SELECT count(*) FROM child",
+        rows: [[3]],
+      },
+      {
+        name: "a sqlite3 dump with AUTOINCREMENT, full-text search and file PRAGMAs",
+        sql: `PRAGMA foreign_keys=OFF;
         PRAGMA page_size=4096; PRAGMA encoding="UTF-8"; PRAGMA journal_mode=DELETE;
         BEGIN TRANSACTION;
         CREATE TABLE city (id INTEGER PRIMARY KEY AUTOINCREMENT, name);
@@ -186,120 +188,112 @@ Deno.test("load, .read and standard input import a whole script into new and exi
         COMMIT;
         ANALYZE;
         VACUUM;`,
-      query:
-        "SELECT name, docs.rowid, seq FROM docs, sqlite_sequence WHERE docs MATCH 'hello' AND name <> 'older'",
-      rows: [["city", 1, 5]],
-    },
-  ];
-  for (const { name, sql, query, rows } of scripts) {
-    await test.step(name, async () => {
-      for await (const { way, db, code } of scene.ways(sql)) {
-        strictEqual(code, 0, way);
-        deepStrictEqual(await rowsOf(db, query), rows, way);
-        const older = await rowsOf(db, "SELECT name FROM sqlite_schema WHERE name = 'older'");
-        // The existing table's IDs must not be reused.
-        if (older.length > 0) {
-          strictEqual((await db.execute("INSERT INTO older DEFAULT VALUES")).lastInsertRowid, 8, way);
+        query:
+          "SELECT name, docs.rowid, seq FROM docs, sqlite_sequence WHERE docs MATCH 'hello' AND name <> 'older'",
+        rows: [["city", 1, 5]],
+      },
+    ];
+    for (const { name, sql, query, rows } of scripts) {
+      await test.step(name, async () => {
+        for await (const { way, db, code } of scene.ways(sql)) {
+          strictEqual(code, 0, way);
+          deepStrictEqual(await rowsOf(db, query), rows, way);
+          const older = await rowsOf(db, "SELECT name FROM sqlite_schema WHERE name = 'older'");
+          // The existing table's IDs must not be reused.
+          if (older.length > 0) {
+            strictEqual((await db.execute("INSERT INTO older DEFAULT VALUES")).lastInsertRowid, 8, way);
+          }
         }
-      }
-    });
-  }
-});
-
-Deno.test("scripts are accepted in UTF-8 and UTF-16, and rejected in other encodings", async () => {
-  await using scene = await Scene.start();
-  const sql = "CREATE TABLE t (a);\r\nINSERT INTO t VALUES ('é');\r\n";
-  const utf16 = new Uint8Array(Uint16Array.from(`\uFEFF${sql}`, (each) => each.charCodeAt(0)).buffer);
-  for (const bytes of [new TextEncoder().encode(`\uFEFF${sql}`), utf16]) {
-    for await (const { way, db, code } of scene.ways(bytes)) {
-      strictEqual(code, 0, way);
-      deepStrictEqual(await rowsOf(db, "SELECT a FROM t"), [["é"]], way);
+      });
     }
-  }
-  for await (const { way, code, printed } of scene.ways(Uint8Array.from(sql, (each) => each.charCodeAt(0)))) {
-    strictEqual(code, 1, way);
-    match(printed, /not UTF-8 text \(line 2\); .*iconv/);
-  }
-});
+  });
 
-Deno.test("a statement can exceed 4 MiB, and a dump can exceed the request size limit", async () => {
-  await using scene = await Scene.start();
-  const mebi = 1024 * 1024;
-  const rows = Array.from({ length: 5 }, (_, id) => `(${id}, '${"é".repeat(mebi)}')`);
-  const sql = `PRAGMA foreign_keys=OFF;
+  await test.step("scripts are accepted in UTF-8 and UTF-16, and rejected in other encodings", async () => {
+    const sql = "CREATE TABLE t (a);\r\nINSERT INTO t VALUES ('é');\r\n";
+    const utf16 = new Uint8Array(Uint16Array.from(`\uFEFF${sql}`, (each) => each.charCodeAt(0)).buffer);
+    for (const bytes of [new TextEncoder().encode(`\uFEFF${sql}`), utf16]) {
+      for await (const { way, db, code } of scene.ways(bytes)) {
+        strictEqual(code, 0, way);
+        deepStrictEqual(await rowsOf(db, "SELECT a FROM t"), [["é"]], way);
+      }
+    }
+    for await (
+      const { way, code, printed } of scene.ways(Uint8Array.from(sql, (each) => each.charCodeAt(0)))
+    ) {
+      strictEqual(code, 1, way);
+      match(printed, /not UTF-8 text \(line 2\); .*iconv/);
+    }
+  });
+
+  await test.step("a statement can exceed 4 MiB, and a dump can exceed the request size limit", async () => {
+    const mebi = 1024 * 1024;
+    const rows = Array.from({ length: 5 }, (_, id) => `(${id}, '${"é".repeat(mebi)}')`);
+    const sql = `PRAGMA foreign_keys=OFF;
     BEGIN TRANSACTION;
     CREATE TABLE t (id INTEGER PRIMARY KEY, data);
     INSERT INTO t VALUES ${rows};
     INSERT INTO t VALUES (5, x'${"ab".repeat(4 * mebi)}');
     COMMIT;`;
-  const query = "SELECT count(*), sum(length(data)), typeof(max(data)) FROM t";
-  for await (const { way, db, code, printed } of scene.ways(sql)) {
-    // If the database already has tables, the shell rejects this script. The shell would otherwise have to
-    // send the whole transaction as one request.
-    if (/^(?:standard input|\.read), full/.test(way)) {
-      deepStrictEqual([code, /because d\w+ has tables; .*Use walraft load/.test(printed)], [1, true], way);
-      continue;
+    const query = "SELECT count(*), sum(length(data)), typeof(max(data)) FROM t";
+    for await (const { way, db, code, printed } of scene.ways(sql)) {
+      // If the database already has tables, the shell rejects this script. The shell would otherwise have to
+      // send the whole transaction as one request.
+      if (/^(?:standard input|\.read), full/.test(way)) {
+        deepStrictEqual([code, /because d\w+ has tables; .*Use walraft load/.test(printed)], [1, true], way);
+        continue;
+      }
+      strictEqual(code, 0, way);
+      deepStrictEqual(await rowsOf(db, query), [[6, 9 * mebi, "blob"]], way);
     }
-    strictEqual(code, 0, way);
-    deepStrictEqual(await rowsOf(db, query), [[6, 9 * mebi, "blob"]], way);
-  }
-});
+  });
 
-Deno.test("a shell transaction with foreign keys off is rejected if it violates one", async () => {
-  await using scene = await Scene.start();
-  const db = await scene.database("family", "empty");
-  await db.batch(FAMILY);
-  const lossy = `PRAGMA foreign_keys=OFF; BEGIN; ${
-    REBUILD.replace("FROM `parent`", "FROM `parent` WHERE id = 1")
-  } COMMIT;`;
-  const { code, stderr } = await walraft(["shell", scene.url, "family"], { input: lossy });
-  strictEqual(code, 1);
-  match(stderr, /rows of child \(1\) refer to rows that were deleted/);
-  deepStrictEqual(await rowsOf(db, "SELECT count(*) FROM parent, child"), [[6]]);
-});
+  await test.step("a shell transaction with foreign keys off is rejected if it violates one", async () => {
+    const db = await scene.database("family", "empty");
+    await db.batch(FAMILY);
+    const lossy = `PRAGMA foreign_keys=OFF; BEGIN; ${
+      REBUILD.replace("FROM `parent`", "FROM `parent` WHERE id = 1")
+    } COMMIT;`;
+    const { code, stderr } = await walraft(["shell", scene.url, "family"], { input: lossy });
+    strictEqual(code, 1);
+    match(stderr, /rows of child \(1\) refer to rows that were deleted/);
+    deepStrictEqual(await rowsOf(db, "SELECT count(*) FROM parent, child"), [[6]]);
+  });
 
-Deno.test("load runs a script with VACUUM under the program's normal permissions", async () => {
-  await using scene = await Scene.start();
-  const file = `${scene.directory}/vacuum.sql`;
-  await Deno.writeTextFile(file, "CREATE TABLE t (a);\nINSERT INTO t VALUES (1);\nVACUUM;\nANALYZE;\n");
-  const { code, stdout, stderr } = await walraft(["load", scene.url, "new", file]);
-  strictEqual(code, 0, stdout + stderr);
-  const piped = await walraft(["shell", scene.url, "new"], { input: await Deno.readFile(file) });
-  match(piped.stderr, /line 1: .*table t already exists/);
-});
-
-/** This release runs batches with foreign keys off, but does not check for violations afterward. */
-const OLDER_COMMIT = "d8f59a3de960a67902263e694d3df98a9c0d0be4";
-
-Deno.test("an older leader does not silently ignore a batch's foreign key option", async (test) => {
-  await using cluster = await ProcessCluster.empty();
-  const missing = await writeOlderProgram(OLDER_COMMIT, cluster.directory);
-  await test.step({
-    name: missing === undefined
-      ? "unsupported options are rejected"
-      : `skipped without the history: ${missing}`,
-    ignore: missing !== undefined,
-    fn: async () => {
-      const [leader, member] = [cluster.addNode(), cluster.addNode()];
-      leader.program = `${cluster.directory}/main.ts`;
-      leader.start();
-      await cluster.ready();
-      member.start();
-      await cluster.ready();
-      strictEqual(await cluster.leader(), leader);
-      // Create a new client for each call, so that the client does not know the leader and goes through the
-      // follower. The leader runs the older version and would reject the unknown field in a direct request.
-      const through = () => connect(member.url, { database: "main", discover: false });
-      const db = through();
-      await db.batch(FAMILY);
-      await rejects(
-        through().batch(["DELETE FROM parent"], { foreignKeys: "off" }),
-        /the leader runs an older version.*; upgrade/,
-      );
-      await rejects(db.migrate([REBUILD]), /foreign_keys/);
-      strictEqual(await childRows(db), 3);
-      await through().batch(["DELETE FROM parent"], { foreignKeys: "unchecked" });
-      strictEqual(await childRows(db), 3);
-    },
+  await test.step("load runs a script with VACUUM under the program's normal permissions", async () => {
+    const file = `${scene.directory}/vacuum.sql`;
+    await Deno.writeTextFile(file, "CREATE TABLE t (a);\nINSERT INTO t VALUES (1);\nVACUUM;\nANALYZE;\n");
+    const { code, stdout, stderr } = await walraft(["load", scene.url, "new", file]);
+    strictEqual(code, 0, stdout + stderr);
+    const piped = await walraft(["shell", scene.url, "new"], { input: await Deno.readFile(file) });
+    match(piped.stderr, /line 1: .*table t already exists/);
   });
 });
+
+// This release runs batches with foreign keys off, but does not check for violations afterward.
+testReleases(
+  "an older leader does not ignore a batch's foreign key option",
+  [SECOND_RELEASE],
+  async ({ program }) => {
+    await using cluster = await ProcessCluster.empty();
+    const [leader, member] = [cluster.addNode(), cluster.addNode()];
+    leader.program = program;
+    leader.start();
+    await cluster.ready();
+    member.start();
+    await cluster.ready();
+    strictEqual(await cluster.leader(), leader);
+    // Create a new client for each call, so that the client does not know the leader and goes through the
+    // follower. The leader runs the older version and would reject the unknown field in a direct request.
+    const through = () => connect(member.url, { database: "main", discover: false });
+    const db = through();
+    await db.batch(FAMILY);
+    await rejects(
+      through().batch(["DELETE FROM parent"], { foreignKeys: "off" }),
+      /the leader runs an older version.*; upgrade/,
+    );
+    await rejects(db.migrate([REBUILD]), /foreign_keys/);
+    strictEqual(await childRows(db), 3);
+    await through().batch(["DELETE FROM parent"], { foreignKeys: "unchecked" });
+    strictEqual(await childRows(db), 3);
+  },
+);

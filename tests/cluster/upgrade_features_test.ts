@@ -1,13 +1,14 @@
 /**
- * Tests a rolling upgrade from release 365f2a9a. Before the upgrade, that release's CLI and client create
+ * Tests a rolling upgrade from release 0.3 or later. Before the upgrade, the release's CLI and client create
  * modules, jobs, branches and an archive.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { archived, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
-import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { type Release, RELEASES_FROM_0_3, testReleases } from "./older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
+import { OTHER_RELEASES } from "./upgrade_cluster.ts";
 
 const MODULE = `import { procedures, sql } from "walraft/procedures";
 export default procedures({
@@ -29,19 +30,16 @@ const SALES_PER_STEP = 10;
 // deno-lint-ignore no-explicit-any walraft/no-any -- the client's types belong to another version
 type OlderClient = any;
 
-Deno.test("upgrade from 365f2a9: modules, jobs, branches and the archive survive under load", async (test) => {
-  using release = temporaryDirectory();
-  const missing = await writeOlderProgram(RELEASES[3]!, release.path);
-  await test.step({
-    name: missing === undefined ? "node by node" : `skipped without the history: ${missing}`,
-    ignore: missing !== undefined,
-    fn: () => upgrade(release.path),
-  });
-});
+testReleases(
+  "modules, jobs, branches and the archive survive a rolling upgrade under load",
+  RELEASES_FROM_0_3,
+  upgrade,
+  OTHER_RELEASES,
+);
 
-async function upgrade(release: string): Promise<void> {
-  const older = `${release}/main.ts`;
-  const archive = `${release}/archive`;
+async function upgrade({ directory, program: older }: Release): Promise<void> {
+  using work = temporaryDirectory();
+  const archive = `${work.path}/archive`;
   const flags = [
     "--exit-with-parent",
     "--readers=1",
@@ -56,10 +54,10 @@ async function upgrade(release: string): Promise<void> {
     const { code, stdout, stderr } = await walraft([command, urls.join(), ...words], { program });
     equal(code, 0, stdout + stderr);
   };
-  await Deno.writeTextFile(`${release}/orders.ts`, MODULE);
-  await run(older, "deploy", `${release}/orders.ts`, "--database", "shop");
+  await Deno.writeTextFile(`${work.path}/orders.ts`, MODULE);
+  await run(older, "deploy", `${work.path}/orders.ts`, "--database", "shop");
 
-  const client: OlderClient = (await import(`${release}/net/client/mod.ts`)).connect(urls);
+  const client: OlderClient = (await import(`${directory}/net/client/mod.ts`)).connect(urls);
   const shop = client.database("shop");
   const load = startLoad(shop);
   const copies = new Map<string, unknown>();

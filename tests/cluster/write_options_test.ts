@@ -4,9 +4,9 @@
  */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
-import { RELEASES_TO_0_2, writeOlderProgram } from "./older_program.ts";
+import { RELEASES_TO_0_2, testReleases } from "./older_program.ts";
 import { walraft } from "./run_walraft.ts";
-import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const FLAGS = ["--exit-with-parent", "--readers=1"];
 const EXECUTE = "/v1/databases/main/execute";
@@ -29,29 +29,10 @@ async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
   strictEqual(await cluster.leader(), node);
 }
 
-for (const commit of RELEASES_TO_0_2) {
-  Deno.test(`write options in a cluster with ${commit.slice(0, 7)} nodes`, async (test) => {
-    const directory = await Deno.makeTempDir({ prefix: "walraft-options-" });
-    await using cluster = new ProcessCluster(directory, FLAGS);
-    const missing = await writeOlderProgram(commit, directory);
-    const [older, present] = [cluster.addNode(), cluster.addNode()];
-    older.program = `${directory}/main.ts`;
-    present.program = PRESENT_PROGRAM;
-    await test.step({
-      name: missing === undefined
-        ? "no option is silently ignored"
-        : `skipped without the history: ${missing}`,
-      ignore: missing !== undefined,
-      fn: () => assertOptionsRespected(cluster, older, present),
-    });
-  });
-}
-
-async function assertOptionsRespected(
-  cluster: ProcessCluster,
-  older: NodeProcess,
-  present: NodeProcess,
-): Promise<void> {
+testReleases("a mixed-version cluster ignores no write option", RELEASES_TO_0_2, async ({ program }) => {
+  await using cluster = await ProcessCluster.empty(FLAGS);
+  const [older, present] = [cluster.addNode(), cluster.addNode()];
+  older.program = program;
   older.start();
   present.start();
   await cluster.ready();
@@ -90,7 +71,7 @@ async function assertOptionsRespected(
     const { body } = await present.query("SELECT count(*) FROM t");
     deepStrictEqual(body.rows, [[2]]);
   }
-}
+});
 
 Deno.test("walraft shell --dry-run shows what a script would change, and changes nothing", async () => {
   await using cluster = await ProcessCluster.start(1, FLAGS);

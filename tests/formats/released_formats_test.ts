@@ -1,6 +1,6 @@
 /** Checks that no golden file has changed since the first release that included it. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { RELEASES, writeOlderProgram } from "../cluster/older_program.ts";
+import { RELEASES, releaseStep } from "../cluster/older_program.ts";
 
 const DIRECTORY = "tests/formats";
 const PRESENT = new URL(".", import.meta.url).pathname;
@@ -23,23 +23,16 @@ Deno.test("released golden files are unchanged, except for appended frames", asy
   const present = goldenFiles(PRESENT);
   const known = new Set<string>();
   for (const commit of RELEASES) {
-    const directory = await Deno.makeTempDir({ prefix: "walraft-formats-" });
-    const missing = await writeOlderProgram(commit, directory, [DIRECTORY]);
-    await test.step({
-      name: missing === undefined ? commit.slice(0, 7) : `${commit}: skipped without the history: ${missing}`,
-      ignore: missing !== undefined,
-      fn: () => {
-        const released = goldenFiles(`${directory}/${DIRECTORY}`);
-        ok(released.size > 10, "the release has golden files");
-        for (const [path, bytes] of released) {
-          if (known.has(path)) continue;
-          known.add(path);
-          const now = present.get(path) ?? "missing";
-          strictEqual(path.endsWith(".hex") ? now.slice(0, bytes.length) : now, bytes, path);
-        }
-      },
+    await releaseStep(test, commit, ({ directory }) => {
+      const released = goldenFiles(`${directory}/${DIRECTORY}`);
+      ok(released.size > 10, "the release has golden files");
+      for (const [path, bytes] of released) {
+        if (known.has(path)) continue;
+        known.add(path);
+        const now = present.get(path) ?? "missing";
+        strictEqual(path.endsWith(".hex") ? now.slice(0, bytes.length) : now, bytes, path);
+      }
     });
-    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -6,7 +6,7 @@
  * To record a release: `deno run -A tests/formats/surface.ts COMMIT`
  */
 import { fail } from "node:assert/strict";
-import { writeOlderProgram } from "../cluster/older_program.ts";
+import { extractRelease } from "../cluster/older_program.ts";
 import { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import type { Schema } from "./openapi_cover.ts";
 
@@ -166,12 +166,9 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
 
 if (import.meta.main) {
   const [commit = fail("Specify the release's full commit hash")] = Deno.args;
-  const directory = await Deno.makeTempDir({ prefix: "walraft-release-" });
-  const missing = await writeOlderProgram(commit, directory);
-  if (missing !== undefined) fail(missing);
+  const { directory } = await extractRelease(commit);
   const text = JSON.stringify(await readSurface(`${directory}/`, commit), undefined, 1);
   const path = new URL(`surface/${commit.slice(0, 7)}.json`, import.meta.url);
   await Deno.mkdir(new URL("surface", import.meta.url), { recursive: true });
   await Deno.writeTextFile(path, `${text}\n`);
-  await Deno.remove(directory, { recursive: true });
 }

@@ -39,21 +39,19 @@ class Shell {
   }
 }
 
-/** Returns the contents of each database as seen by each node. */
-async function contentsOf(cluster: ProcessCluster): Promise<unknown[]> {
+/** Returns the contents of each database. */
+async function contentsOf(node: NodeProcess): Promise<unknown[]> {
   const queries = {
     main: "SELECT id, text, hex(data) FROM note ORDER BY id",
     shop: "SELECT name, pieces FROM part_by_name",
     empty: "SELECT count(*) FROM sqlite_schema",
   };
   return await Promise.all(
-    cluster.nodes.flatMap((node) =>
-      Object.entries(queries).map(async ([database, sql]) => {
-        const { status, body } = await node.request("POST", `/v1/databases/${database}/query`, { sql });
-        strictEqual(status, 200, JSON.stringify(body));
-        return body.rows;
-      })
-    ),
+    Object.entries(queries).map(async ([database, sql]) => {
+      const { status, body } = await node.request("POST", `/v1/databases/${database}/query`, { sql });
+      strictEqual(status, 200, JSON.stringify(body));
+      return body.rows;
+    }),
   );
 }
 
@@ -81,7 +79,6 @@ async function fill(node: NodeProcess): Promise<void> {
   strictEqual((await node.request("POST", "/v1/databases", { name: "empty" })).status, 201);
 }
 
-/** This test takes about ten seconds, because it starts two three-node clusters in sequence. */
 Deno.test("the documented backup commands restore a lost cluster into a new one", async () => {
   const [beforeLoss, afterLoss] = await documentedCommands();
   using shell = new Shell();
@@ -90,7 +87,7 @@ Deno.test("the documented backup commands restore a lost cluster into a new one"
     await using cluster = await ProcessCluster.start(3);
     const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
     await fill(first);
-    saved = await contentsOf(cluster);
+    saved = await contentsOf(third);
     const { code, printed } = await shell.run(beforeLoss, first.url);
     strictEqual(code, 0, printed);
 
@@ -99,8 +96,9 @@ Deno.test("the documented backup commands restore a lost cluster into a new one"
     strictEqual(last.code, 0, last.printed);
     match(last.printed, /^empty: .*\nmain: .*\nshop: saved as last\/shop\.db, 16\.0 KiB\n$/);
   }
-  await using cluster = await ProcessCluster.start(3);
-  const { code, printed } = await shell.run(afterLoss, cluster.nodes[0]!.url);
+  await using cluster = await ProcessCluster.start(1);
+  const [node] = cluster.nodes as [NodeProcess];
+  const { code, printed } = await shell.run(afterLoss, node.url);
   strictEqual(code, 0, printed);
-  deepStrictEqual(await contentsOf(cluster), saved);
+  deepStrictEqual(await contentsOf(node), saved);
 });

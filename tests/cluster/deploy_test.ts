@@ -9,87 +9,87 @@ import { ProcessCluster } from "./process_cluster.ts";
 
 const ORDERS = new URL("../support/orders.ts", import.meta.url).pathname;
 
-Deno.test("deploy covers many databases, and rerunning it completes the ones that failed", async () => {
+Deno.test("modules are deployed to a running node", async (test) => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
   const url = cluster.nodes[0]!.url;
-  const client = connect(url);
-  for (const name of ["customer-1", "customer-2", "other"]) {
-    await client.database(name).execute("CREATE TABLE note(text)");
-  }
-  // This table conflicts with the module's migration.
-  await client.database("customer-2").execute("CREATE TABLE item(text)");
-  const deploy = () => runCommand("deploy", url, ORDERS, "--databases", "customer-*");
-  const first = await deploy();
-  assert.equal(first.code, 1);
-  assert.match(first.err, /^customer-2: .*table item already exists/m);
-  assert.equal(
-    first.out,
-    "customer-1: deployed orders with buy, stock, and applied 1 migration\n" +
-      "databases: 1 changed, 0 unchanged, 1 failed\n",
-  );
-  await client.database("customer-2").execute("DROP TABLE item");
-  assert.match((await deploy()).out, /^customer-2: .*\ndatabases: 1 changed, 1 unchanged, 0 failed\n$/);
-  const db = client.database("customer-1");
-  await db.execute("INSERT INTO item VALUES (7, 1)");
-  const { rows } = await db.execute("CALL orders.buy(?)", ['{"item":7}']);
-  assert.deepEqual(rows, [{ result: '{"left":0}', printed: null }]);
 
-  assert.match((await runCommand("modules", url, "customer-1")).out, /^orders +buy, stock +\d/m);
-  assert.match((await runCommand("modules", url, "customer-1", "orders")).out, /^stock +reads$/m);
-  const removed = await runCommand("modules", url, "customer-1", "orders", "--remove");
-  assert.equal(removed.out, "removed orders from customer-1\n");
-  assert.match(
-    (await runCommand("modules", url, "customer-1", "orders")).err,
-    /has no module with that name/,
-  );
-  assert.deepEqual((await db.query("SELECT stock FROM item")).rows, [{ stock: 0 }]);
-});
-
-Deno.test("walraft modules marks modules of an older version until they are redeployed", async () => {
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
-  const url = cluster.nodes[0]!.url;
-  const source = new URL("../formats/modules/everything.ts", import.meta.url);
-  const code = await Deno.readTextFile(new URL("contract_1.txt", source));
-  await deploying({ name: "everything", hash: "old", code, map: "" }, {})(connect(url).database("shop"));
-  const note = /^everything was bundled by an older version.*\n +walraft deploy FILE --database shop/m;
-  assert.match((await runCommand("modules", url, "shop")).out, note);
-  assert.match((await runCommand("modules", url, "shop", "everything")).out, note);
-  assert.equal((await runCommand("modules", url, "shop", "everything", "--code")).out, code);
-  assert.match(
-    (await runCommand("deploy", url, source.pathname, "--database", "shop")).out,
-    /^shop: deployed/,
-  );
-  assert.doesNotMatch((await runCommand("modules", url, "shop")).out, /older version/);
-});
-
-Deno.test("long code is sent once for many databases, and short code each time", async () => {
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
-  const sent: number[] = [];
-  const counting = (url: string, init: RequestInit) => {
-    if (/modules\.deploy/.test(String(init.body))) sent.push(String(init.body).length);
-    return fetch(url, init);
-  };
-  const client = connect(cluster.nodes[0]!.url, { fetch: counting });
-  const random = new SeededRandom(1);
-  const library = Array.from({ length: 8_000 }, () => random.word().toString(36)).join();
-  const short = moduleText("buy: () => 7");
-  for (
-    const [code, sizes] of [[`${short} /* ${library} */`, "long,-,-"], [
-      short,
-      "short,-,short,short",
-    ]] as const
-  ) {
-    const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
-    const send = deploying({ name: "shop", hash: digest.toHex(), code, map: "" }, {});
-    sent.length = 0;
-    for (const name of ["a", "b", "c"]) {
-      await send(client.database(name));
-      const { rows } = await client.database(name).execute("CALL shop.buy()");
-      assert.deepEqual(rows, [{ result: "7", printed: null }]);
+  await test.step("deploy covers many databases, and rerunning it completes the ones that failed", async () => {
+    const client = connect(url);
+    for (const name of ["customer-1", "customer-2", "other"]) {
+      await client.database(name).execute("CREATE TABLE note(text)");
     }
-    const sizeOf = (length: number) => length > 40_000 ? "long" : length > 300 ? "short" : "-";
-    assert.equal(sent.map(sizeOf).join(), sizes);
-  }
+    // This table conflicts with the module's migration.
+    await client.database("customer-2").execute("CREATE TABLE item(text)");
+    const deploy = () => runCommand("deploy", url, ORDERS, "--databases", "customer-*");
+    const first = await deploy();
+    assert.equal(first.code, 1);
+    assert.match(first.err, /^customer-2: .*table item already exists/m);
+    assert.equal(
+      first.out,
+      "customer-1: deployed orders with buy, stock, and applied 1 migration\n" +
+        "databases: 1 changed, 0 unchanged, 1 failed\n",
+    );
+    await client.database("customer-2").execute("DROP TABLE item");
+    assert.match((await deploy()).out, /^customer-2: .*\ndatabases: 1 changed, 1 unchanged, 0 failed\n$/);
+    const db = client.database("customer-1");
+    await db.execute("INSERT INTO item VALUES (7, 1)");
+    const { rows } = await db.execute("CALL orders.buy(?)", ['{"item":7}']);
+    assert.deepEqual(rows, [{ result: '{"left":0}', printed: null }]);
+
+    assert.match((await runCommand("modules", url, "customer-1")).out, /^orders +buy, stock +\d/m);
+    assert.match((await runCommand("modules", url, "customer-1", "orders")).out, /^stock +reads$/m);
+    const removed = await runCommand("modules", url, "customer-1", "orders", "--remove");
+    assert.equal(removed.out, "removed orders from customer-1\n");
+    assert.match(
+      (await runCommand("modules", url, "customer-1", "orders")).err,
+      /has no module with that name/,
+    );
+    assert.deepEqual((await db.query("SELECT stock FROM item")).rows, [{ stock: 0 }]);
+  });
+
+  await test.step("walraft modules marks modules of an older version until they are redeployed", async () => {
+    const source = new URL("../formats/modules/everything.ts", import.meta.url);
+    const code = await Deno.readTextFile(new URL("contract_1.txt", source));
+    await deploying({ name: "everything", hash: "old", code, map: "" }, {})(connect(url).database("shop"));
+    const note = /^everything was bundled by an older version.*\n +walraft deploy FILE --database shop/m;
+    assert.match((await runCommand("modules", url, "shop")).out, note);
+    assert.match((await runCommand("modules", url, "shop", "everything")).out, note);
+    assert.equal((await runCommand("modules", url, "shop", "everything", "--code")).out, code);
+    assert.match(
+      (await runCommand("deploy", url, source.pathname, "--database", "shop")).out,
+      /^shop: deployed/,
+    );
+    assert.doesNotMatch((await runCommand("modules", url, "shop")).out, /older version/);
+  });
+
+  await test.step("long code is sent once for many databases, and short code each time", async () => {
+    const sent: number[] = [];
+    const counting = (url: string, init: RequestInit) => {
+      if (/modules\.deploy/.test(String(init.body))) sent.push(String(init.body).length);
+      return fetch(url, init);
+    };
+    const client = connect(url, { fetch: counting });
+    const random = new SeededRandom(1);
+    const library = Array.from({ length: 8_000 }, () => random.word().toString(36)).join();
+    const short = moduleText("buy: () => 7");
+    for (
+      const [code, sizes] of [[`${short} /* ${library} */`, "long,-,-"], [
+        short,
+        "short,-,short,short",
+      ]] as const
+    ) {
+      const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
+      const send = deploying({ name: "shop", hash: digest.toHex(), code, map: "" }, {});
+      sent.length = 0;
+      for (const name of ["a", "b", "c"]) {
+        await send(client.database(name));
+        const { rows } = await client.database(name).execute("CALL shop.buy()");
+        assert.deepEqual(rows, [{ result: "7", printed: null }]);
+      }
+      const sizeOf = (length: number) => length > 40_000 ? "long" : length > 300 ? "short" : "-";
+      assert.equal(sent.map(sizeOf).join(), sizes);
+    }
+  });
 });
 
 Deno.test("deploy rejects an invalid module and explains why", async () => {

@@ -79,6 +79,29 @@ Deno.test("invalid input gets a clear error and does not affect other requests",
     await stillServes(node);
   });
 
+  await test.step("a WebSocket client cannot send a large message before hello", async () => {
+    const { hostname, port } = new URL(node.url);
+    using connection = await Deno.connect({ hostname, port: Number(port) });
+    const head = ["GET / HTTP/1.1", `host: ${hostname}`, "connection: Upgrade", "upgrade: websocket"];
+    const key = btoa("sixteen bytes ok");
+    const handshake = [...head, "sec-websocket-version: 13", `sec-websocket-key: ${key}`, "", ""].join(
+      "\r\n",
+    );
+    await connection.write(new TextEncoder().encode(handshake));
+    const result = new Uint8Array(1_000);
+    const length = await connection.read(result);
+    match(new TextDecoder().decode(result.subarray(0, length ?? 0)), /^HTTP\/1.1 101 /);
+    // This frame header announces a 16 MB message that is never completed.
+    await connection.write(Uint8Array.of(0x82, 0x80 | 127, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0, 0, 0, 0));
+    const chunk = new Uint8Array(LIMITS.hranaHelloBytesMax);
+    for (let i = 0; i < 3; i++) await connection.write(chunk);
+    const { readable } = connection;
+    match(
+      await new Response(readable).text(),
+      /too large before authentication; wait for the response to hello$/,
+    );
+  });
+
   await test.step("a client disconnect cancels its query", async () => {
     const leaving = new AbortController();
     const query = fetch(node.url + QUERY, {
@@ -133,35 +156,13 @@ Deno.test("with --token, only health checks work unauthenticated, and the token 
   deepStrictEqual([code, output.includes(token)], [0, false]);
 });
 
-Deno.test("an idempotency key survives the loss of the leader that recorded it (promise 5)", async () => {
-  await using cluster = await ProcessCluster.start(3);
-  const leader = await cluster.leader();
-  await leader.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)");
-  const headers = { "idempotency-key": "only-once" };
-  const sql = "INSERT INTO t DEFAULT VALUES RETURNING id";
-  const first = await leader.execute(sql, [], headers);
-  strictEqual(first.status, 200, JSON.stringify(first.body));
-  await leader.kill();
-  await cluster.ready();
-  for (const node of cluster.running) {
-    const again = await node.execute(sql, [], headers);
-    deepStrictEqual(
-      [again.body.rows, again.body.replayed],
-      [first.body.rows, true],
-      JSON.stringify(again.body),
-    );
-  }
-  deepStrictEqual((await cluster.running[0]!.query("SELECT count(*) FROM t")).body.rows, [[1]]);
-});
-
 Deno.test("idle connections neither exhaust file descriptors nor lock out clients", async () => {
-  await using cluster = await ProcessCluster.start(1);
-  const node = cluster.nodes[0]!;
-  await node.execute("CREATE TABLE alive (id INTEGER PRIMARY KEY)");
-  await node.stop();
+  await using cluster = await ProcessCluster.empty();
+  const node = cluster.addNode();
   node.filesMax = 256;
   node.start();
   await cluster.ready();
+  await node.execute("CREATE TABLE alive (id INTEGER PRIMARY KEY)");
   const unauthenticated: Deno.TcpConn[] = [];
   while (unauthenticated.length < 400) {
     unauthenticated.push(await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort }));
@@ -176,27 +177,4 @@ Deno.test("idle connections neither exhaust file descriptors nor lock out client
   }
   for (const stranger of unauthenticated) stranger.close();
   strictEqual(node.endedByItself, false);
-});
-
-Deno.test("a WebSocket client cannot send a large message before hello", async () => {
-  await using cluster = await ProcessCluster.start(1);
-  const [{ url }] = cluster.nodes as [NodeProcess];
-  const { hostname, port } = new URL(url);
-  using connection = await Deno.connect({ hostname, port: Number(port) });
-  const head = ["GET / HTTP/1.1", `host: ${hostname}`, "connection: Upgrade", "upgrade: websocket"];
-  const key = btoa("sixteen bytes ok");
-  const handshake = [...head, "sec-websocket-version: 13", `sec-websocket-key: ${key}`, "", ""].join("\r\n");
-  await connection.write(new TextEncoder().encode(handshake));
-  const result = new Uint8Array(1_000);
-  const length = await connection.read(result);
-  match(new TextDecoder().decode(result.subarray(0, length ?? 0)), /^HTTP\/1.1 101 /);
-  // This frame header announces a 16 MB message that is never completed.
-  await connection.write(Uint8Array.of(0x82, 0x80 | 127, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0, 0, 0, 0));
-  const chunk = new Uint8Array(LIMITS.hranaHelloBytesMax);
-  for (let i = 0; i < 3; i++) await connection.write(chunk);
-  const { readable } = connection;
-  match(
-    await new Response(readable).text(),
-    /too large before authentication; wait for the response to hello$/,
-  );
 });

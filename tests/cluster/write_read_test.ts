@@ -139,4 +139,24 @@ Deno.test("every node of three accepts writes and serves reads at every level", 
     await first!.execute(`INSERT INTO log (id) VALUES (${terms})`);
     strictEqual((await first!.execute("INSERT INTO log (node) VALUES ('after')")).status, 200);
   });
+
+  await test.step("an idempotency key survives the loss of the leader that recorded it (promise 5)", async () => {
+    const leader = await cluster.leader();
+    await leader.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)");
+    const headers = { "idempotency-key": "only-once" };
+    const sql = "INSERT INTO t DEFAULT VALUES RETURNING id";
+    const first = await leader.execute(sql, [], headers);
+    strictEqual(first.status, 200, JSON.stringify(first.body));
+    await leader.kill();
+    await cluster.ready();
+    for (const node of cluster.running) {
+      const again = await node.execute(sql, [], headers);
+      deepStrictEqual(
+        [again.body.rows, again.body.replayed],
+        [first.body.rows, true],
+        JSON.stringify(again.body),
+      );
+    }
+    deepStrictEqual((await cluster.running[0]!.query("SELECT count(*) FROM t")).body.rows, [[1]]);
+  });
 });

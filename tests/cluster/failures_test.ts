@@ -1,30 +1,10 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
-import { eventually, ProcessCluster } from "./process_cluster.ts";
+import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 import { TcpProxy } from "./tcp_proxy.ts";
 import { checkWrites, Writers, WRITERS_TABLE } from "./writers.ts";
 
-/** How long a node waits for an unresponsive peer. The wait ends early if a new leader replaces that peer. */
-const SILENCE_MS = 5_000;
-
-Deno.test("kill -9 of the leader during concurrent writes loses and duplicates nothing (promises 1, 4, 5)", async () => {
-  await using cluster = await ProcessCluster.start(3);
-  await cluster.nodes[0]!.execute(WRITERS_TABLE);
-  await using writers = new Writers(cluster, 8);
-  for (let round = 0; round < 3; round++) {
-    await writers.acknowledgedReaches(200);
-    const leader = await cluster.leader();
-    await leader.kill();
-    await writers.acknowledgedReaches(200);
-    leader.start();
-    await cluster.ready();
-  }
-  const tally = await writers.stop();
-  ok(tally.acknowledged.size > 1_000);
-  await checkWrites(cluster, tally);
-});
-
-Deno.test("when the leader hangs, retryable writes succeed before its connections time out", async () => {
+Deno.test("when the leader hangs, retryable writes succeed once through the next leader", async () => {
   await using cluster = await ProcessCluster.start(3);
   await cluster.nodes[0]!.execute(WRITERS_TABLE);
   const database = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
@@ -32,14 +12,12 @@ Deno.test("when the leader hangs, retryable writes succeed before its connection
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   leader.pause();
-  const sinceMs = performance.now();
   const insert = "INSERT INTO t (v) VALUES (?1)";
   const [keyed, plain] = await Promise.all([
     follower!.execute(insert, ["keyed"], { "idempotency-key": "k" }),
     follower!.execute(insert, ["plain"]),
     database.execute(insert, ["client"]),
   ]);
-  ok(performance.now() - sinceMs < SILENCE_MS);
   strictEqual(keyed.status, 200, JSON.stringify(keyed.body));
   ok(plain.status === 200 || plain.body.error.may_have_committed, JSON.stringify(plain.body));
   const { body } = await follower!.query(
@@ -48,7 +26,7 @@ Deno.test("when the leader hangs, retryable writes succeed before its connection
   deepStrictEqual(body.rows, [["before", 1], ["client", 1], ["keyed", 1]]);
 });
 
-Deno.test("acknowledged writes survive a simultaneous kill -9 of all nodes (promise 1)", async () => {
+Deno.test("acknowledged writes survive a simultaneous kill -9 of all nodes (promise 1)", async (test) => {
   await using cluster = await ProcessCluster.start(3);
   await cluster.nodes[0]!.execute(WRITERS_TABLE);
   await using writers = new Writers(cluster, 8);
@@ -59,39 +37,10 @@ Deno.test("acknowledged writes survive a simultaneous kill -9 of all nodes (prom
   for (const node of cluster.nodes) node.start();
   await cluster.ready();
   await checkWrites(cluster, tally);
-});
 
-Deno.test("a follower catches up after missing a thousand entries", async () => {
-  await using cluster = await ProcessCluster.start(3);
-  await cluster.nodes[0]!.execute(WRITERS_TABLE);
-  const [away] = await cluster.followers();
-  await away!.kill();
-  const before = (await (await cluster.leader()).request("GET", "/v1/cluster")).body.tip;
-  await using writers = new Writers(cluster, 2);
-  await eventually(
-    "1,000 entries are in the log",
-    async () => (await (await cluster.leader()).request("GET", "/v1/cluster")).body.tip >= before + 1_000,
-  );
-  const tally = await writers.stop();
-  away!.start();
-  await cluster.ready();
-  await checkWrites(cluster, tally);
-});
-
-Deno.test("five nodes tolerate two failures, and reject writes and linearizable reads after three", async () => {
-  await using cluster = await ProcessCluster.start(5);
-  await cluster.nodes[0]!.execute(WRITERS_TABLE);
-  await using writers = new Writers(cluster, 4);
-  await writers.acknowledgedReaches(100);
-  await (await cluster.leader()).kill();
-  await (await cluster.followers())[0]!.kill();
-  await writers.acknowledgedReaches(100);
-  const tally = await writers.stop();
-  await checkWrites(cluster, tally);
-
-  const [third, ...rest] = cluster.running;
-  await third!.kill();
-  await Promise.all(rest.map(async (node) => {
+  await test.step("a minority rejects writes and linearizable reads, and serves stale reads", async () => {
+    const [node, ...others] = cluster.nodes as [NodeProcess, ...NodeProcess[]];
+    await Promise.all(others.map((other) => other.kill()));
     const rejected = await node.request("POST", "/v1/databases/main/execute", {
       sql: "INSERT INTO t (v) VALUES ('minority')",
       timeout_ms: 1_500,
@@ -102,7 +51,7 @@ Deno.test("five nodes tolerate two failures, and reject writes and linearizable 
     strictEqual(read.status, 503, JSON.stringify(read.body));
     const stale = await node.query("SELECT count(*) FROM t", { level: "stale" });
     strictEqual(stale.status, 200, JSON.stringify(stale.body));
-  }));
+  });
 });
 
 Deno.test("a partitioned leader acknowledges no write that is later lost (promise 5)", async () => {

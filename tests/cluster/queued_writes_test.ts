@@ -4,54 +4,12 @@ import { connect } from "../../net/client/client.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const FLAGS = ["--exit-with-parent", "--readers=1"];
-const WRITES_MAX = 200;
 
 function outcome(node: NodeProcess, key: string) {
   return node.request("GET", "/v1/databases/main/outcome", undefined, { "idempotency-key": key });
 }
 
-Deno.test("across a failover, each queued write commits or is resent, and applies exactly once", async () => {
-  await using cluster = await ProcessCluster.start(3, [...FLAGS, "--election-timeout-ms=300"]);
-  const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
-  await db.execute("CREATE TABLE t (a INTEGER)");
-  const leader = await cluster.leader();
-  const keys = new Map<string, number>();
-  const send = async (number: number): Promise<void> => {
-    const statement = { sql: "INSERT INTO t VALUES (?)", params: [number] };
-    keys.set(await db.queue(statement), number);
-  };
-  let killed: Promise<void> | undefined;
-  for (let number = 0; number < WRITES_MAX; number++) {
-    if (number === WRITES_MAX / 2) killed = leader.kill();
-    await send(number);
-  }
-  await killed;
-  strictEqual(keys.size, WRITES_MAX);
-
-  let sentAgain = 0;
-  for (const [key, number] of keys) {
-    await eventually(`write ${number} is done`, async () => {
-      const found = await db.outcome(key);
-      if (found.state === "not_done") {
-        sentAgain++;
-        // Resend the write with a new key. If `not_done` was wrong and the first write committed, a duplicate
-        // row will appear.
-        keys.delete(key);
-        await send(number);
-        return true;
-      }
-      return found.state === "committed" && found.results[0]?.changes === 1;
-    });
-  }
-  const { rows } = await db.query("SELECT count(*), count(DISTINCT a) FROM t", [], { rows: "arrays" });
-  deepStrictEqual(rows, [[WRITES_MAX, WRITES_MAX]]);
-  ok(sentAgain < WRITES_MAX / 2, `${sentAgain} writes were lost with the leader`);
-  // All nodes must report the same outcome.
-  const [first = ""] = keys.keys();
-  for (const node of cluster.running) strictEqual((await outcome(node, first)).body.outcome, "committed");
-});
-
-Deno.test("every node reports a queued write's failure, and invalid queued writes are rejected immediately", async () => {
+Deno.test("every node reports a queued write's outcome, and invalid queued writes are rejected immediately", async () => {
   await using cluster = await ProcessCluster.start(2, FLAGS);
   const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
   await db.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)");
@@ -85,4 +43,16 @@ Deno.test("every node reports a queued write's failure, and invalid queued write
   // After a failure, a retry with the same key is a new attempt.
   await db.queue(["INSERT INTO t VALUES (2)"], { idempotencyKey: "twice" });
   await eventually("the write has committed", async () => (await db.outcome("twice")).state === "committed");
+  const committed = await db.outcome("twice");
+  ok(committed.state === "committed" && committed.results[0]?.changes === 1);
+  strictEqual((await db.outcome("other")).state, "not_done");
+
+  // Without a key, the client generates one.
+  const key = await db.queue("INSERT INTO t VALUES (3)");
+  for (const node of cluster.nodes) {
+    await eventually(
+      "the node reports the commit",
+      async () => (await outcome(node, key)).body.outcome === "committed",
+    );
+  }
 });

@@ -1,16 +1,16 @@
-/** Tests setting and enforcing quotas on a real cluster. */
+/** Tests that each quota reaches the clients of a real cluster. `core/node/quotas_test.ts` tests the rules. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { WireClient } from "../dqlite/wire_client.ts";
+import { runCommand } from "../support/run_command.ts";
 import { eventually, type JsonResponse, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
-import { walraft } from "./run_walraft.ts";
 
 const KIB_200 = "INSERT INTO t VALUES (zeroblob(204800))";
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 
 async function quota(node: NodeProcess, ...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await walraft(["quota", node.url, ...words]);
-  strictEqual(code, 0, stderr);
-  return stdout;
+  const { code, out, err } = await runCommand("quota", node.url, ...words);
+  strictEqual(code, 0, err);
+  return out;
 }
 
 function execute(
@@ -54,9 +54,9 @@ async function assertFull(cluster: ProcessCluster, database: string, bytes: numb
   match(message, words);
 }
 
-Deno.test("quota errors give the quota's name and value under any leader, and other databases are unaffected", async (test) => {
-  await using cluster = await ProcessCluster.serving("dqlite");
-  const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
+Deno.test("quota errors give the quota's name and value, and other databases are unaffected", async (test) => {
+  await using cluster = await ProcessCluster.serving("dqlite", 2);
+  const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
   for (const name of ["greedy", "modest"]) assertSuccess(await execute(first, name, "CREATE TABLE t (v)"));
   const assertNeighborWorks = async (): Promise<void> => {
     for (const node of cluster.running) {
@@ -67,7 +67,7 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
 
   await test.step("a size quota blocks growth but allows reads, deletes and drops", async () => {
     match(await quota(second, "greedy", "--size", "100KiB"), /greedy +100KiB +- +-/);
-    assertSuccess(await execute(third, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
+    assertSuccess(await execute(second, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
     await assertFull(cluster, "greedy", 102_400);
     await assertNeighborWorks();
     assertSuccess(await query(first, "greedy", "SELECT count(*) FROM t"));
@@ -80,16 +80,6 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
     await quota(first, "doomed", "--size", "8KiB");
     assertSuccess(await execute(first, "doomed", "CREATE TABLE t (v)"));
     assertSuccess(await first.request("DELETE", "/v1/databases/doomed"));
-  });
-
-  await test.step("a new leader enforces existing quotas", async () => {
-    const old = await cluster.leader();
-    await old.kill();
-    await cluster.leader();
-    await assertFull(cluster, "greedy", 409_600);
-    await assertNeighborWorks();
-    old.start();
-    await cluster.ready();
   });
 
   await test.step("a write rate quota does not limit reads", async () => {

@@ -7,6 +7,7 @@ import { WireClient } from "../dqlite/wire_client.ts";
 import { GrpcClient } from "../grpsqlite/grpc_client.ts";
 import { packet, PacketClient } from "../mysql/packet_client.ts";
 import { freePorts } from "../support/free_ports.ts";
+import { rotating } from "../support/rotation.ts";
 import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const MIB = 1024 * 1024;
@@ -27,13 +28,15 @@ interface Visitor {
   close(): void;
 }
 
+type Visit = (node: NodeProcess) => Visitor | Promise<Visitor>;
+
 Deno.test("large requests and unread responses stay within the memory budgets on every protocol", async (test) => {
   const http = freePorts(4);
   const ports = { mysql: http, line: http + 1, dqlite: http + 2, pages: http + 3 };
   const listen = Object.entries(ports).map(([protocol, port]) => `${protocol}=127.0.0.1:${port}`);
   const encoder = new TextEncoder();
 
-  const check = (name: string, visit: (node: NodeProcess) => Visitor | Promise<Visitor>) =>
+  const check = (name: string, visit: Visit) =>
     test.step(name, async () => {
       await using cluster = await ProcessCluster.start(1, ["--listen", ...listen]);
       const node = cluster.nodes[0]!;
@@ -47,6 +50,7 @@ Deno.test("large requests and unread responses stay within the memory budgets on
       await node.execute("INSERT INTO t VALUES (1)");
     });
 
+  const cases = new Map<string, Visit>();
   const post = (path: string, body: object) => async (node: NodeProcess): Promise<Visitor> => {
     const bytes = encoder.encode(JSON.stringify(body));
     const socket = await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort });
@@ -57,11 +61,11 @@ Deno.test("large requests and unread responses stay within the memory budgets on
   };
   const stmt = { sql: "SELECT length(?)", args: [{ type: "text", value: LARGE }] };
   const pipeline = (stmt: object) => ({ requests: [{ type: "execute", stmt }] });
-  await check("http: responses", post("query", { sql: LONG_RESPONSE }));
-  await check("http: requests", post("query", { sql: stmt.sql, params: [LARGE] }));
-  await check("libsql: responses", post("v3/pipeline", pipeline({ sql: LONG_RESPONSE })));
-  await check("libsql: requests", post("v3/pipeline", pipeline(stmt)));
-  await check("libsql: requests over a WebSocket", async (node) => {
+  cases.set("http: responses", post("query", { sql: LONG_RESPONSE }));
+  cases.set("http: requests", post("query", { sql: stmt.sql, params: [LARGE] }));
+  cases.set("libsql: responses", post("v3/pipeline", pipeline({ sql: LONG_RESPONSE })));
+  cases.set("libsql: requests", post("v3/pipeline", pipeline(stmt)));
+  cases.set("libsql: requests over a WebSocket", async (node) => {
     const socket = new WebSocket(`${node.url.replace("http", "ws")}/v1/databases/main/`, "hrana3");
     await new Promise((done) => (socket.onopen = done));
     socket.send('{"type":"hello"}');
@@ -71,25 +75,25 @@ Deno.test("large requests and unread responses stay within the memory budgets on
     for (let id = 1; id < 4; id++) ask(id, { type: "execute", stream_id: 1, stmt });
     return socket;
   });
-  await check("line: responses", async () => {
+  cases.set("line: responses", async () => {
     const socket = await Deno.connect({ hostname: "127.0.0.1", port: ports.line });
     await sendAll(socket, encoder.encode(`Query: ${LONG_RESPONSE};\r\n\r\n`));
     return socket;
   });
-  await check("dqlite: responses", async () => {
+  cases.set("dqlite: responses", async () => {
     const client = await WireClient.connect(ports.dqlite);
     await client.ask({ kind: "open", name: "main", flags: 0, vfs: "" });
     const query = { kind: "query_sql", schema: 0, databaseId: 0, sql: LONG_RESPONSE } as const;
     await client.send({ ...query, parameters: tupleOf([]) });
     return client;
   });
-  await check("mysql: responses", async () => {
+  cases.set("mysql: responses", async () => {
     const client = await PacketClient.connect(ports.mysql);
     await client.logIn("anyone");
     await client.send(commandOf(Command.query, encoder.encode(LONG_RESPONSE)));
     return client;
   });
-  await check("mysql: values sent ahead of their statement", async () => {
+  cases.set("mysql: values sent ahead of their statement", async () => {
     const client = await PacketClient.connect(ports.mysql);
     await client.logIn("anyone");
     await client.prepare("SELECT length(?)");
@@ -99,11 +103,15 @@ Deno.test("large requests and unread responses stay within the memory budgets on
     for (let count = 0; count < 5; count++) await client.send(commandOf(Command.sendLongData, chunk));
     return client;
   });
-  await check("pages: requests", () => {
+  cases.set("pages: requests", () => {
     const client = new GrpcClient(ports.pages);
     client.call("/grpsqlite.v2.Grpsqlite/Open", new Uint8Array(LIMITS.requestBodyBytesMax)).catch(() => {});
     return client;
   });
+
+  for (const [name, visit] of rotating("client memory", [...cases], Math.ceil(cases.size / 4))) {
+    await check(name, visit);
+  }
 });
 
 /** Waits until the peak memory of the node's main process stops growing, and returns it in MiB. */

@@ -5,7 +5,7 @@ import { isTestFile, placementOf, SERVING_FILES, type Tier } from "./tiers.ts";
  * The maximum number of files in one isolate. Larger jobs load the source fewer times, but can leave a core
  * idle for longer at the end of a run.
  */
-const FILES_PER_JOB_MAX = 50;
+const FILES_PER_JOB_MAX = 100;
 
 export interface Job {
   readonly name: string;

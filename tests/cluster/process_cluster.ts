@@ -13,8 +13,6 @@ const CONDITION_MS_MAX = 180_000;
  * every failover.
  */
 export const STABLE_LEADER = "--election-timeout-ms=3000";
-/** The product's default election timeout, for tests that need a prompt failover. */
-export const PRODUCT_ELECTION_TIMEOUT = "--election-timeout-ms=1000";
 
 export interface JsonResponse {
   readonly status: number;

@@ -44,17 +44,16 @@ const CACHE = `${Deno.env.get("XDG_CACHE_HOME") || `${homedir()}/.cache`}/walraf
 const COMMAND_MS_MAX = 180_000;
 const REPOSITORY = new URL("../..", import.meta.url).pathname;
 
-/** Registers one test for each of the given releases, and skips those that are not in `covered`. */
+/** Registers one test for each of the given releases, and skips those that this run does not cover. */
 export function testReleases(
   name: string,
   commits: readonly string[],
   body: (release: Release) => Promise<void>,
-  covered: readonly string[] = COVERED_RELEASES,
 ): void {
   for (const commit of commits) {
     Deno.test(
       `${name} (${commit.slice(0, 7)})`,
-      { ignore: !covered.includes(commit) },
+      { ignore: !COVERED_RELEASES.includes(commit) },
       (test) =>
         releaseStep(test, commit, async (release) => {
           // Otherwise, the nodes of the first cluster would each transpile the release.

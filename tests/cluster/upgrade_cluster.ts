@@ -1,7 +1,6 @@
 /** The three-node cluster of the upgrade tests, in which each node can run a release or the current version. */
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
-import { isRotating, rotating } from "../support/rotation.ts";
-import { COVERED_RELEASES, type Release, testReleases } from "./older_program.ts";
+import { type Release, testReleases } from "./older_program.ts";
 import { type NodeProcess, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
 
 const NODE_COUNT = 3;
@@ -18,28 +17,18 @@ export const UPGRADE_FLAGS: readonly string[] = [
   "--checkpoint-bytes=1048576",
 ];
 
-/**
- * A rotating run tests one of its two releases with the rolling upgrade and downgrade, and the other release with
- * the simultaneous upgrade and the feature upgrade.
- */
-export const ROLLING_RELEASES: readonly string[] = rotating("rolling upgrade", COVERED_RELEASES, 1);
-export const OTHER_RELEASES: readonly string[] = COVERED_RELEASES.filter((commit) =>
-  !isRotating || !ROLLING_RELEASES.includes(commit)
-);
-
 /** Like `testReleases`, but the body also receives a cluster whose nodes have not started. */
 export function testUpgrades(
   name: string,
   commits: readonly string[],
   flags: readonly string[],
   body: (cluster: ProcessCluster, release: Release) => Promise<void>,
-  covered: readonly string[] = COVERED_RELEASES,
 ): void {
   testReleases(name, commits, async (release) => {
     await using cluster = await ProcessCluster.empty(flags);
     for (let i = 0; i < NODE_COUNT; i++) cluster.addNode();
     await body(cluster, release);
-  }, covered);
+  });
 }
 
 export async function startAll(

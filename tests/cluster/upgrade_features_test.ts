@@ -8,7 +8,6 @@ import { archived, storeAt, temporaryDirectory } from "../archive/restore_comman
 import { type Release, RELEASES_FROM_0_3, testReleases } from "./older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
-import { OTHER_RELEASES } from "./upgrade_cluster.ts";
 
 const MODULE = `import { procedures, sql } from "walraft/procedures";
 export default procedures({
@@ -34,7 +33,6 @@ testReleases(
   "modules, jobs, branches and the archive survive a rolling upgrade under load",
   RELEASES_FROM_0_3,
   upgrade,
-  OTHER_RELEASES,
 );
 
 async function upgrade({ directory, program: older }: Release): Promise<void> {

@@ -8,14 +8,7 @@ import { CrashLoad } from "./crash_load.ts";
 import { CrashModel } from "./crash_model.ts";
 import { FIRST_RELEASE, type Release, RELEASES } from "./older_program.ts";
 import { type NodeProcess, PRESENT_PROGRAM, type ProcessCluster } from "./process_cluster.ts";
-import {
-  MISSED_MEGABYTES,
-  ready,
-  ROLLING_RELEASES,
-  testUpgrades,
-  UPGRADE_FLAGS,
-  writeOnce,
-} from "./upgrade_cluster.ts";
+import { MISSED_MEGABYTES, ready, testUpgrades, UPGRADE_FLAGS, writeOnce } from "./upgrade_cluster.ts";
 
 const CONNECTION_COUNT = 3;
 /**
@@ -36,7 +29,6 @@ testUpgrades(
   RELEASES,
   FLAGS,
   upgradeAndReturn,
-  ROLLING_RELEASES,
 );
 
 async function upgradeAndReturn(cluster: ProcessCluster, { commit, program }: Release): Promise<void> {

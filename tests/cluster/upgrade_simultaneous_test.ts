@@ -4,15 +4,7 @@ import { utf16File } from "../support/utf16_file.ts";
 import { changeComputed, checkComputed, createComputed, run } from "./build_dependent_data.ts";
 import { FIRST_RELEASE, RELEASES } from "./older_program.ts";
 import { type NodeProcess, PRESENT_PROGRAM, type ProcessCluster } from "./process_cluster.ts";
-import {
-  lead,
-  OTHER_RELEASES,
-  ready,
-  startAll,
-  testUpgrades,
-  UPGRADE_FLAGS,
-  writeOnce,
-} from "./upgrade_cluster.ts";
+import { lead, ready, startAll, testUpgrades, UPGRADE_FLAGS, writeOnce } from "./upgrade_cluster.ts";
 
 testUpgrades(
   "simultaneous upgrade and downgrade after kill -9 and a lost disk",
@@ -48,7 +40,6 @@ testUpgrades(
     await check();
     await writeOnce(cluster, "resting", true);
   },
-  OTHER_RELEASES,
 );
 
 async function uploadUtf16(node: NodeProcess, name: string): Promise<void> {

@@ -15,7 +15,12 @@ const CONTENT =
 const urlOf = (node: NodeProcess, database = "main"): string => `${node.url}/v1/databases/${database}/`;
 
 async function start(): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.start(3, ["--exit-with-parent", "--token", ADMIN_TOKEN, STABLE_LEADER]);
+  const cluster = await ProcessCluster.start(3, [
+    "--exit-with-parent",
+    "--token",
+    ADMIN_TOKEN,
+    STABLE_LEADER,
+  ]);
   await write(cluster, CREATE);
   return cluster;
 }

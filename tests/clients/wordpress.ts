@@ -90,7 +90,10 @@ export class WordPress implements AsyncDisposable {
       stderr: "null",
     }).spawn();
     const wordPress = new WordPress(directory, port, log, server);
-    await eventually("PHP responds", async () => (await wordPress.page("/readme.html")).includes("WordPress"));
+    await eventually(
+      "PHP responds",
+      async () => (await wordPress.page("/readme.html")).includes("WordPress"),
+    );
     return wordPress;
   }
 

@@ -145,7 +145,10 @@ Deno.test({
       await page.miss("Upload a SQLite file");
       await page.click("Download shop.db");
       const path = `${directory}/shop.db`;
-      await eventually("the download has finished", () => Deno.stat(path).then(({ size }) => size > 0, () => false));
+      await eventually(
+        "the download has finished",
+        () => Deno.stat(path).then(({ size }) => size > 0, () => false),
+      );
 
       await page.click("Back to now");
       await page.click("Upload a SQLite file");

@@ -91,7 +91,10 @@ Deno.test({
     await test.step("an edit in progress is saved to its row although other rows changed", async () => {
       await edit("item 44", async () => {
         await page.fill("name", "edited", ".cell-box");
-        await database.batch(["DELETE FROM item WHERE id < 10", "UPDATE item SET name = 'other' WHERE id = 450"]);
+        await database.batch([
+          "DELETE FROM item WHERE id < 10",
+          "UPDATE item SET name = 'other' WHERE id = 450",
+        ]);
         await page.see("of 89");
         await page.see("Updates paused");
       });

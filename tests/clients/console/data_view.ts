@@ -105,7 +105,8 @@ Deno.test({
         "CREATE TABLE typed (n INTEGER, r REAL, due DATE, latin TEXT, lines TEXT)",
         "INSERT INTO typed VALUES (41, 1.5, NULL, CAST(x'4df86c6c6572' AS TEXT), 'one' || char(13, 98, 13, 10, 99, 10))",
       ]);
-      const stored = (sql: string) => database.first(`SELECT ${sql} AS v FROM typed ORDER BY rowid DESC`).then((row) => row?.v);
+      const stored = (sql: string) =>
+        database.first(`SELECT ${sql} AS v FROM typed ORDER BY rowid DESC`).then((row) => row?.v);
       const other = await browser.open(`${url}/console/#/data/shop/typed`);
       const edit = async (shown: string, column: string, text: string) => {
         await openCell(other, shown);

@@ -91,7 +91,10 @@ Deno.test({
       await page.see("Running");
       await page.click("Cancel");
       await page.see("Canceled");
-      await eventually("the statement has stopped", async () => (await database.activity()).entries.length === 0);
+      await eventually(
+        "the statement has stopped",
+        async () => (await database.activity()).entries.length === 0,
+      );
     });
 
     await test.step("a destructive statement runs only after confirmation", async () => {
@@ -105,8 +108,14 @@ Deno.test({
       const cases: [sql: string, effect: string | RegExp][] = [
         ["DELETE FROM task", /(?=[^]*removes 3 rows from task)[^]*removes 1 row from tag/],
         ["WITH x AS (SELECT 1 WHERE 1) UPDATE task SET title = 'x'", "This changes 3 rows in task"],
-        ["BEGIN; INSERT INTO task VALUES (4, 'd'); DELETE FROM task; COMMIT", "This removes 4 rows from task"],
-        ["PRAGMA foreign_keys = OFF; DROP TABLE task; DELETE FROM tag WHERE true", "This removes 3 rows from task"],
+        [
+          "BEGIN; INSERT INTO task VALUES (4, 'd'); DELETE FROM task; COMMIT",
+          "This removes 4 rows from task",
+        ],
+        [
+          "PRAGMA foreign_keys = OFF; DROP TABLE task; DELETE FROM tag WHERE true",
+          "This removes 3 rows from task",
+        ],
         ["ALTER TABLE task DROP COLUMN title; SELECT 1", "a column with its value in every row"],
       ];
       for (const [sql, effect] of cases) {
@@ -119,7 +128,10 @@ Deno.test({
         equal(await count(), 3, sql);
       }
       deepEqual(await database.first("SELECT title FROM task, tag"), { title: "a" });
-      await write(page, "DROP TABLE IF EXISTS missing; DELETE FROM task WHERE id = 3; DELETE FROM task; DROP TABLE tag");
+      await write(
+        page,
+        "DROP TABLE IF EXISTS missing; DELETE FROM task WHERE id = 3; DELETE FROM task; DROP TABLE tag",
+      );
       await page.click("Run all");
       await page.see("This removes 2 rows from task");
       await page.click("Run statement", "dialog");

@@ -25,14 +25,16 @@ Deno.test({
     const { url } = cluster.nodes[0]!;
     const client = connect(url, { token: TOKEN });
     const shop = client.database("shop");
-    const count = async (name = "shop") => (await client.database(name).first(`SELECT count(*) n FROM "<b>item</b>"`))?.n;
+    const count = async (name = "shop") =>
+      (await client.database(name).first(`SELECT count(*) n FROM "<b>item</b>"`))?.n;
     const open = async (token: string, name = "shop"): Promise<ConsolePage> => {
       const page = await browser.open(`${url}/console/#/timeline/${name}`);
       await page.fill("Token", token);
       await page.click("Sign in");
       return page;
     };
-    const openWith = async (...grants: Grant[]) => open((await client.createToken({ role: "client", grants })).token);
+    const openWith = async (...grants: Grant[]) =>
+      open((await client.createToken({ role: "client", grants })).token);
     await shop.batch([
       `CREATE TABLE "<b>item</b>" (id INTEGER PRIMARY KEY, "<u>name</u>", price)`,
       `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30)
@@ -81,7 +83,9 @@ Deno.test({
       await reader.click("<b>item</b>");
       await reader.see("<img src=x> 7");
       await reader.see("This view is read-only");
-      await (await openWith({ database: "blog", right: "read" })).see("not allowed to view the history of shop");
+      await (await openWith({ database: "blog", right: "read" })).see(
+        "not allowed to view the history of shop",
+      );
     });
 
     await test.step("a branch has the selected state and can be compared", async () => {
@@ -161,7 +165,10 @@ Deno.test({
       "CREATE TABLE task (id)",
       "CREATE TABLE note (id)",
       "INSERT INTO task VALUES (1), (2), (3)",
-      { sql: "CALL modules.deploy(?)", params: [deployment("board", "idle: () => {}", [], { idle: { every_ms: 1_000 } })] },
+      {
+        sql: "CALL modules.deploy(?)",
+        params: [deployment("board", "idle: () => {}", [], { idle: { every_ms: 1_000 } })],
+      },
     ]);
     const runs = async () => Number((await board.first("SELECT moment FROM sqlite_walraft_timers"))?.moment);
     const awaitRuns = async () => {

@@ -15,6 +15,7 @@ export interface Placement {
 
 const FIRST: Placement = { tier: "first", runs: "together" };
 const CI: Placement = { tier: "ci", runs: "alone" };
+const CI_TOGETHER: Placement = { tier: "ci", runs: "together" };
 
 /** The first pattern that matches a file's path applies. */
 const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
@@ -25,8 +26,11 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
   [/^tests\/dqlite\/(go_dqlite|wire_cluster)_test\.ts$/, CI],
   // These tests are quick, but they need Git, MinIO or other programs.
-  [/^bench\/.*_test\.ts$/, { tier: "ci", runs: "together" }],
-  [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, { tier: "ci", runs: "together" }],
+  [/^bench\/.*_test\.ts$/, CI_TOGETHER],
+  [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
+  // The tests in these in-process files take seconds each.
+  [/^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|rollbacks_random)_test\.ts$/, CI_TOGETHER],
+  [/^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
   [/^tests\/(sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],

@@ -28,7 +28,7 @@ export interface RunOptions {
   readonly idleSeconds: number;
   /** Whether the scenarios use their smallest sizes. */
   readonly smoke: boolean;
-  /** Extra options for the walraft nodes, except those of the scenarios. */
+  /** Extra options for the walraft nodes, except in the scenarios. */
   readonly flags: readonly string[];
   /** Path of rqlited. */
   readonly rqlite?: string | undefined;

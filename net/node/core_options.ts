@@ -1,4 +1,4 @@
-/** Translates a node's options into those of the core, with the real disk, transport and executors. */
+/** Builds the core's options from a node's options, with the real disk, transport and executors. */
 import { setImmediate } from "node:timers";
 import type { NewMember } from "../../core/service/cluster.ts";
 import { NodeRemovedError } from "../../core/group/members/removal_check.ts";

@@ -15,7 +15,7 @@ export const manualIsShort: Check = (files) => {
   if (bytes <= MANUAL_BYTES_MAX) return [];
   return [
     `docs/*.md have ${bytes} bytes; the limit is ${MANUAL_BYTES_MAX}. Remove repetition, link to ` +
-    "docs/reference, or move mechanisms to the README beside the code",
+    "docs/reference, or move mechanisms to the README next to the code",
   ];
 };
 

@@ -26,3 +26,22 @@ Deno.test("a node's files are accessible only to their owner", {
     await Deno.remove(parent, { recursive: true });
   }
 });
+
+// Only a power loss reveals a missing fsync, so this test watches the system calls.
+Deno.test("syncing a file or directory waits for fsync and reports its failure (promise 1)", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "walraft_disk_" });
+  const disk = new DenoDisk(directory);
+  disk.makeDirectory("log");
+  const file = disk.openFile("log/1", "write");
+  const { sync, syncData } = Deno.FsFile.prototype;
+  const fail = () => Promise.reject(new Error("Input/output error"));
+  Object.assign(Deno.FsFile.prototype, { sync: fail, syncData: fail });
+  try {
+    await assert.rejects(file.sync(), /Input\/output error/);
+    await assert.rejects(disk.syncDirectory("log"), /Input\/output error/);
+  } finally {
+    Object.assign(Deno.FsFile.prototype, { sync, syncData });
+    file.close();
+    await Deno.remove(directory, { recursive: true });
+  }
+});

@@ -127,3 +127,12 @@ Deno.test("plain BEGIN does not block writers, and fails with SQLITE_BUSY_SNAPSH
   }
   deepStrictEqual(await second.values("SELECT b FROM t"), [[16], [21]]);
 });
+
+Deno.test("a statement that inserts nothing reports the connection's previous row ID", async () => {
+  await using wire = await WireNode.start();
+  const [first] = await twoClients(wire);
+  await first.run("INSERT INTO t VALUES (7, 1)");
+  for (const sql of ["BEGIN", "UPDATE t SET b = 2", "COMMIT"]) {
+    strictEqual((await first.run(sql)).lastInsertRowid, 7, sql);
+  }
+});

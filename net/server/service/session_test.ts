@@ -305,3 +305,15 @@ for (const isolation of ["serializable", "repeatable_read", "read_committed"] as
     await cluster.close();
   });
 }
+
+Deno.test("closing a session rolls back its transaction and releases the write lock", async () => {
+  const cluster = await NodeCluster.start(1);
+  const [one, other] = [new Client(cluster, 1), new Client(cluster, 1)];
+  await one.run("CREATE TABLE t (a); BEGIN; INSERT INTO t VALUES (1)");
+  await cluster.finish(one.session.close());
+  const options = { access: "write", noWait: true, timeoutMs: 1_000 } as const;
+  const next = await cluster.finish(cluster.node(1).beginTransaction("main", options));
+  await cluster.finish(next.rollback());
+  deepStrictEqual(await other.run("SELECT a FROM t"), []);
+  await cluster.close();
+});

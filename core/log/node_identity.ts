@@ -14,7 +14,7 @@ export const NODE_IDENTITY_PATH = "node.json";
 const FORMAT_VERSIONS = { plain: 1, systemTables: 2, featureGate: 3 } as const;
 
 export interface NodeIdentity {
-  /** 32 random hexadecimal digits, chosen when the cluster was bootstrapped. Empty while `state` is `joining`. */
+  /** 32 hexadecimal digits, chosen when the cluster was bootstrapped. Empty while `state` is `joining`. */
   readonly clusterId: string;
   /** The node ID, which is never reused, even after this node is removed. It is 0 while `state` is `joining`. */
   readonly nodeId: NodeId;
@@ -69,7 +69,7 @@ export interface InitialNode {
   readonly birthId: string;
 }
 
-/** Generates a random cluster ID or birth ID. */
+/** Generates a random birth ID. */
 export function drawId(random: Random): string {
   return toHex(random.bytes(CLUSTER_ID_BYTES));
 }

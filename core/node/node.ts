@@ -530,8 +530,8 @@ export class Node implements NodeService {
     return !this.member.isStopped && driver.leader !== 0 && (known.isSpare || reads.age.isReady);
   }
 
-  isUpgraded(): boolean {
-    return this.#group.versions.haveSqlAdditions(this.#group.driver.leader !== 0);
+  isUpgraded(version?: number): boolean {
+    return this.#group.versions.haveSqlAdditions(this.#group.driver.leader !== 0, version);
   }
 
   metrics(): Metric[] {

@@ -7,8 +7,11 @@ export interface Cluster {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   isReady(): boolean;
-  /** Whether statements may use all SQL functions and collations of this version. False during a rolling upgrade. */
-  isUpgraded(): boolean;
+  /**
+   * Whether all nodes support a peer protocol version, and so have its SQL functions and collations.
+   * @param version defaults to 7, the version of release 0.4
+   */
+  isUpgraded(version?: number): boolean;
   /** Returns the client addresses (`HOST:PORT`) of the current members, from local state. */
   httpAddresses(): readonly string[];
   /** Returns this node's weight and failure domain, from local state. */

@@ -19,7 +19,11 @@ import {
   toMemberChangeBody,
   toQuotas,
 } from "./cluster/cluster_types.ts";
-import type { CompatibilityChange, DatabaseCompatibility } from "../common/compatibility_table.ts";
+import {
+  type CompatibilityChange,
+  type DatabaseCompatibility,
+  fieldsOf,
+} from "../common/compatibility_table.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
@@ -422,12 +426,7 @@ export class Client {
     options: CallOptions = {},
   ): Promise<void> {
     checkOptions("setCompatibility", change);
-    const settings = {
-      mysql_dialect: change.mysqlDialect,
-      mysql_sql_mode: change.mysqlSqlMode,
-      libsql_unique_code: change.libsqlUniqueCode,
-    };
-    await this.#change("POST", "/v1/compatibility", { database, ...settings }, options, "always");
+    await this.#change("POST", "/v1/compatibility", { database, ...fieldsOf(change) }, options, "always");
   }
 
   #read(path: string, options: CallOptions, purpose: Call["purpose"] = "leader"): Promise<Json> {

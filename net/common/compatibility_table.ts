@@ -1,8 +1,20 @@
 /**
- * Defines the compatibility table, which is stored in the settings database. Its settings make a database
+ * Defines the compatibility tables, which are stored in the settings database. Their settings make a database
  * behave as it did in an earlier release.
  */
 
+/** The releases whose behavior a cluster can keep, oldest first. */
+export const RELEASES = ["0.2", "0.3", "0.4", "0.5"] as const;
+export type Release = typeof RELEASES[number];
+/** `unknown` is a release before 0.5 that the cluster's data did not identify. */
+export const KEPT_RELEASES: readonly ["unknown", ...Release[]] = ["unknown", ...RELEASES];
+export type KeptRelease = Release | "unknown";
+
+export function isAtLeast(kept: KeptRelease, release: Release): boolean {
+  return KEPT_RELEASES.indexOf(kept) >= KEPT_RELEASES.indexOf(release);
+}
+
+export const MYSQL_UNMARKED_TABLES = ["checked", "unchecked"] as const;
 export const MYSQL_DIALECTS = ["mysql", "sqlite"] as const;
 export const LIBSQL_UNIQUE_CODES = ["SQLITE_CONSTRAINT_UNIQUE", "SQLITE_CONSTRAINT"] as const;
 
@@ -17,6 +29,10 @@ export interface Compatibility {
   readonly mysqlSqlMode: string | null;
   /** The error code that libSQL clients receive for a duplicate key. */
   readonly libsqlUniqueCode: typeof LIBSQL_UNIQUE_CODES[number] | null;
+  /** The release whose behavior applies where releases differ. It is omitted if it is not set. */
+  readonly release?: KeptRelease | null;
+  /** Whether MySQL's strict mode rejects invalid values in unmarked tables. It is omitted if it is not set. */
+  readonly mysqlUnmarkedTables?: typeof MYSQL_UNMARKED_TABLES[number] | null;
 }
 
 /** Changes to the settings. Omitted settings are unchanged. */
@@ -45,42 +61,74 @@ export function isSqlMode(text: string): boolean {
   return modes.length <= SQL_MODES.size && modes.every((mode) => SQL_MODES.has(mode));
 }
 
-const COLUMNS = {
-  mysqlDialect: "mysql_dialect",
-  mysqlSqlMode: "mysql_sql_mode",
-  libsqlUniqueCode: "libsql_unique_code",
+/**
+ * The columns of each table, by setting. Newer settings have their own table, because release 0.4 deletes a row
+ * that has none of the settings that it knows.
+ */
+const TABLES = {
+  compatibility: {
+    mysqlDialect: "mysql_dialect",
+    mysqlSqlMode: "mysql_sql_mode",
+    libsqlUniqueCode: "libsql_unique_code",
+  },
+  compatibility_2: { release: "release", mysqlUnmarkedTables: "mysql_unmarked_tables" },
 } as const;
-const ALL_COLUMNS = Object.values(COLUMNS).join(", ");
+const COLUMNS = Object.values(TABLES).flatMap(Object.entries) as [keyof Compatibility, string][];
 
-const CREATE_COMPATIBILITY = `CREATE TABLE IF NOT EXISTS compatibility (
-  database TEXT PRIMARY KEY,
-  mysql_dialect TEXT,
-  mysql_sql_mode TEXT,
-  libsql_unique_code TEXT
-) STRICT, WITHOUT ROWID`;
+/** Settings by column name. The HTTP API uses the same names. */
+type Fields = Readonly<Record<string, unknown>>;
 
-export const SELECT_COMPATIBILITY = `SELECT database, ${ALL_COLUMNS} FROM compatibility ORDER BY database`;
+/** One query for each table. */
+export const SELECT_COMPATIBILITY: readonly string[] = Object.entries(TABLES).map(([table, columns]) =>
+  `SELECT database, ${Object.values(columns).join(", ")} FROM ${table}`
+);
 
-/** Converts a row of `SELECT_COMPATIBILITY`. */
-export function compatibilityOf(row: readonly unknown[]): DatabaseCompatibility {
-  const [database, mysqlDialect, mysqlSqlMode, libsqlUniqueCode] = row;
-  return { database, mysqlDialect, mysqlSqlMode, libsqlUniqueCode } as DatabaseCompatibility;
+/** Merges rows of `SELECT_COMPATIBILITY`, and sorts them by database. */
+export function compatibilityOf(rows: readonly Fields[]): DatabaseCompatibility[] {
+  const merged = new Map<string, DatabaseCompatibility>();
+  for (const row of rows) {
+    const database = String(row.database);
+    const unset = { database, mysqlDialect: null, mysqlSqlMode: null, libsqlUniqueCode: null };
+    const given = Object.entries(changeOf(row)).filter(([, value]) => typeof value === "string");
+    merged.set(database, { ...merged.get(database) ?? unset, ...Object.fromEntries(given) });
+  }
+  return [...merged.keys()].sort().map((database) => merged.get(database)!);
 }
 
-/** Returns the statements that apply a change. They must run in one transaction. */
+export function changeOf(fields: Fields): CompatibilityChange {
+  return Object.fromEntries(COLUMNS.map(([name, column]) => [name, fields[column]]));
+}
+
+export function fieldsOf(change: CompatibilityChange): Fields {
+  const given = COLUMNS.filter(([name]) => change[name] !== undefined);
+  return Object.fromEntries(given.map(([name, column]) => [column, change[name]]));
+}
+
+/**
+ * Returns the statements that apply a change. They must run in one transaction.
+ * @param replaces whether to overwrite settings that already have a value
+ */
 export function compatibilityWrites(
   database: string,
   change: CompatibilityChange,
+  replaces = true,
 ): { readonly sql: string; readonly parameters: (string | null)[] }[] {
-  const updates = Object.entries(COLUMNS).flatMap(([name, column]) => {
-    const value = change[name as keyof Compatibility];
-    const sql = `UPDATE compatibility SET ${column} = ? WHERE database = ?`;
-    return value === undefined ? [] : [{ sql, parameters: [value, database] }];
+  const fields = fieldsOf(change);
+  return Object.entries(TABLES).flatMap(([table, names]) => {
+    const columns = Object.values(names);
+    const updates = columns.filter((column) => column in fields).map((column) => ({
+      sql: `UPDATE ${table} SET ${column} = ${replaces ? "?" : `coalesce(${column}, ?)`} WHERE database = ?`,
+      parameters: [fields[column] as string | null, database],
+    }));
+    const definitions = ["database TEXT PRIMARY KEY", ...columns.map((column) => `${column} TEXT`)];
+    const create = `CREATE TABLE IF NOT EXISTS ${table} (\n  ${
+      definitions.join(",\n  ")
+    }\n) STRICT, WITHOUT ROWID`;
+    return [
+      { sql: create, parameters: [] },
+      { sql: `INSERT INTO ${table} (database) VALUES (?) ON CONFLICT DO NOTHING`, parameters: [database] },
+      ...updates,
+      { sql: `DELETE FROM ${table} WHERE coalesce(${columns.join(", ")}) IS NULL`, parameters: [] },
+    ];
   });
-  return [
-    { sql: CREATE_COMPATIBILITY, parameters: [] },
-    { sql: "INSERT INTO compatibility (database) VALUES (?) ON CONFLICT DO NOTHING", parameters: [database] },
-    ...updates,
-    { sql: `DELETE FROM compatibility WHERE coalesce(${ALL_COLUMNS}) IS NULL`, parameters: [] },
-  ];
 }

@@ -74,7 +74,7 @@ fromRelease("compatibility settings apply from the first statement", RELEASE_0_2
   await client.run("SET walraft_dialect = DEFAULT");
 
   // A change reaches open connections.
-  match(await compat(node, "--remove"), /^main +sqlite +- +-$/m);
+  match(await compat(node, "--remove"), /^main +sqlite( +-){4}$/m);
   deepStrictEqual(await results(), [["2.5000", "1"]]);
   deepStrictEqual(await duplicateCodes(), before.map(() => "SQLITE_CONSTRAINT_UNIQUE"));
 });

@@ -13,8 +13,8 @@ const RUNS_PROCEDURES = 5;
 /** The first protocol version that reads rollback and branch entries. */
 export const READS_GATED_ENTRIES = 6;
 /**
- * The first peer protocol version whose nodes have all the SQL functions and collations that the client
- * protocols add.
+ * The first peer protocol version whose nodes have the SQL functions and collations for typed MySQL
+ * expressions.
  */
 const HAS_SQL_ADDITIONS = 7;
 /** The peer protocol version that `version7Rejection` requires. */
@@ -109,16 +109,16 @@ export class MemberVersions {
   }
 
   /**
-   * Whether every node that could run a statement has the SQL functions and collations that this version
-   * adds.
+   * Whether every node that could run a statement has the SQL functions and collations of peer protocol
+   * version `since`.
    * @param hasLeader whether this node knows the leader. If so, nodes that have never connected are ignored.
    * Such a node is not the leader, and it must connect and report its version before it can receive a
    * statement.
    */
-  haveSqlAdditions(hasLeader: boolean): boolean {
+  haveSqlAdditions(hasLeader: boolean, since = HAS_SQL_ADDITIONS): boolean {
     return this.#others.every((id) => {
       const version = this.#versions.get(id);
-      return version === undefined ? hasLeader : version >= HAS_SQL_ADDITIONS;
+      return version === undefined ? hasLeader : version >= since;
     });
   }
 

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { drawClusterId } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Caller, CallOnce, Clock, Disk, EventSink, Random } from "../../base/ports.ts";
@@ -101,7 +102,7 @@ export class FirstStart {
     let own = await this.#save(birthId, recorded?.first);
     for (;;) {
       const reports = await this.#askAll(own);
-      const step = nextStep(own, reports, this.#savers, () => drawId(random));
+      const step = nextStep(own, reports, this.#savers, () => drawClusterId(random));
       if (step.kind === "save") {
         assert(own.kind === "empty" || step.first === undefined, "A saved bootstrap plan was replaced");
         if (step.first === undefined) this.#removeLog();

@@ -6,6 +6,8 @@ import {
   isSqlMode,
   LIBSQL_UNIQUE_CODES,
   MYSQL_DIALECTS,
+  MYSQL_UNMARKED_TABLES,
+  RELEASES,
   SELECT_COMPATIBILITY,
   SQL_MODE_RULE,
 } from "../../common/compatibility_table.ts";
@@ -26,6 +28,13 @@ export const COMPAT = clientCommand({
   options: [
     {
       kind: "text",
+      name: "release",
+      value: "VERSION",
+      choices: RELEASES,
+      help: "release whose behavior applies; the other settings override it",
+    },
+    {
+      kind: "text",
       name: "mysql-dialect",
       value: "NAME",
       choices: MYSQL_DIALECTS,
@@ -34,15 +43,28 @@ export const COMPAT = clientCommand({
     { kind: "text", name: "mysql-sql-mode", value: "MODES", help: "initial sql_mode of MySQL clients" },
     {
       kind: "text",
+      name: "mysql-unmarked-tables",
+      value: "RULE",
+      choices: MYSQL_UNMARKED_TABLES,
+      help: "whether MySQL's strict mode checks values in tables from before 0.4 or from other protocols",
+    },
+    {
+      kind: "text",
       name: "libsql-unique-code",
       value: "CODE",
       choices: LIBSQL_UNIQUE_CODES,
       help: "error code that libSQL clients receive for a duplicate key",
     },
-    { kind: "boolean", name: "remove", default: false, help: "remove the settings" },
+    {
+      kind: "boolean",
+      name: "remove",
+      default: false,
+      help: "remove the settings, except for the cluster's release",
+    },
     JSON_OPTION,
   ],
   examples: [
+    "walraft compat --release 0.5",
     "walraft compat shop --mysql-dialect sqlite",
     "walraft compat --libsql-unique-code SQLITE_CONSTRAINT",
     "walraft compat",
@@ -51,17 +73,24 @@ export const COMPAT = clientCommand({
     `Without options, the command lists the settings. A database's own setting overrides the default for all
 databases. You can also store settings in a cluster that runs an older version; each node applies them once
 it is upgraded.`,
-  read({ database, mysqlDialect, mysqlSqlMode: modes, libsqlUniqueCode, remove, json }, reader) {
+  read({ database, mysqlSqlMode: modes, remove, json, ...options }, reader) {
+    const { mysqlDialect, libsqlUniqueCode, release, mysqlUnmarkedTables } = options;
     const mysqlSqlMode = modes?.toUpperCase();
     if (mysqlSqlMode !== undefined && !isSqlMode(mysqlSqlMode)) {
       throw new UsageError(
         `Cannot use "${modes}" for ${reader.origin("mysql-sql-mode")}: it ${SQL_MODE_RULE}`,
       );
     }
-    const given = { mysqlDialect, mysqlSqlMode, libsqlUniqueCode };
+    const given = { mysqlDialect, mysqlSqlMode, libsqlUniqueCode, release, mysqlUnmarkedTables };
     const isChange = Object.values(given).some((value) => value !== undefined);
     if (remove && isChange) throw new UsageError("Cannot use --remove together with a setting");
-    const nothing = { mysqlDialect: null, mysqlSqlMode: null, libsqlUniqueCode: null };
+    const nothing = {
+      mysqlDialect: null,
+      mysqlSqlMode: null,
+      libsqlUniqueCode: null,
+      mysqlUnmarkedTables: null,
+      release: (database ?? "*") === "*" ? undefined : null,
+    };
     const change: CompatibilityChange | undefined = remove ? nothing : isChange ? given : undefined;
     return { database, change, json };
   },
@@ -72,17 +101,32 @@ it is upgraded.`,
       database === undefined || ["*", database].includes(each.database)
     );
     const rows = settings.map((each) =>
-      [each.database, each.mysqlDialect, each.mysqlSqlMode, each.libsqlUniqueCode].map((value) =>
-        value === "" ? "''" : value ?? "-"
-      )
+      [
+        each.database,
+        each.mysqlDialect,
+        each.mysqlSqlMode,
+        each.libsqlUniqueCode,
+        each.release,
+        each.mysqlUnmarkedTables,
+      ].map((value) => value === "" ? "''" : value ?? "-")
     );
-    const header = ["database", "mysql-dialect", "mysql-sql-mode", "libsql-unique-code"];
+    const header = [
+      "database",
+      "mysql-dialect",
+      "mysql-sql-mode",
+      "libsql-unique-code",
+      "release",
+      "mysql-unmarked-tables",
+    ];
     if (json) output.stdout(formatJson({ settings }));
     else if (rows.length === 0) output.stdout("no compatibility settings\n");
     else output.stdout(alignTable(header, rows, header.map(() => false), output.columns));
     return EXIT.ok;
   },
 });
+
+/** The request fields that release 0.4 rejects. */
+const NEWER_FIELDS = /\b(?:release|mysql_unmarked_tables)\b/;
 
 /** Applies a change, if there is one, and returns all settings. */
 async function apply(
@@ -94,15 +138,17 @@ async function apply(
     if (change !== undefined) await client.setCompatibility(database, change, { signal });
     return await client.compatibility({ signal });
   } catch (error) {
-    if (!(error instanceof WalraftError) || error.code !== "not_found") throw error;
+    const isOlder = error instanceof WalraftError &&
+      (error.code === "not_found" || (error.code === "bad_request" && NEWER_FIELDS.test(error.message)));
+    if (!isOlder) throw error;
   }
-  // Write the settings with SQL. Older versions have no HTTP routes for them, and the settings must be in
+  // Write the settings with SQL. Older versions lack the HTTP routes or some fields, and the settings must be in
   // place before the first node is upgraded.
   if (database !== "*") await client.describeDatabase(database, { signal });
   await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
   const settings = client.database(SETTINGS_DATABASE);
   const writes = compatibilityWrites(database, change ?? {});
   await settings.batch(writes.map(({ sql, parameters }) => ({ sql, params: parameters })), { signal });
-  const { rows } = await settings.query(SELECT_COMPATIBILITY, [], { signal });
-  return rows.map((row) => compatibilityOf(Object.values(row)));
+  const tables = await Promise.all(SELECT_COMPATIBILITY.map((sql) => settings.query(sql, [], { signal })));
+  return compatibilityOf(tables.flatMap(({ rows }) => rows));
 }

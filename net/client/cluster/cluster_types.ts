@@ -267,9 +267,7 @@ export function toQuotas(value: unknown): DatabaseQuota[] {
 }
 
 export function toCompatibility(value: unknown): DatabaseCompatibility[] {
-  return asArray(asObject(value).settings).map(asObject).map((json) =>
-    compatibilityOf([json.database, json.mysql_dialect, json.mysql_sql_mode, json.libsql_unique_code])
-  );
+  return asArray(asObject(value).settings).map(asObject).map((json) => compatibilityOf([json])[0]!);
 }
 
 /** Builds the request body. Bigints are sent as decimal strings. */

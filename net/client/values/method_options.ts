@@ -51,7 +51,7 @@ const METHODS = {
   changeMember: [MEMBER],
   removeMember: [[], DRY_RUN],
   createToken: [["role", "grants", "lifetimeMs", "note"], ["expires", "expiresAt", "expiresIn", "ttlMs"]],
-  setCompatibility: [["mysqlDialect", "mysqlSqlMode", "libsqlUniqueCode"]],
+  setCompatibility: [["mysqlDialect", "mysqlSqlMode", "libsqlUniqueCode", "release", "mysqlUnmarkedTables"]],
   setQuota: [["sizeBytes", "writesPerSecond", "executorPercent"]],
 } satisfies { readonly [method: string]: readonly [string[], string[]?] };
 

@@ -9,6 +9,7 @@
  * - 5: The node runs procedures and supports the system tables that store them.
  * - 6: The node can read rollback and branch log entries.
  * - 7: The node has the SQL functions and the collation that typed MySQL expressions use.
+ * - 8: The node has the SQL functions of release 0.5.
  */
 export interface VersionRange {
   /** The oldest supported version. */
@@ -17,7 +18,7 @@ export interface VersionRange {
   readonly max: number;
 }
 
-export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 7 };
+export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 8 };
 
 /** The first version that encrypts connections with the cluster secret. */
 export const SEALED_SINCE = 3;

@@ -439,6 +439,8 @@ const Compatibility = z.strictObject({
   mysql_dialect: z.string().nullable(),
   mysql_sql_mode: z.string().nullable(),
   libsql_unique_code: z.string().nullable(),
+  release: z.string().optional(),
+  mysql_unmarked_tables: z.string().optional(),
 });
 export const CompatibilityList = z.strictObject({ settings: z.array(Compatibility) });
 export const SetCompatibilityAnswer = z.strictObject({ index: Index });

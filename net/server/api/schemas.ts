@@ -11,8 +11,10 @@ import type { AsOf, ReadLevel } from "../../../core/service/sql.ts";
 import type { SqlParameters } from "../../../core/sql/values.ts";
 import {
   isSqlMode,
+  KEPT_RELEASES,
   LIBSQL_UNIQUE_CODES,
   MYSQL_DIALECTS,
+  MYSQL_UNMARKED_TABLES,
   SQL_MODE_RULE,
 } from "../../common/compatibility_table.ts";
 import { Value } from "./response_schemas.ts";
@@ -346,6 +348,8 @@ export const SetCompatibilityRequestBody = z.strictObject({
   mysql_dialect: z.enum(MYSQL_DIALECTS).nullable().optional(),
   mysql_sql_mode: z.string().refine(isSqlMode, { error: SQL_MODE_RULE }).nullable().optional(),
   libsql_unique_code: z.enum(LIBSQL_UNIQUE_CODES).nullable().optional(),
+  release: z.enum(KEPT_RELEASES).nullable().optional(),
+  mysql_unmarked_tables: z.enum(MYSQL_UNMARKED_TABLES).nullable().optional(),
   timeout_ms: TimeoutMs,
 });
 

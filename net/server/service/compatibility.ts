@@ -1,3 +1,4 @@
+import { isSince05 } from "../../../core/base/cluster_lineage.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
@@ -8,7 +9,11 @@ import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
 import {
   type Compatibility,
   compatibilityOf,
+  compatibilityWrites,
   type DatabaseCompatibility,
+  isAtLeast,
+  type KeptRelease,
+  type Release,
   SELECT_COMPATIBILITY,
 } from "../../common/compatibility_table.ts";
 
@@ -20,15 +25,26 @@ export async function readCompatibility(
   level: ReadLevel,
   timeoutMs: Milliseconds,
 ): Promise<DatabaseCompatibility[]> {
-  const query = { database: SETTINGS_DATABASE, sql: SELECT_COMPATIBILITY, parameters: [], ...AS_ROWS };
-  try {
-    return toRows<unknown[]>((await node.query({ ...query, level, timeoutMs })).fields.bytes).map(
-      compatibilityOf,
-    );
-  } catch (error) {
-    if (isNothingSet(error)) return [];
-    throw error;
-  }
+  const query = { database: SETTINGS_DATABASE, parameters: [], format: "json", rowShape: "objects" } as const;
+  const tables = await Promise.all(SELECT_COMPATIBILITY.map(async (sql) => {
+    try {
+      return toRows<Record<string, unknown>>(
+        (await node.query({ ...query, sql, level, timeoutMs })).fields.bytes,
+      );
+    } catch (error) {
+      if (isNothingSet(error)) return [];
+      throw error;
+    }
+  }));
+  return compatibilityOf(tables.flat());
+}
+
+/** Stores the release whose behavior the cluster keeps, unless one is already stored. */
+export async function keepRelease(node: NodeService, release: KeptRelease): Promise<void> {
+  const timeoutMs = LIMITS.requestMsDefault;
+  await node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
+  const statements = compatibilityWrites(ALL_DATABASES, { release }, false);
+  await node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS });
 }
 
 /** Caches the compatibility settings until the settings database changes, so that statements need not read them. */
@@ -41,11 +57,14 @@ export class CompatibilitySettings {
   /** When `#rows` expires, if it was read through the leader. */
   #untilMs = -Infinity;
   #hasCaughtUp = false;
+  /** The release that applies while none is stored. */
+  #release: KeptRelease;
   #reading: Promise<void> | undefined;
 
   constructor(node: NodeService, clock: Clock) {
     this.#node = node;
     this.#clock = clock;
+    this.#release = isSince05(node.clusterId) ? "0.5" : "unknown";
   }
 
   /** Returns a setting as of the last `refresh`, or undefined if the built-in default applies. */
@@ -54,6 +73,16 @@ export class CompatibilitySettings {
     name: Name,
   ): NonNullable<Compatibility[Name]> | undefined {
     return this.#rows.get(database)?.[name] ?? this.#rows.get(ALL_DATABASES)?.[name] ?? undefined;
+  }
+
+  /** Returns the release whose behavior applies, as of the last `refresh`. */
+  release(database: string = ALL_DATABASES): KeptRelease {
+    return this.get(database, "release") ?? this.#release;
+  }
+
+  /** Whether behavior that was introduced in `release` applies, as of the last `refresh`. */
+  isAtLeast(release: Release, database?: string): boolean {
+    return isAtLeast(this.release(database), release);
   }
 
   /** Rereads the settings if they changed. Concurrent callers share one read. */

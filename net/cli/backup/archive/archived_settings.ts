@@ -13,7 +13,13 @@ import type { ClientContext } from "../../connection/client_command.ts";
  * The number of rows sent per request, by table. A row of module code can be several MiB. Other rows are a
  * few hundred bytes.
  */
-const ROWS_PER_BATCH = { module_code: 1, tokens: 500, quotas: 500, compatibility: 500 } as const;
+const ROWS_PER_BATCH = {
+  module_code: 1,
+  tokens: 500,
+  quotas: 500,
+  compatibility: 500,
+  compatibility_2: 500,
+} as const;
 
 interface CopyOptions {
   /** Whether to overwrite existing rows with the same key. */

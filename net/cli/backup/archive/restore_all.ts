@@ -70,6 +70,7 @@ export async function runRestoreAll(
   if (settings !== undefined) {
     const quotas = await copySettings(settings.path, "quotas", { replace }, context);
     await copySettings(settings.path, "compatibility", { replace }, context);
+    await copySettings(settings.path, "compatibility_2", { replace }, context);
     const tokens = await copySettings(settings.path, "tokens", { replace }, context);
     const loss = describeLoss(settings);
     if (loss !== undefined) run.older.push(SETTINGS_DATABASE);

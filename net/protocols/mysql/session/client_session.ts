@@ -111,6 +111,10 @@ export class ClientSession implements ServerFacts {
     return this.#deps.node.isUpgraded();
   }
 
+  get hasVersion8(): boolean {
+    return this.#deps.node.isUpgraded(8);
+  }
+
   variable(name: string): string | number | undefined {
     return name === "warning_count" ? this.#warnings.length : this.transactions.variables.get(name);
   }

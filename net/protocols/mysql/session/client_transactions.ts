@@ -69,7 +69,10 @@ export class ClientTransactions {
     this.#deps = deps;
     this.variables = new Variables(
       deps.snapshotIsolation,
-      (name) => deps.compatibility.get(this.#database, name),
+      (name) =>
+        name === "release"
+          ? deps.compatibility.release(this.#database)
+          : deps.compatibility.get(this.#database, name),
     );
     this.#settings = new TransactionSettings(this.variables);
     this.activityId = `mysql-${deps.connectionId}`;

@@ -60,6 +60,7 @@ export class PreparedStatement {
       database: this.#database,
       countsFound: facts.countsFound,
       isUpgraded: record("upgraded", () => facts.isUpgraded),
+      hasVersion8: record("version 8", () => facts.hasVersion8 === true),
       variable: (name) => record(`@@${name}`, () => facts.variable(name)),
       fact: (name) => facts.fact(name),
       own: (name) => record(`@ ${name}`, () => facts.own(name)),

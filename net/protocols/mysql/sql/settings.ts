@@ -1,5 +1,10 @@
 /** Handles system variables, which clients write with `SET` and read as `@@name`. */
-import { MYSQL_DIALECTS } from "../../../common/compatibility_table.ts";
+import {
+  type Compatibility,
+  KEPT_RELEASES,
+  MYSQL_DIALECTS,
+  RELEASES,
+} from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { DEFAULTS, isKnown } from "./system_variables.ts";
 import { splitList } from "./top_level.ts";
@@ -51,7 +56,7 @@ const SWITCH = /^(?:0|1|ON|OFF|TRUE|FALSE)$/i;
 const LEVELS = ["READ-UNCOMMITTED", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"];
 
 /** Returns the operator's setting for the current database, if there is one. */
-type Configured = (name: "mysqlDialect" | "mysqlSqlMode") => string | undefined;
+type Configured = (name: keyof Compatibility) => string | undefined;
 
 /** The system variables of one connection: the defaults and the client's overrides. */
 export class Variables {
@@ -71,6 +76,7 @@ export class Variables {
   }
 
   #defaultOf(name: string): string | number | undefined {
+    if (name === "walraft_release") return this.#configured("release") ?? DEFAULTS[name];
     if (name === "walraft_dialect") return this.#configured("mysqlDialect") ?? DEFAULTS[name];
     if (name === "sql_mode") return this.#configured("mysqlSqlMode") ?? DEFAULTS[name];
     if (name === "innodb_snapshot_isolation") return Number(this.#snapshotIsolation);
@@ -120,6 +126,9 @@ function checked(name: string, value: string): string {
       `Variable '${name}' can't be set to the value of '${value}'; use ${choices}`,
     );
   switch (name) {
+    case "walraft_release":
+      if (!KEPT_RELEASES.some((each) => each === value)) throw invalid(RELEASES.join(", "));
+      break;
     case "walraft_dialect":
       if (!MYSQL_DIALECTS.some((each) => each === value.toLowerCase())) {
         throw invalid(MYSQL_DIALECTS.join(" or "));

@@ -1,6 +1,7 @@
 /** Collects the SQLite statements for one MySQL statement, and holds the state that its translation needs. */
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { isAtLeast, type KeptRelease, type Release } from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure, tooLong, unsupported } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
 import { BIGINT, type MysqlType, TEXT, typeOfValue, UNKNOWN } from "../values/types.ts";
@@ -32,8 +33,10 @@ import { NO_TABLE, type TableFacts, TableNeeded } from "./table_facts.ts";
 export interface ServerFacts {
   /** The client's current database. */
   readonly database: string;
-  /** Whether every node has the SQL functions of this version. See `Context.isPortable`. */
+  /** Whether every node has the SQL functions of release 0.4. See `Context.isPortable`. */
   readonly isUpgraded: boolean;
+  /** Whether every node supports peer protocol version 8, and so has the SQL functions of release 0.5. */
+  readonly hasVersion8?: boolean;
   /** Whether an UPDATE also counts the rows that already have the new values. See `Capability.foundRows`. */
   readonly countsFound: boolean;
   /** Returns the value of `@@name`, or undefined for an unknown variable. */
@@ -118,6 +121,16 @@ export class SqlWriter implements Context {
   /** The client's `sql_mode`. */
   get mode(): string {
     return String(this.facts.variable("sql_mode") ?? "");
+  }
+
+  /** The release whose behavior the client expects. */
+  get release(): KeptRelease {
+    return (this.facts.variable("walraft_release") ?? "0.5") as KeptRelease;
+  }
+
+  /** Whether behavior that was introduced in `release` applies. */
+  isAtLeast(release: Release): boolean {
+    return isAtLeast(this.release, release);
   }
 
   get isPortable(): boolean {

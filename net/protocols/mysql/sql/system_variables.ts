@@ -195,6 +195,7 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   version_compile_os: "",
   wait_timeout: 28_800,
   walraft_dialect: "mysql",
+  walraft_release: "0.5",
   warning_count: 0,
 };
 

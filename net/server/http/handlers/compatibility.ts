@@ -1,5 +1,5 @@
 import { AS_ROWS, SETTINGS_DATABASE, toSettingsError } from "../../../../core/base/settings.ts";
-import { compatibilityWrites } from "../../../common/compatibility_table.ts";
+import { changeOf, compatibilityWrites } from "../../../common/compatibility_table.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import { SetCompatibilityRequestBody } from "../../api/schemas.ts";
 import { readCompatibility } from "../../service/compatibility.ts";
@@ -16,6 +16,8 @@ export async function listCompatibility(exchange: Exchange): Promise<HttpRespons
     mysql_dialect: row.mysqlDialect,
     mysql_sql_mode: row.mysqlSqlMode,
     libsql_unique_code: row.libsqlUniqueCode,
+    ...row.release && { release: row.release },
+    ...row.mysqlUnmarkedTables && { mysql_unmarked_tables: row.mysqlUnmarkedTables },
   }));
   return exchange.respond(200, { settings } satisfies ResponseBody<"CompatibilityList">);
 }
@@ -25,11 +27,7 @@ export async function setCompatibility(exchange: Exchange): Promise<HttpResponse
   exchange.requireAdmin("change compatibility settings");
   const { database, timeout_ms: timeoutMs, ...given } = await exchange.body(SetCompatibilityRequestBody);
   await exchange.node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
-  const statements = compatibilityWrites(database, {
-    mysqlDialect: given.mysql_dialect,
-    mysqlSqlMode: given.mysql_sql_mode,
-    libsqlUniqueCode: given.libsql_unique_code,
-  });
+  const statements = compatibilityWrites(database, changeOf(given));
   const request = { database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
   const change = ["set_compatibility", database, given];
   // Give the SQL write the idempotency key too. If a retry ran the write again, it could undo a later change.

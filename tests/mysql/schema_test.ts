@@ -134,3 +134,50 @@ Deno.test("names may contain any character in any statement", async () => {
     }
   });
 });
+
+Deno.test("system tables are listed on request", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE DATABASE other", "CREATE TABLE t (a INT)");
+    const tables = "SELECT table_type FROM information_schema.tables";
+    const cases = {
+      [`${tables} WHERE table_schema = 'information_schema' AND table_name = 'CHECK_CONSTRAINTS'`]:
+        "SYSTEM VIEW",
+      [`${tables} WHERE table_name = 'CHECK_CONSTRAINTS'`]: "SYSTEM VIEW",
+      [`${tables} WHERE table_schema IN ('main', 'mysql') AND table_name IN ('t', 'user')`]:
+        "BASE TABLE,BASE TABLE",
+      [tables]: "BASE TABLE",
+      "SELECT table_name FROM information_schema.columns WHERE table_schema = 'information_schema' AND column_name = 'EXPRESSION'":
+        "STATISTICS",
+      "SHOW TABLES FROM information_schema LIKE 'check%'": "CHECK_CONSTRAINTS",
+      "SHOW TABLES FROM mysql LIKE 'u%'": "user",
+      "SHOW COLUMNS FROM information_schema.keywords": "WORD,RESERVED",
+      "SHOW COLUMNS FROM KEYWORDS FROM INFORMATION_SCHEMA": "WORD,RESERVED",
+      "DESCRIBE mysql.func": "name,ret,dl,type",
+    };
+    for (const [sql, expected] of Object.entries(cases)) {
+      strictEqual((await client.rows(sql)).map(([first]) => first).join(), expected, sql);
+    }
+  });
+});
+
+Deno.test("a query about one table does not examine the others", async () => {
+  await withClient(async (client) => {
+    // Examining the columns of this view fails.
+    await client.run("CREATE TABLE gone (a INT)", "CREATE VIEW v AS SELECT a FROM gone", "DROP TABLE gone");
+    await client.run("CREATE DATABASE other", "CREATE TABLE t (a INT UNIQUE, b INT, UNIQUE (b, a))");
+    for (const condition of ["table_schema = 'main' AND table_name IN (?, 'u')", "table_name = ?"]) {
+      const result = await client.execute(
+        `SELECT column_key FROM information_schema.columns WHERE ${condition}`,
+        ["t"],
+      );
+      deepStrictEqual("rows" in result ? result.rows : result, [["UNI"], ["MUL"]]);
+    }
+    match(String(await client.rows("SHOW CREATE TABLE t")), /UNIQUE KEY `b`/);
+    for (const condition of ["table_name = 'u' AND 1 OR 1", "NOT (1 AND table_name = 'u' AND 1)"]) {
+      strictEqual(
+        await client.value(`SELECT COUNT(*) FROM information_schema.statistics WHERE ${condition}`),
+        "3",
+      );
+    }
+  });
+});

@@ -6,9 +6,15 @@ import type { Databases } from "../../../../core/service/databases.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Accounts } from "../accounts.ts";
 import { unsupported } from "../failure.ts";
-import { asksForSchema, asMysqlReads, databaseTablesIn, withSchema } from "../sql/information_schema.ts";
-import { schemasOf } from "../sql/schema_condition.ts";
-import { isSystemSchema } from "../sql/server_tables.ts";
+import {
+  asksForSchema,
+  asMysqlReads,
+  databaseTablesIn,
+  type SchemaFacts,
+  withSchema,
+} from "../sql/information_schema.ts";
+import { onlyTableOf, schemasOf } from "../sql/schema_condition.ts";
+import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Variables } from "../sql/settings.ts";
 import { shown } from "../sql/show.ts";
 import { factsOf, hasCounters } from "../tables/table_columns.ts";
@@ -43,23 +49,27 @@ export class SchemaBrowser {
     client: string,
   ): Promise<Query | undefined> {
     const current = ofTables ?? client;
-    const isSchemaQuery = asksForSchema(text);
-    const show = isSchemaQuery ? undefined : shown(text, current);
-    if (!isSchemaQuery && show === undefined) return undefined;
+    const show = shown(text, current);
+    if (show === undefined && !asksForSchema(text)) return undefined;
     const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
     if (show !== undefined) {
       const { ifView } = show;
-      const isView = ifView !== undefined && !isSystemSchema(current) &&
+      const isView = ifView !== undefined && !isSystemSchema(show.database) &&
         (await factsOf(this.#options.node, current, ifView.table)).schema[0]?.type === "view";
       return await this.#complete(
         isView ? ifView.text : show.text,
         parameters,
-        show.database ?? current,
+        show.database,
         client,
         databases,
       );
     }
-    const named = schemasOf(text, parameters, databases);
+    const schemas = schemasOf(text, parameters, [...databases, ...SYSTEM_SCHEMAS]);
+    const named = schemas?.filter((name) => databases.includes(name));
+    const only = onlyTableOf(text, parameters);
+    // System tables are listed only on request, so a query without a condition returns the client's tables.
+    const lists: SchemaFacts["lists"] = (schema, table) =>
+      schemas?.includes(schema) ?? (schema === "information_schema" && table === only);
     const [about = current] = named ?? [];
     if (about !== current && namesTables) {
       throw unsupported(`Querying tables in ${current} together with the schema of ${about}`);
@@ -71,10 +81,10 @@ export class SchemaBrowser {
     const all = [...parameters];
     const gathered = new Map<string, string>();
     for (const table of tables) {
-      const rows = await this.#rowsOfAll(table, named ?? databases, databases);
+      const rows = await this.#rowsOfAll(table, only, named ?? databases, databases);
       gathered.set(table, `?${all.push(JSON.stringify(rows))}`);
     }
-    return await this.#complete(query, all, about, client, databases, gathered);
+    return await this.#complete(query, all, about, client, databases, gathered, lists);
   }
 
   async #complete(
@@ -84,30 +94,40 @@ export class SchemaBrowser {
     client: string,
     databases: readonly string[],
     gathered?: ReadonlyMap<string, string>,
+    isRequested?: SchemaFacts["lists"],
   ): Promise<Query> {
     const counts = !isSystemSchema(database) && gathered?.has("TABLES") !== true &&
       /information_schema\.TABLES/i.test(text) &&
       await hasCounters(this.#options.node, database);
     const server = await this.#facts(text, client, databases);
+    // A real database hides a system schema with the same name.
+    const lists: SchemaFacts["lists"] = (schema, table) =>
+      (schema === database.toLowerCase() || isRequested?.(schema, table) === true) &&
+      !databases.includes(schema);
     return {
-      text: withSchema(text, { database, hasCounters: counts, server, gathered }),
+      text: withSchema(text, { database, hasCounters: counts, server, gathered, lists }),
       database,
       parameters,
     };
   }
 
-  /** Collects the rows of one `information_schema` table from each database in `from`. */
+  /**
+   * Collects the rows of one `information_schema` table from each database in `from`.
+   * @param only the only TABLE_NAME that the query can match, if any
+   */
   async #rowsOfAll(
     table: string,
+    only: string | undefined,
     from: readonly string[],
     databases: readonly string[],
   ): Promise<readonly unknown[]> {
     const { node } = this.#options;
+    const isFiltered = only !== undefined && table !== "TRIGGERS";
     const rows: unknown[] = [];
     for (const database of from) {
       const { text, parameters } = await this.#complete(
-        `SELECT * FROM information_schema.${table}`,
-        [],
+        `SELECT * FROM information_schema.${table}${isFiltered ? " WHERE TABLE_NAME = ?1" : ""}`,
+        isFiltered ? [only] : [],
         database,
         database,
         databases,

@@ -11,8 +11,9 @@ import { TABLE_MARKER } from "./table_facts.ts";
 import { quoted } from "./literals.ts";
 import { PREFIX } from "../functions/mysql_functions.ts";
 import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.ts";
-import { type Columns, empty, isSystemSchema, SERVER_TABLES, systemTables } from "./server_tables.ts";
+import { type Columns, empty, SERVER_TABLES, systemNameOf } from "./server_tables.ts";
 import { positionOf, splitList } from "./top_level.ts";
+import { materializedIn } from "./schema_condition.ts";
 
 /** The recorded facts about column `c` of view `t`, as JSON. */
 const IN_VIEW = `${PREFIX}view_column((SELECT sql FROM main.sqlite_schema WHERE name = t.name), c.name)`;
@@ -22,18 +23,20 @@ const DECLARED =
 /** Whether a column is a FLOAT(m,d) or a DOUBLE(m,d). */
 const HAS_PLACES = "type IN ('float', 'double') AND size LIKE '%,%'";
 
-/** Named queries over SQLite's schema, on which the tables below are built. */
+/**
+ * Named queries over SQLite's schema, on which the tables below are built. SQLite pushes a condition on the table
+ * name down to `sqlite_schema`, so it examines only the matching tables. DISTINCT permits that, but keeps SQLite
+ * from copying a column's expression into each of its uses, and from repeating a query in a join.
+ */
 const FACTS: Readonly<Record<string, string>> = {
-  schema_tables: `SELECT l.name, l.type, l.wr, s.sql AS definition FROM pragma_table_list l
-    LEFT JOIN main.sqlite_schema s ON s.name = l.name AND s.type = 'table' AND l.type = 'table'
-    WHERE l.schema = 'main' AND l.type IN ('table', 'virtual', 'view') AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
-      AND l.name NOT LIKE '${HIDDEN}%'`,
+  schema_tables: `SELECT s.name, l.type, l.wr, iif(l.type = 'table', s.sql, NULL) AS definition
+    FROM main.sqlite_schema s CROSS JOIN pragma_table_list(s.name) l
+    WHERE s.type IN ('table', 'view') AND l.schema = 'main' AND l.type <> 'shadow'
+      AND s.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND s.name NOT LIKE '${HIDDEN}%'`,
 
   schema_columns:
-    `SELECT t.name AS of_table, t.type AS of_type, t.definition, c.cid + 1 AS position, c.name, c.pk, c.hidden,
+    `SELECT DISTINCT t.name AS of_table, t.type AS of_type, t.definition, c.cid + 1 AS position, c.name, c.pk, c.hidden,
       lower(${DECLARED}) AS declared, c.dflt_value AS default_text,
-      replace(lower(trim(substr(${DECLARED}, 1, instr(${DECLARED} || '(', '(') - 1))), ' unsigned', '') AS word,
-      substr(${DECLARED}, instr(${DECLARED} || '(', '(')) AS size,
       iif(lower(c.type) IN ('integer', 'text', 'blob') OR t.definition LIKE '% unsigned%',
         ${PREFIX}type_name(t.definition, c.name), NULL) AS own,
       iif(t.type = 'view', ${IN_VIEW} ->> 'collation', NULL) AS view_collation,
@@ -45,7 +48,7 @@ const FACTS: Readonly<Record<string, string>> = {
         AND replace(substr(c.dflt_value, 2, length(c.dflt_value) - 2), '''''', '') NOT LIKE '%''%') AS is_computed
     FROM schema_tables t JOIN pragma_table_xinfo(t.name) c WHERE c.hidden <> 1`,
 
-  schema_types: `SELECT *, CASE
+  schema_types: `SELECT DISTINCT *, CASE
         WHEN own IS NOT NULL THEN substr(own, 1, instr(replace(own, ' ', '(') || '(', '(') - 1)
         WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN 'tinyint'
         WHEN declared = 'json text' THEN 'json'
@@ -62,12 +65,13 @@ const FACTS: Readonly<Record<string, string>> = {
         WHEN word LIKE '%real%' OR word LIKE '%floa%' OR word LIKE '%doub%' OR word IN ('numeric', 'decimal')
           THEN 'double'
         ELSE 'text' END AS type
-    FROM schema_columns`,
+    FROM (SELECT *, replace(trim(substr(declared, 1, instr(declared || '(', '(') - 1)), ' unsigned', '') AS word,
+      substr(declared, instr(declared || '(', '(')) AS size FROM schema_columns)`,
 
   schema_keys:
-    `SELECT of_table, 'PRIMARY' AS name, 0 AS non_unique, pk AS position, name AS of_column, 'A' AS direction,
+    `SELECT DISTINCT t.name AS of_table, 'PRIMARY' AS name, 0 AS non_unique, pk AS position, c.name AS of_column, 'A' AS direction,
         iif(definition LIKE '%/* prefix %', definition, NULL) AS definition, definition AS table_definition
-      FROM schema_columns WHERE pk > 0
+      FROM schema_tables t JOIN pragma_table_xinfo(t.name) c WHERE t.type <> 'view' AND pk > 0
     -- Automatic indexes are renamed, because SQLite would reject their reserved names in a reloaded dump.
     -- The table name prefix is removed from key names. See definition/names.ts.
     UNION ALL SELECT t.name, replace(iif(instr(i.name, t.name || '.') = 1, substr(i.name, length(t.name) + 2), i.name),
@@ -76,24 +80,18 @@ const FACTS: Readonly<Record<string, string>> = {
       FROM schema_tables t JOIN pragma_index_list(t.name) i JOIN pragma_index_xinfo(i.name) k
       WHERE t.type = 'table' AND i.origin <> 'pk' AND k.key = 1 AND i.name NOT LIKE '%${PREFIX_SUFFIX}'`,
 
-  schema_checks: `SELECT t.name AS of_table, c.value ->> 0 AS name, c.value ->> 1 AS condition
+  schema_checks: `SELECT DISTINCT t.name AS of_table, c.value ->> 0 AS name, c.value ->> 1 AS condition
     FROM schema_tables t JOIN json_each(${PREFIX}checks(t.definition, t.name)) c WHERE t.type = 'table'`,
 
   // The last AUTO_INCREMENT value of each table.
   schema_counters: "$counters",
 
   schema_references:
-    `SELECT t.name AS of_table, ${PREFIX}reference_name(t.definition, t.name, f.id) AS name, f.seq + 1 AS position,
+    `SELECT DISTINCT t.name AS of_table, ${PREFIX}reference_name(t.definition, t.name, f.id) AS name, f.seq + 1 AS position,
       f."from" AS of_column, f."table" AS target, f.on_update, f.on_delete,
       coalesce(f."to", (SELECT name FROM pragma_table_xinfo(f."table") WHERE pk = f.seq + 1)) AS target_column
     FROM schema_tables t JOIN pragma_foreign_key_list(t.name) f WHERE t.type = 'table'`,
 };
-
-/**
- * This query is materialized because every row of COLUMNS reads it. Otherwise a schema with 200 tables would
- * take twice as long.
- */
-const RUN_ONCE = "schema_keys";
 
 /** A placeholder for the database name as a SQL literal. */
 const DATABASE = "$database";
@@ -161,8 +159,10 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
       `iif(${IN_TEXT}, iif(of_type = 'view' AND view_collation IS NOT 'sensitive' OR ${IGNORES_CASE}, '${COLLATION}', '${EXACT_COLLATION}'), NULL)`,
     COLUMN_TYPE:
       `coalesce(own, type || CASE WHEN declared LIKE '%unsigned' THEN ' unsigned' WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN '(1)' WHEN type IN ('varchar', 'char', 'decimal', 'datetime', 'timestamp', 'time', 'bit') OR ${HAS_PLACES} THEN replace(size, ' ', '') ELSE '' END)`,
-    COLUMN_KEY:
-      `CASE WHEN pk > 0 THEN 'PRI' ELSE coalesce((SELECT CASE WHEN min(k.non_unique) = 0 AND NOT EXISTS (SELECT 1 FROM schema_keys m WHERE m.of_table = k.of_table AND m.name = k.name AND m.position = 2) THEN 'UNI' ELSE 'MUL' END FROM schema_keys k WHERE k.of_table = c.of_table AND k.of_column = c.name AND k.position = 1 HAVING count(*) > 0), '') END`,
+    COLUMN_KEY: `CASE WHEN pk > 0 THEN 'PRI' ELSE coalesce((
+        SELECT max(iif(i."unique" AND (SELECT count(*) FROM pragma_index_info(i.name)) = 1, 'UNI', 'MUL'))
+        FROM pragma_index_list(c.of_table) i JOIN pragma_index_info(i.name) k
+        WHERE k.seqno = 0 AND k.name = c.name AND i.name NOT LIKE '%${PREFIX_SUFFIX}'), '') END`,
     EXTRA:
       `trim(CASE WHEN is_rowid THEN 'auto_increment' WHEN hidden = 2 THEN 'VIRTUAL GENERATED' WHEN hidden = 3 THEN 'STORED GENERATED' WHEN is_computed THEN 'DEFAULT_GENERATED' ELSE '' END
         || iif(of_table || '.' || c.name IN (SELECT k.name FROM main.sqlite_schema k WHERE ${TIMESTAMP_TRIGGER}), ' on update CURRENT_TIMESTAMP' || size, ''))`,
@@ -319,6 +319,8 @@ interface SchemaFacts {
   readonly database: string;
   /** Whether the database has a `sqlite_sequence` table. */
   readonly hasCounters: boolean;
+  /** Whether TABLES and COLUMNS list a system table. */
+  readonly lists: (schema: string, table: string) => boolean;
   /** The values of the placeholders in `server_tables.ts`, which are inserted as JSON. */
   readonly server: ReadonlyMap<string, unknown>;
   /**
@@ -333,21 +335,18 @@ interface SchemaFacts {
  * @param text the statement in SQLite syntax
  */
 export function withSchema(text: string, facts: SchemaFacts): string {
-  const { database, hasCounters, server, gathered } = facts;
+  const { database, hasCounters, server } = facts;
   const own = text.replace(
     QUOTED_OR_TABLE,
     (found, table?: string) => table === undefined ? found : `"${table}"`,
   );
-  const queries = Object.entries(FACTS).map(([name, query]) =>
-    `${name} AS ${name === RUN_ONCE ? "MATERIALIZED " : ""}(${query})`
-  );
-  const isOwn = (server.get("$all") as readonly string[]).includes(database);
-  if (isSystemSchema(database) && !isOwn) {
-    const names = quoted(JSON.stringify(systemTables(database)));
-    queries[0] =
-      `schema_tables AS (SELECT value AS name, 'table' AS type, 0 AS wr, NULL AS definition FROM json_each(${names}))`;
+  const queries = Object.entries(FACTS).map(([name, query]) => `${name} AS NOT MATERIALIZED (${query})`);
+  const materialized = materializedIn(text);
+  for (const name of tablesIn(text)) {
+    queries.push(
+      `"${name}" AS ${materialized.has(name) ? "" : "NOT "}MATERIALIZED (${tableText(name, facts)})`,
+    );
   }
-  for (const name of tablesIn(text)) queries.push(`"${name}" AS (${tableText(name, gathered?.get(name))})`);
   let all = queries.join(",\n")
     .replaceAll(DATABASE, () => quoted(database))
     .replaceAll("$counters", hasCounters ? "SELECT name, seq FROM main.sqlite_sequence" : NO_COUNTERS);
@@ -361,17 +360,62 @@ export function withSchema(text: string, facts: SchemaFacts): string {
 /** These columns need integer affinity, because clients compare them with strings such as `'0'`. */
 const INTEGER_COLUMN = /^(?:NON_UNIQUE|SEQ_IN_INDEX|\w+_(?:POSITION|LENGTH|PRECISION|SCALE))$/;
 
-function tableText(name: string, gathered: string | undefined): string {
+function tableText(name: string, facts: SchemaFacts): string {
   const [columns, from] = Object.hasOwn(ALL_TABLES, name) ? ALL_TABLES[name]! : [];
   if (columns === undefined) {
     throw new MysqlFailure(1109, "42S02", `Unknown table '${name}' in information_schema`);
   }
-  const shown = Object.entries(columns).map(([column, value], at) => {
-    const sql = gathered === undefined ? value : `value ->> ${at}`;
-    return `${INTEGER_COLUMN.test(column) ? `CAST(${sql} AS INTEGER)` : sql} AS ${column}`;
-  }).join();
-  const source = gathered === undefined ? from : `json_each(${gathered})`;
-  return `SELECT ${shown}${source === undefined ? "" : ` FROM ${source}`}`;
+  const names = Object.keys(columns);
+  const select = (values: readonly string[], source: string | undefined): string => {
+    const shown = names.map((column, at) =>
+      `${INTEGER_COLUMN.test(column) ? `CAST(${values[at]} AS INTEGER)` : values[at]} AS ${column}`
+    );
+    return `SELECT ${shown.join()}${source === undefined ? "" : ` FROM ${source}`}`;
+  };
+  const gathered = facts.gathered?.get(name);
+  const own = gathered === undefined
+    ? select(Object.values(columns), from)
+    : select(names.map((_, at) => `value ->> ${at}`), `json_each(${gathered})`);
+  const system = systemRows(name, facts.lists);
+  if (system.length === 0) return own;
+  const values = names.map((column) => SYSTEM_VALUES[column] ?? "NULL");
+  return `${own} UNION ALL ${select(values, `json_each(${quoted(JSON.stringify(system))})`)}`;
+}
+
+/** The values in TABLES and COLUMNS for a row of `systemRows`. All others are NULL. */
+const SYSTEM_VALUES: Columns = {
+  TABLE_CATALOG: "'def'",
+  TABLE_SCHEMA: "value ->> 0",
+  TABLE_NAME: "value ->> 1",
+  TABLE_TYPE: "iif(value ->> 0 = 'information_schema', 'SYSTEM VIEW', 'BASE TABLE')",
+  ENGINE: `iif(value ->> 0 = 'information_schema', NULL, '${ENGINE}')`,
+  VERSION: "10",
+  CREATE_OPTIONS: "''",
+  TABLE_COMMENT: "''",
+  COLUMN_NAME: "value ->> 2",
+  ORDINAL_POSITION: "value ->> 3",
+  IS_NULLABLE: "'YES'",
+  DATA_TYPE: "value ->> 4",
+  COLUMN_TYPE: "value ->> 4",
+  COLUMN_KEY: "''",
+  EXTRA: "''",
+  PRIVILEGES: "'select'",
+  COLUMN_COMMENT: "''",
+  GENERATION_EXPRESSION: "''",
+};
+
+/** Describes the system tables themselves, because tools check that a table exists before they query it. */
+function systemRows(view: string, lists: SchemaFacts["lists"]): readonly (readonly unknown[])[] {
+  if (view !== "TABLES" && view !== "COLUMNS") return [];
+  return Object.entries(ALL_TABLES).flatMap(([internal, [columns]]): readonly (readonly unknown[])[] => {
+    const name = systemNameOf(internal);
+    if (!lists(...name)) return [];
+    if (view === "TABLES") return [name];
+    return Object.keys(columns).map((
+      column,
+      at,
+    ) => [...name, column, at + 1, INTEGER_COLUMN.test(column) ? "bigint" : "text"]);
+  });
 }
 
 const COLUMN = /^(?:[\w`]+\s*\.\s*)*`?([A-Za-z_]\w*)`?$/;

@@ -1,3 +1,4 @@
+/** Examines a query on `information_schema` to limit the databases and tables that it must read. */
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 
 /** Matches a string, name, parameter, word or symbol. */
@@ -5,6 +6,9 @@ const TOKEN = /'(?:[^']|'')*'|"[^"]*"|`[^`]*`|\?\d+|[\w$\x80-\uffff]+|[^\s]/g;
 /** Columns of `information_schema` that hold the name of a database. */
 const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
 const COMPARES = /^(?:=|LIKE|IN)$/;
+const ENDS_WHERE = /^(?:GROUP|HAVING|ORDER|LIMIT)$/;
+/** SQLite compiles each reference to a table separately. With more references, computing all rows once is cheaper. */
+const COPIES_MAX = 4;
 
 /**
  * If an `information_schema` query compares a schema column with a value, returns the databases that can
@@ -34,8 +38,8 @@ export function schemasOf(
     const compared = COMPARES.test(words[at + 1] ?? "") ? valuesFrom(tokens, at + 2) : [];
     if (words[start - 1] === "=") compared.push(tokens[start - 2] ?? "");
     for (const token of compared) {
-      const value = token.startsWith("?") ? parameters[Number(token.slice(1)) - 1] : textOf(token);
-      if (typeof value !== "string") continue;
+      const value = textOf(token, parameters);
+      if (value === undefined) continue;
       if (databases.includes(value)) found.add(value);
       const isPattern = words[at + 1] === "LIKE" && /[%_]/.test(value) && !databases.includes(value);
       if (isPattern) return undefined;
@@ -45,12 +49,63 @@ export function schemasOf(
   return isNamed ? [...found] : undefined;
 }
 
+/** Returns the table name if a query without joins or subqueries requires `TABLE_NAME = value`. */
+export function onlyTableOf(text: string, parameters: readonly SqlParameter[]): string | undefined {
+  const tokens = text.match(TOKEN) ?? [];
+  const words = tokens.map(wordOf);
+  const where = words.indexOf("WHERE");
+  if (where < 0 || words.lastIndexOf("SELECT") !== 0) return undefined;
+  if (words.slice(words.indexOf("FROM"), where).some((word) => word === "," || word === "JOIN")) {
+    return undefined;
+  }
+  let found: string | undefined;
+  for (let at = where, depth = 0; at < words.length && !ENDS_WHERE.test(tokens[at]!); at += 1) {
+    depth += tokens[at] === "(" ? 1 : tokens[at] === ")" ? -1 : 0;
+    if (depth > 0) continue;
+    if (/^(?:OR|BETWEEN|CASE)$/.test(words[at]!)) return undefined;
+    if (words[at] !== "TABLE_NAME" || words[at + 1] !== "=") continue;
+    const [before, after = "AND"] = [words[at - (words[at - 1] === "." ? 3 : 1)], tokens[at + 3]];
+    if ((before === "WHERE" || before === "AND") && (after === "AND" || ENDS_WHERE.test(after))) {
+      found ??= textOf(tokens[at + 2]!, parameters);
+    }
+  }
+  return found;
+}
+
+/**
+ * Returns the tables to compute once and in full: those that the query names many times, and those in a subquery
+ * that may run for each row of another table.
+ */
+export function materializedIn(text: string): ReadonlySet<string> {
+  const words = (text.match(TOKEN) ?? []).map(wordOf);
+  const hasOuterRows = words.indexOf("FROM") !== words.lastIndexOf("FROM");
+  const counts = new Map<string, number>();
+  const found = new Set<string>();
+  const inExpression: boolean[] = [];
+  for (const [at, word] of words.entries()) {
+    if (word === "(") {
+      inExpression.push(inExpression.at(-1) === true || !/^(?:FROM|JOIN|AS)$/.test(words[at - 1]!));
+    }
+    if (word === ")") inExpression.pop();
+    if (word !== "INFORMATION_SCHEMA") continue;
+    const table = words[at + 2]!;
+    counts.set(table, (counts.get(table) ?? 0) + 1);
+    // SQLite can apply a correlated condition directly to TABLES, which has no DISTINCT.
+    const isRepeated = hasOuterRows && inExpression.at(-1) === true && table !== "TABLES";
+    if (isRepeated || counts.get(table)! > COPIES_MAX) found.add(table);
+  }
+  return found;
+}
+
 /** Returns a name or keyword in uppercase, or an empty string for a string literal. */
 function wordOf(token: string): string {
   return token.startsWith("'") ? "" : token.replace(/^[`"]|[`"]$/g, "").toUpperCase();
 }
 
-function textOf(token: string): string | undefined {
+/** Returns the value of a string literal or string parameter. */
+function textOf(token: string, parameters: readonly SqlParameter[]): string | undefined {
+  const value = token.startsWith("?") ? parameters[Number(token.slice(1)) - 1] : undefined;
+  if (typeof value === "string") return value;
   return token.startsWith("'") ? token.slice(1, -1).replaceAll("''", "'") : undefined;
 }
 

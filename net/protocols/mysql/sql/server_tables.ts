@@ -189,22 +189,24 @@ export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, 
   }),
 };
 
-const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set(["INFORMATION_SCHEMA", "MYSQL", "PERFORMANCE_SCHEMA"]);
+export const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set([
+  "information_schema",
+  "mysql",
+  "performance_schema",
+]);
 
 /**
  * Whether the name is a MySQL system schema. Client tools may select a system schema even though it has no
  * database file.
  */
 export function isSystemSchema(database: string): boolean {
-  return SYSTEM_SCHEMAS.has(database.toUpperCase());
+  return SYSTEM_SCHEMAS.has(database.toLowerCase());
 }
 
-/** Returns the client-visible table names of `mysql` or `performance_schema`. */
-export function systemTables(database: string): readonly string[] {
-  const start = `${database.toUpperCase()}_`;
-  return Object.keys(SERVER_TABLES).filter((name) => name.startsWith(start)).map((name) =>
-    name.slice(start.length).toLowerCase()
-  );
+/** Returns the client-visible name of a system table. This is the inverse of `serverTable`. */
+export function systemNameOf(internal: string): readonly [schema: string, table: string] {
+  const [, schema, table] = /^(mysql|performance_schema)_(.*)/.exec(internal.toLowerCase()) ?? [];
+  return schema === undefined ? ["information_schema", internal.toUpperCase()] : [schema, table!];
 }
 
 /** Returns the internal name of a system table such as `mysql.user`, or undefined for an ordinary table. */

@@ -5,12 +5,13 @@ import { plainName, quoted, quotedName } from "./literals.ts";
 import { ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 import { SERVER_FORMS } from "./show_server.ts";
 import { positionOf } from "./top_level.ts";
+import { serverTable, systemNameOf } from "./server_tables.ts";
 
 interface Shown {
   /** A query for `withSchema`. */
   readonly text: string;
-  /** The database to query, or undefined for the client's current database. */
-  readonly database: string | undefined;
+  /** The database to query. */
+  readonly database: string;
   /** The query to run instead if `table` is a view. mysqldump recognizes a view by the result's column names. */
   readonly ifView?: { readonly table: string; readonly text: string } | undefined;
 }
@@ -20,16 +21,20 @@ interface Named {
   readonly table: string;
   readonly database: string;
   readonly isFull: boolean;
+  /** The internal name, if the table is a system table. */
+  readonly system: string | undefined;
 }
 
 const NAME = "(?:`(?:[^`]|``)+`|'(?:[^']|'')+'|[^\\s`'(),;.]+)";
-const TABLE = `\\s+(?:main\\s*\\.\\s*)?(?<table>${NAME})`;
+const TABLE = `\\s+(?:main\\s*\\.\\s*|(?<system>information_schema)\\.)?(?<table>${NAME})`;
 const IN_DATABASE = `(?:\\s+(?:FROM|IN)\\s+(?<database>${NAME}))?`;
 const OF_TABLE = `\\s+(?:FROM|IN)${TABLE}${IN_DATABASE}`;
 
 /** A condition that selects the table, and fails with SQLite's error if the table does not exist. */
-const ofTable = ({ table }: Named): string =>
-  `TABLE_NAME = ${quoted(table)} AND (SELECT 1 FROM main.${quotedName(table)} LIMIT 0) IS NULL`;
+const ofTable = ({ table, system }: Named): string =>
+  `TABLE_NAME = ${quoted(table)} AND (SELECT 1 FROM ${
+    system === undefined ? `main.${quotedName(table)}` : `information_schema.${system}`
+  } LIMIT 0) IS NULL`;
 
 const COLUMNS = ({ isFull, ...named }: Named): string =>
   `SELECT COLUMN_NAME AS Field, COLUMN_TYPE AS Type, ${isFull ? "COLLATION_NAME AS Collation, " : ""}
@@ -186,10 +191,10 @@ const PATTERNS = FORMS.map(([head, select]) => [new RegExp(`^${head}$`, "i"), se
 export function shown(text: string, current: string): Shown | undefined {
   const described = DESCRIBE.exec(text)?.groups;
   if (described !== undefined) {
-    const { table = "", column } = described;
-    const select = COLUMNS({ table: plainName(table), database: current, isFull: false });
+    const { column } = described;
+    const named = namedIn(described, current, false);
     const filter = column === undefined ? "" : ` WHERE Field = ${quoted(plainName(column))}`;
-    return { text: `SELECT * FROM (${select})${filter}`, database: undefined };
+    return { text: `SELECT * FROM (${COLUMNS(named)})${filter}`, database: named.database };
   }
   const [, , full, body] = SHOW.exec(text) ?? [];
   if (body === undefined) return undefined;
@@ -200,17 +205,21 @@ export function shown(text: string, current: string): Shown | undefined {
   for (const [pattern, select] of PATTERNS) {
     const match = pattern.exec(head);
     if (match === null) continue;
-    const { table = "", database } = match.groups ?? {};
-    const named = {
-      table: plainName(table),
-      database: plainName(database ?? current),
-      isFull: full !== undefined,
-    };
-    const other = database === undefined ? undefined : named.database;
+    const named = namedIn(match.groups ?? {}, current, full !== undefined);
     const ifView = select === CREATE_TABLE ? { table: named.table, text: CREATE_VIEW(named) } : undefined;
-    return { text: filtered(select(named), like, where), database: other, ifView };
+    return { text: filtered(select(named), like, where), database: named.database, ifView };
   }
   throw unsupported(`SHOW ${head}`);
+}
+
+function namedIn(groups: Partial<Record<string, string>>, current: string, isFull: boolean): Named {
+  const [database, table] = [
+    plainName(groups.system ?? groups.database ?? current),
+    plainName(groups.table ?? ""),
+  ];
+  const system = /^\w+$/.test(table) ? serverTable(database, table) : undefined;
+  const name = system === undefined ? [database, table] as const : systemNameOf(system);
+  return { database: name[0], table: name[1], isFull, system };
 }
 
 /** Applies a WHERE or LIKE filter. LIKE matches against the first column, except in SHOW TRIGGERS. */

@@ -1,7 +1,7 @@
 /** Functions that parse a CREATE TABLE statement to extract details that SQLite's pragmas do not report. */
 import { definitionTokens, isSame, textOf as textBetween } from "../sql/definition/definition_tokens.ts";
 import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
-import { noteOf, textAfter } from "../sql/definition/notes.ts";
+import { keyNoteOf, noteOf, textAfter } from "../sql/definition/notes.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import { eventOf } from "../sql/definition/trigger_guards.ts";
 import { isHidden } from "../sql/definition/marker.ts";
@@ -88,6 +88,10 @@ export const SCHEMA_FUNCTIONS: Functions = {
     const column = columnOf(textOf(sql), textOf(name));
     return (column && mysqlTypeOf(column)) ?? null;
   }),
+  table_comment: strict(1, ([sql]) => tableOf(textOf(sql)).comment ?? null),
+  column_comment: strict(2, ([sql, name]) => columnOf(textOf(sql), textOf(name))?.comment ?? null),
+  /** Returns the note of a CREATE INDEX statement as a JSON object. */
+  key_note: strict(1, ([sql]) => JSON.stringify(keyNoteOf(textOf(sql)) ?? {})),
   generated_from: strict(2, ([sql, name]) => {
     const part = columnOf(textOf(sql), textOf(name))?.parts.find(({ kind }) => kind === "GENERATED");
     return part === undefined ? null : sourceOf(part);

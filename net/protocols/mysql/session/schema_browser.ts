@@ -2,6 +2,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
+import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Accounts } from "../accounts.ts";
@@ -23,7 +24,7 @@ import type { Translated } from "../sql/translate.ts";
 type Query = Pick<Translated, "text" | "database"> & { readonly parameters: readonly SqlParameter[] };
 
 interface SchemaBrowserOptions {
-  readonly node: Sql & Databases;
+  readonly node: Sql & Databases & Pick<Cluster, "isUpgraded">;
   readonly accounts: Accounts;
   readonly connectionId: number;
   readonly variables: Variables;
@@ -100,12 +101,13 @@ export class SchemaBrowser {
       /information_schema\.TABLES/i.test(text) &&
       await hasCounters(this.#options.node, database);
     const server = await this.#facts(text, client, databases);
+    const readsNotes = this.#options.node.isUpgraded(8);
     // A real database hides a system schema with the same name.
     const lists: SchemaFacts["lists"] = (schema, table) =>
       (schema === database.toLowerCase() || isRequested?.(schema, table) === true) &&
       !databases.includes(schema);
     return {
-      text: withSchema(text, { database, hasCounters: counts, server, gathered, lists }),
+      text: withSchema(text, { database, hasCounters: counts, server, gathered, lists, readsNotes }),
       database,
       parameters,
     };

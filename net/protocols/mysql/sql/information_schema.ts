@@ -76,7 +76,7 @@ const FACTS: Readonly<Record<string, string>> = {
     -- The table name prefix is removed from key names. See definition/names.ts.
     UNION ALL SELECT t.name, replace(iif(instr(i.name, t.name || '.') = 1, substr(i.name, length(t.name) + 2), i.name),
         'sqlite_autoindex_', 'unique_'), 1 - i."unique", k.seqno + 1, k.name, iif(k.desc, 'D', 'A'),
-        (SELECT sql FROM main.sqlite_schema WHERE name = i.name AND (k.name IS NULL OR sql LIKE '%/* prefix %')), t.definition
+        (SELECT sql FROM main.sqlite_schema WHERE name = i.name AND (k.name IS NULL OR sql LIKE '%/* %')), t.definition
       FROM schema_tables t JOIN pragma_index_list(t.name) i JOIN pragma_index_xinfo(i.name) k
       WHERE t.type = 'table' AND i.origin <> 'pk' AND k.key = 1 AND i.name NOT LIKE '%${PREFIX_SUFFIX}'`,
 
@@ -93,6 +93,15 @@ const FACTS: Readonly<Record<string, string>> = {
     FROM schema_tables t JOIN pragma_foreign_key_list(t.name) f WHERE t.type = 'table'`,
 };
 
+/** Writes the `FACTS` as subqueries. SQLite pushes no condition into a named query that is used twice. */
+function withFacts(sql: string): string {
+  return sql.replace(/(?<=FROM )schema_\w+/g, (name) => `(${withFacts(FACTS[name]!)})`);
+}
+
+/** SHOW CREATE TABLE needs the parser of a FULLTEXT key, which no `information_schema` table reports. */
+const PARSERS =
+  `key_parsers AS (SELECT name, ${PREFIX}key_note(sql) ->> 'parser' AS parser FROM main.sqlite_schema WHERE type = 'index')`;
+
 /** A placeholder for the database name as a SQL literal. */
 const DATABASE = "$database";
 /** The arguments for functions that extract column details found only in the CREATE TABLE text. */
@@ -104,6 +113,10 @@ const TIMESTAMP_TRIGGER = `k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%'
   quoted(NOW_WITH_FRACTION)
 }, 'CURRENT_TIMESTAMP') LIKE '%= CURRENT_TIMESTAMP WHERE rowid = new.rowid; END'`;
 const KEY_PART = `${PREFIX}key_part(definition, position - 1)`;
+const KEY_NOTE = `${PREFIX}key_note(definition)`;
+/** Matches calls to the functions that release 0.4 lacks. */
+const READS_NOTE = new RegExp(`${PREFIX}(?:\\w+_comment|key_note)\\([^)]*\\)`, "g");
+const HAS_NOTE = `instr(definition, '/* ${TABLE_MARKER} ')`;
 const TRIGGER_PARTS = `${PREFIX}trigger_parts(sql, name, tbl_name)`;
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
 
@@ -117,14 +130,15 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     VERSION: "iif(type = 'view', NULL, 10)",
     ROW_FORMAT: "iif(type = 'view', NULL, 'Dynamic')",
     ...empty("TABLE_ROWS AVG_ROW_LENGTH DATA_LENGTH MAX_DATA_LENGTH INDEX_LENGTH DATA_FREE"),
-    AUTO_INCREMENT: "(SELECT c.seq + 1 FROM schema_counters c WHERE c.name = schema_tables.name)",
+    AUTO_INCREMENT: "(SELECT c.seq + 1 FROM schema_counters c WHERE c.name = t.name)",
     ...empty("CREATE_TIME UPDATE_TIME CHECK_TIME"),
     TABLE_COLLATION:
       `iif(type = 'view', NULL, iif(instr(definition, '${CASE_SENSITIVE}'), '${EXACT_COLLATION}', '${COLLATION}'))`,
     CHECKSUM: "NULL",
     CREATE_OPTIONS: "iif(type = 'view', NULL, '')",
-    TABLE_COMMENT: "iif(type = 'view', 'VIEW', '')",
-  }, "schema_tables"],
+    TABLE_COMMENT:
+      `iif(type = 'view', 'VIEW', coalesce(iif(${HAS_NOTE}, ${PREFIX}table_comment(definition), NULL), ''))`,
+  }, "schema_tables t"],
   COLUMNS: [{
     TABLE_CATALOG: "'def'",
     TABLE_SCHEMA: DATABASE,
@@ -167,7 +181,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
       `trim(CASE WHEN is_rowid THEN 'auto_increment' WHEN hidden = 2 THEN 'VIRTUAL GENERATED' WHEN hidden = 3 THEN 'STORED GENERATED' WHEN is_computed THEN 'DEFAULT_GENERATED' ELSE '' END
         || iif(of_table || '.' || c.name IN (SELECT k.name FROM main.sqlite_schema k WHERE ${TIMESTAMP_TRIGGER}), ' on update CURRENT_TIMESTAMP' || size, ''))`,
     PRIVILEGES: "'select,insert,update,references'",
-    COLUMN_COMMENT: "''",
+    COLUMN_COMMENT: `coalesce(iif(${HAS_NOTE}, ${PREFIX}column_comment${OF_COLUMN}, NULL), '')`,
     GENERATION_EXPRESSION: `iif(hidden IN (2, 3), ${PREFIX}generated_from${OF_COLUMN}, '')`,
     SRS_ID: "NULL",
   }, "schema_types c"],
@@ -180,7 +194,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     INDEX_NAME: "name",
     SEQ_IN_INDEX: "position",
     COLUMN_NAME: "of_column",
-    COLLATION: "direction",
+    COLLATION: `iif(${KEY_NOTE} ->> 'parser' IS NULL, direction, NULL)`,
     CARDINALITY: "NULL",
     // An unmarked table does not enforce prefixes.
     SUB_PART:
@@ -188,9 +202,9 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     PACKED: "NULL",
     NULLABLE:
       `iif((SELECT pk > 0 OR "notnull" FROM pragma_table_xinfo(of_table) c WHERE c.name = of_column), '', 'YES')`,
-    INDEX_TYPE: "'BTREE'",
+    INDEX_TYPE: `iif(${KEY_NOTE} ->> 'parser' IS NULL, 'BTREE', 'FULLTEXT')`,
     COMMENT: "''",
-    INDEX_COMMENT: "''",
+    INDEX_COMMENT: `coalesce(${KEY_NOTE} ->> 'comment', '')`,
     IS_VISIBLE: "'YES'",
     EXPRESSION: `iif(of_column IS NULL, ${KEY_PART}, NULL)`,
   }, "schema_keys"],
@@ -319,6 +333,8 @@ interface SchemaFacts {
   readonly database: string;
   /** Whether the database has a `sqlite_sequence` table. */
   readonly hasCounters: boolean;
+  /** Whether every node has the functions that read comments. */
+  readonly readsNotes: boolean;
   /** Whether TABLES and COLUMNS list a system table. */
   readonly lists: (schema: string, table: string) => boolean;
   /** The values of the placeholders in `server_tables.ts`, which are inserted as JSON. */
@@ -340,14 +356,15 @@ export function withSchema(text: string, facts: SchemaFacts): string {
     QUOTED_OR_TABLE,
     (found, table?: string) => table === undefined ? found : `"${table}"`,
   );
-  const queries = Object.entries(FACTS).map(([name, query]) => `${name} AS NOT MATERIALIZED (${query})`);
+  const queries = [PARSERS];
   const materialized = materializedIn(text);
   for (const name of tablesIn(text)) {
     queries.push(
       `"${name}" AS ${materialized.has(name) ? "" : "NOT "}MATERIALIZED (${tableText(name, facts)})`,
     );
   }
-  let all = queries.join(",\n")
+  let all = withFacts(queries.join(",\n"))
+    .replace(READS_NOTE, (call) => facts.readsNotes ? call : "NULL")
     .replaceAll(DATABASE, () => quoted(database))
     .replaceAll("$counters", hasCounters ? "SELECT name, seq FROM main.sqlite_sequence" : NO_COUNTERS);
   for (const [placeholder, value] of server) {

@@ -54,6 +54,11 @@ const INDEXES = (named: Named): string =>
 /** The output must be valid MySQL, so names get backticks and backslashes are doubled. */
 const inTicks = (value: string): string => `'\`' || replace(${value}, '\`', '\`\`') || '\`'`;
 const escaped = (value: string): string => `replace(${value}, '\\', '\\\\')`;
+/** Line breaks are escaped, because clients parse the output by line. */
+const commented = (start: string, value: string): string =>
+  `iif(${value} = '', '', '${start}' || replace(replace(${
+    escaped(`quote(${value})`)
+  }, char(10), '\\n'), char(13), '\\r'))`;
 const NAMES = `group_concat(${inTicks("COLUMN_NAME")}, ',' ORDER BY`;
 
 const IS_EXACT = ({ table }: Named): string =>
@@ -70,7 +75,9 @@ const CREATE_TABLE = (named: Named): string =>
   } || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
       || char(10) || ') ENGINE=${ENGINE}' || coalesce((SELECT ' AUTO_INCREMENT=' || AUTO_INCREMENT FROM information_schema.TABLES
         WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET=utf8mb4'
-      || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '') AS "Create Table"
+      || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '')
+      || coalesce((SELECT ${commented(" COMMENT=", "TABLE_COMMENT")} FROM information_schema.TABLES
+        WHERE TABLE_NAME = ${quoted(named.table)}), '') AS "Create Table"
   FROM (
     SELECT ORDINAL_POSITION AS rank, '  ' || ${inTicks("COLUMN_NAME")} || ' ' || ${
     escaped("COLUMN_TYPE")
@@ -88,13 +95,19 @@ const CREATE_TABLE = (named: Named): string =>
           OR COLUMN_DEFAULT LIKE '0x%' AND (DATA_TYPE LIKE '%binary' OR DATA_TYPE LIKE '%blob') THEN ' DEFAULT ' || COLUMN_DEFAULT
         ELSE ' DEFAULT ' || ${escaped("quote(COLUMN_DEFAULT)")} END
       || iif(EXTRA = 'auto_increment', ' AUTO_INCREMENT', '')
-      || iif(EXTRA LIKE '%on update%', ' ON UPDATE ' || substr(EXTRA, instr(EXTRA, 'on update ') + 10), '') AS line
+      || iif(EXTRA LIKE '%on update%', ' ON UPDATE ' || substr(EXTRA, instr(EXTRA, 'on update ') + 10), '')
+      || ${commented(" COMMENT ", "COLUMN_COMMENT")} AS line
     FROM information_schema.COLUMNS WHERE ${ofTable(named)}
     UNION ALL SELECT iif(INDEX_NAME = 'PRIMARY', 10000, 10001 + NON_UNIQUE), '  '
-      || CASE WHEN INDEX_NAME = 'PRIMARY' THEN 'PRIMARY KEY' ELSE iif(NON_UNIQUE, '', 'UNIQUE ') || 'KEY ' || ${
+      || CASE WHEN INDEX_NAME = 'PRIMARY' THEN 'PRIMARY KEY'
+        ELSE iif(INDEX_TYPE = 'FULLTEXT', 'FULLTEXT ', iif(NON_UNIQUE, '', 'UNIQUE ')) || 'KEY ' || ${
     inTicks("INDEX_NAME")
   } END
-      || ' (' || ${KEY_PARTS} || ')'
+      || ' (' || ${KEY_PARTS} || ')' || ${commented(" COMMENT ", "INDEX_COMMENT")}
+      || coalesce((SELECT ' /*!50100 WITH PARSER ' || ${
+    inTicks("nullif(parser, '')")
+  } || ' */' FROM key_parsers
+        WHERE INDEX_TYPE = 'FULLTEXT' AND name = TABLE_NAME || '.' || INDEX_NAME), '')
     FROM information_schema.STATISTICS WHERE TABLE_NAME = ${quoted(named.table)} GROUP BY INDEX_NAME
     UNION ALL SELECT 10003, '  CONSTRAINT ' || ${
     inTicks("k.CONSTRAINT_NAME")
@@ -104,7 +117,7 @@ const CREATE_TABLE = (named: Named): string =>
   }, ',' ORDER BY ORDINAL_POSITION)
       || ')' || iif(DELETE_RULE = 'NO ACTION', '', ' ON DELETE ' || DELETE_RULE) || iif(UPDATE_RULE = 'NO ACTION', '', ' ON UPDATE ' || UPDATE_RULE)
     FROM information_schema.KEY_COLUMN_USAGE k JOIN information_schema.REFERENTIAL_CONSTRAINTS r
-      ON r.CONSTRAINT_NAME = k.CONSTRAINT_NAME AND r.TABLE_NAME = k.TABLE_NAME
+      ON r.CONSTRAINT_NAME = k.CONSTRAINT_NAME AND r.TABLE_NAME = ${quoted(named.table)}
     WHERE k.TABLE_NAME = ${quoted(named.table)} GROUP BY k.CONSTRAINT_NAME
     UNION ALL SELECT 10004, '  CONSTRAINT ' || ${inTicks("CONSTRAINT_NAME")} || ' CHECK ' || CHECK_CLAUSE
     FROM information_schema.CHECK_CONSTRAINTS WHERE TABLE_NAME = ${

@@ -16,6 +16,7 @@ export interface Column {
   readonly isNullable: boolean;
   /** The default as a SQLite expression, if the column has one. */
   readonly defaultSql: string | undefined;
+  readonly comment?: string | undefined;
   /** Whether the column is part of any key. */
   readonly isIndexed: boolean;
   /** The expressions in the functional keys of the column's table. */

@@ -64,6 +64,7 @@ export async function factsOf(
         isGenerated: hidden !== 0,
         isNullable: isRequired === 0,
         defaultSql: fallback === null ? undefined : String(fallback),
+        comment: own?.comment,
         isIndexed: isIndexed === 1,
         tableKeys,
         isMarked,

@@ -38,7 +38,7 @@ const ORDER: readonly (readonly TableChange["kind"][])[] = [
   ["rename key"],
   ["drop column"],
   ["add column", "change column"],
-  ["set default", "convert"],
+  ["set default", "convert", "set comment"],
   ["add constraint", "add key"],
   ["count from"],
   ["rename table"],
@@ -95,6 +95,9 @@ class Plan {
         return draft.convert(change.ignoresCase);
       case "set collation":
         return draft.setCollation(change.ignoresCase);
+      case "set comment":
+        draft.comment = change.comment;
+        return;
       case "add key":
         return this.#addKey(change.key, change.isConditional);
       case "drop key":
@@ -213,7 +216,7 @@ class Plan {
       this.#indexes.find((index) => isSame(index.name, name));
   }
 
-  #addKey({ isUnique, name, columns, condition }: NewKey, isConditional: boolean): void {
+  #addKey({ isUnique, name, columns, condition, note = "" }: NewKey, isConditional: boolean): void {
     const { name: table } = this.#state;
     for (const { column } of columns) {
       if (column !== undefined && this.#draft.find(column) < 0) throw noKeyColumn(column);
@@ -229,7 +232,7 @@ class Plan {
     const list = columns.map(({ text }) => text).join(", ");
     const sql = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quotedName(index)} ON ${
       quotedName(table)
-    } (${list})${condition}`;
+    } ${note}(${list})${condition}`;
     this.#after.push(plain(sql));
     const names = columns.map(({ column }) => column ?? null);
     this.#indexes = [...this.#indexes, { name: index, sql, isUnique, columns: names }];

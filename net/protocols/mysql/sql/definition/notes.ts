@@ -19,6 +19,10 @@ export interface Note {
   readonly columns?: readonly ViewColumn[];
   /** The lowercase names of the columns that a trigger sets with SET NEW. */
   readonly assigns?: readonly string[];
+  /** The COMMENT of a table, column or key. */
+  readonly comment?: string | undefined;
+  /** Set for a FULLTEXT key: the name after WITH PARSER, or an empty string. */
+  readonly parser?: string | undefined;
 }
 
 export interface ViewColumn {
@@ -35,6 +39,18 @@ export function noteText(note: Note): string {
   return `/* ${TABLE_MARKER} ${Buffer.from(JSON.stringify(note)).toString("base64")} */`;
 }
 
+/** Returns the note for a table, column or key, followed by a space, or an empty string if it has no content. */
+export function optionsNote({ comment, parser }: Pick<Note, "comment" | "parser">): string {
+  return comment || parser !== undefined ? `${noteText({ comment, parser })} ` : "";
+}
+
+/** Returns the note that precedes the column list of a CREATE INDEX statement. */
+export function keyNoteOf(sql: string): Note | undefined {
+  const tokens = definitionTokens(sql);
+  const list = tokens.findIndex(({ inner }) => inner !== undefined);
+  return list < 1 ? undefined : noteOf(sql.slice(tokens[list - 1]!.end, tokens[list]!.start));
+}
+
 /** @param sql a binary string */
 export function checksumOf(sql: string): number {
   return crc32(Buffer.from(sql.trim(), "latin1"));
@@ -48,6 +64,8 @@ export function noteOf(sql: string): Note | undefined {
     const note: Note = JSON.parse(Buffer.from(found[1]!, "base64").toString());
     const strings = [
       note.source ?? "",
+      note.comment ?? "",
+      note.parser ?? "",
       ...note.assigns?.map((name) => name) ?? [],
       ...note.columns?.flatMap(({ name, declared }) => [name, declared]) ?? [],
     ];

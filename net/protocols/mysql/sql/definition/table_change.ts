@@ -16,6 +16,7 @@ export type TableChange =
   | { readonly kind: "convert"; readonly ignoresCase: boolean }
   /** Changes the default collation, which applies to columns that are defined later. */
   | { readonly kind: "set collation"; readonly ignoresCase: boolean }
+  | { readonly kind: "set comment"; readonly comment: string }
   | { readonly kind: "drop primary key" }
   /** `type` is FOREIGN, CHECK or CONSTRAINT. CONSTRAINT matches any kind of constraint. */
   | { readonly kind: "drop constraint"; readonly type: string; readonly name: string }
@@ -51,6 +52,8 @@ export interface NewKey {
   readonly columns: readonly KeyPart[];
   /** The `WHERE …` clause of a partial index, or an empty string. */
   readonly condition: string;
+  /** The result of `optionsNote`. */
+  readonly note?: string;
 }
 
 interface KeyPart {

@@ -27,6 +27,7 @@ export class TableDraft {
   readonly table: string;
   columns: ColumnText[];
   constraints: ConstraintText[];
+  comment: string | undefined;
   readonly #options: string;
   readonly #before: string;
   /** The source of each column's values when the table is rebuilt, keyed by lowercase column name. */
@@ -39,6 +40,7 @@ export class TableDraft {
     const named = withNames(table, text);
     this.columns = [...named.columns];
     this.constraints = [...named.constraints];
+    this.comment = named.comment;
     this.#options = named.options;
     this.#before = definitionOf(named);
     for (const { name, parts } of this.columns) {
@@ -249,8 +251,10 @@ export class TableDraft {
       throw new MysqlFailure(1090, "42000", "You can't delete all columns with ALTER TABLE; use DROP TABLE");
     }
     this.#settleCounter();
-    const { columns, constraints } = this;
-    const text = definitionOf(withNames(this.table, { columns, constraints, options: this.#options }));
+    const { columns, constraints, comment } = this;
+    const text = definitionOf(
+      withNames(this.table, { columns, constraints, comment, options: this.#options }),
+    );
     if (text === this.#before) return undefined;
     return [this.table, withoutTable(text, this.table), JSON.stringify([...this.#sources.values()])];
   }

@@ -2,6 +2,7 @@
 import { unquote } from "../../../../../core/base/sql_tokens.ts";
 import { quotedName } from "../literals.ts";
 import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
+import { noteOf, optionsNote } from "./notes.ts";
 
 type PartKind =
   | "PRIMARY"
@@ -28,6 +29,8 @@ export interface ColumnText {
   readonly name: string;
   readonly type: string;
   readonly parts: readonly Part[];
+  /** The COMMENT, which is stored in a note after the name. */
+  readonly comment?: string | undefined;
 }
 
 /** A table constraint with its key columns. A CHECK has no columns. */
@@ -40,6 +43,8 @@ export interface TableText {
   readonly constraints: readonly ConstraintText[];
   /** Table options such as `STRICT` and `WITHOUT ROWID`. */
   readonly options: string;
+  /** The COMMENT, which is stored in a note before the first column. */
+  readonly comment?: string | undefined;
 }
 
 type Tokens = readonly DefinitionToken[];
@@ -59,7 +64,8 @@ export function tableText(sql: string): TableText {
     if (CONSTRAINTS.test(part[0]!.word)) constraints.push(constraintOf(sql, part));
     else columns.push(columnOf(sql, part));
   }
-  return { columns, constraints, options: textOf(sql, tokens.slice(at + 1)) };
+  const comment = noteOf(sql.slice(tokens[at]?.start, tokens[at]?.inner?.[0]?.start))?.comment;
+  return { columns, constraints, options: textOf(sql, tokens.slice(at + 1)), comment };
 }
 
 /** @param text a column definition as written in CREATE TABLE */
@@ -86,7 +92,8 @@ function columnOf(text: string, tokens: Tokens): ColumnText {
       name = undefined;
     }
   }
-  return { name: unquote(tokens[0]!.text), type: textOf(text, tokens.slice(1, starts[0])), parts };
+  const comment = noteOf(text.slice(tokens[0]!.end, tokens[1]?.start ?? 0))?.comment;
+  return { name: unquote(tokens[0]!.text), type: textOf(text, tokens.slice(1, starts[0])), parts, comment };
 }
 
 /**
@@ -116,11 +123,13 @@ function constraintOf(text: string, tokens: Tokens): ConstraintText {
 }
 
 /** Returns the part of CREATE TABLE that follows the table name. */
-export function definitionOf({ columns, constraints, options }: TableText): string {
-  const own = columns.map(({ name, type, parts }) =>
-    [quotedName(name), type, ...parts.map(partText)].filter((text) => text !== "").join(" ")
+export function definitionOf({ columns, constraints, options, comment }: TableText): string {
+  const own = columns.map(({ name, type, parts, comment }) =>
+    [quotedName(name), optionsNote({ comment }) + type, ...parts.map(partText)].filter((text) => text !== "")
+      .join(" ")
   );
-  return `(${[...own, ...constraints.map(partText)].join(",\n")})${options === "" ? "" : ` ${options}`}`;
+  const list = [...own, ...constraints.map(partText)].join(",\n");
+  return `(${optionsNote({ comment })}${list})${options === "" ? "" : ` ${options}`}`;
 }
 
 export function partText({ name, text }: Part): string {

@@ -23,7 +23,8 @@ import {
 import type { Column, TableFacts } from "../table_facts.ts";
 import { cast } from "../expressions/conversions.ts";
 import { ColumnValues } from "./stored_values.ts";
-import { constraintText, keyColumnText } from "./keys.ts";
+import { constraintText, keyColumnText, keyNote } from "./keys.ts";
+import { commentOf } from "./definitions.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
   writer.isDefinition = true;
@@ -104,7 +105,9 @@ function changeOf(
     case "set options": {
       const next = action.options.findLast(({ name }) => name === "AUTO_INCREMENT");
       const ignoresCase = optionsIgnoreCase(action.options);
+      const comment = commentOf(action.options.findLast(({ name }) => name === "COMMENT")?.value);
       return [
+        ...comment === undefined ? [] : [{ kind: "set comment", comment } as const],
         ...next === undefined ? [] : [{ kind: "count from", next: BigInt(next.value.text) } as const],
         ...ignoresCase === undefined ? [] : [{ kind: "set collation", ignoresCase } as const],
       ];
@@ -146,7 +149,8 @@ function newColumn(writer: SqlWriter, column: ColumnDefinition, table: TableTrai
 }
 
 /** @param condition the `WHERE …` clause of a partial index, or an empty string */
-export function newKey(writer: SqlWriter, { kind, name, columns }: KeyDefinition, condition = ""): NewKey {
+export function newKey(writer: SqlWriter, key: KeyDefinition, condition = ""): NewKey {
+  const { kind, name, columns } = key;
   return {
     isUnique: kind === "UNIQUE",
     name: name && nameText(name),
@@ -155,6 +159,7 @@ export function newKey(writer: SqlWriter, { kind, name, columns }: KeyDefinition
       text: text(keyColumnText(writer, column)),
     })),
     condition: text(condition),
+    note: keyNote(key),
   };
 }
 

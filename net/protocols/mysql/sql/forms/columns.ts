@@ -17,8 +17,9 @@ import { tableNameAt } from "../grammar/tables.ts";
 import { asName, inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column } from "../table_facts.ts";
-import { checkText, noted, storedIn } from "./definitions.ts";
+import { checkText, commentOf, noted, storedIn } from "./definitions.ts";
 import { rawText } from "./query.ts";
+import { optionsNote } from "../definition/notes.ts";
 
 export interface SqliteColumn {
   /** The unquoted name. */
@@ -82,6 +83,8 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
   const [, { column: facts }] = newSourceColumn(writer, column, table);
   const name = plainName(column.name.text);
   const has = (kind: ColumnPart["kind"]): boolean => column.parts.some((part) => part.kind === kind);
+  const comment = commentOf(column.parts.findLast(({ kind }) => kind === "COMMENT")?.value[0]);
+  const head = `${quoted} ${optionsNote({ comment })}`.trimEnd();
   const updatesTimestamp = has("ON UPDATE");
   // UNIQUE stays inline if a SQLite-only clause such as ON CONFLICT follows it.
   const isUnique = column.parts.some(({ kind }, at) =>
@@ -99,7 +102,7 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
     const others = rest.filter((chunk) => chunk !== "PRIMARY KEY");
     return {
       name,
-      text: [quoted, `INTEGER${nameOfType(writer, column.type!)} PRIMARY KEY AUTOINCREMENT`, ...others].join(
+      text: [head, `INTEGER${nameOfType(writer, column.type!)} PRIMARY KEY AUTOINCREMENT`, ...others].join(
         " ",
       ),
       counts: true,
@@ -114,7 +117,7 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
   const type = column.type === undefined ? [] : typeText(writer, quoted, column.type, table.isMarked);
   if (!has("COLLATE") && !writer.isSqliteDialect && ignoresCase(column, table)) rest.push("COLLATE NOCASE");
-  return { name, text: [quoted, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
+  return { name, text: [head, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
 }
 
 /**

@@ -8,7 +8,7 @@ import { columnOf } from "../grammar/column_definition.ts";
 import { made, readStatement, type Token } from "../grammar/statement.ts";
 import { MysqlTokens } from "../mysql_tokens.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
-import { declaredOf, storedIn } from "./definitions.ts";
+import { commentOf, declaredOf, storedIn } from "./definitions.ts";
 import { type TableDefinition, tableOf } from "../grammar/table_definition.ts";
 import { inBackticks, plainName, quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
@@ -25,6 +25,7 @@ import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { queryOf, rawText } from "./query.ts";
+import { optionsNote } from "../definition/notes.ts";
 
 /**
  * Emits the table, its indexes, its ON UPDATE triggers and its initial AUTO_INCREMENT value, in that order.
@@ -59,7 +60,7 @@ export function createTable(
   const named = withReferenceNames(table, keys.filter(({ name }) => !isHidden(name && plainName(name.text))));
   const markers = traits.isMarked ? markersOf(traits.ignoresCase).map(partText) : [];
   const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames), ...markers];
-  writer.add(`${head} (${parts.join(",\n")})${rawText(definition.ownOptions)}`);
+  writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})${rawText(definition.ownOptions)}`);
   const unique = own.flatMap(({ isUnique }, at) => isUnique ? [keyOfColumn(columns[at]!.name)] : []);
   const indexes = [...unique, ...keys.filter(isIndex)];
   const all = [...indexes, ...keysOfReferences(keys, own, [keyNames, ...indexes.map(namesOf)])];
@@ -76,6 +77,10 @@ export function createTable(
     writer.add(`INSERT INTO sqlite_sequence (name, seq) SELECT ${name}, ${BigInt(first.value.text) - 1n}
       WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = ${name})`);
   }
+}
+
+function tableNote({ options }: TableDefinition): string {
+  return optionsNote({ comment: commentOf(options.findLast(({ name }) => name === "COMMENT")?.value) });
 }
 
 function traitsOf(
@@ -184,7 +189,8 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
     return columnText(writer, own, traits).text + (hasOuterRows || (isNullable && !isId) ? "" : " NOT NULL") +
       (defaultSql === undefined ? "" : ` DEFAULT (${toBinary(defaultSql)})`);
   });
-  writer.add(`${head} (${[...parts, ...markersOf(traits.ignoresCase).map(partText)].join(",\n")})`);
+  parts.push(...markersOf(traits.ignoresCase).map(partText));
+  writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})`);
   writer.add(`INSERT INTO ${writer.table(name.database, name.table).trim()} ${select}`);
 }
 
@@ -196,5 +202,6 @@ function copiedColumn({ name, type, column }: SourceColumn): string {
     : type.collation === "insensitive"
     ? COLLATION
     : EXACT_COLLATION;
-  return `${inBackticks(name)} ${declared}${collation && ` COLLATE ${collation}`}`;
+  const comment = toBinary(column?.comment ?? "").replace(/['\\]/g, "$&$&");
+  return `${inBackticks(name)} ${declared}${collation && ` COLLATE ${collation}`} COMMENT '${comment}'`;
 }

@@ -44,6 +44,11 @@ export function noted(writer: SqlWriter, tokens: Tokens, sql: string, more?: Not
   return `${noteText({ ...more, source, checksum: checksumOf(sql) })} ${sql}`;
 }
 
+/** Returns the string after COMMENT. Bytes that are not UTF-8 are read as Latin-1. */
+export function commentOf(token: Token | undefined): string | undefined {
+  return token && (toText(token.text) ?? token.text);
+}
+
 /** @param tokens the parenthesized condition */
 export function checkText(writer: SqlWriter, tokens: Tokens): string {
   return `CHECK ${noted(writer, tokens[0]?.inner ?? tokens, `(${conditionOf(writer, tokens).sql})`)}`;

@@ -7,10 +7,11 @@ import { compile } from "../expressions/compiler.ts";
 import type { Ordering } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { freeName, ownName } from "../definition/names.ts";
-import { asName, inBackticks, plainName } from "../literals.ts";
+import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { referencesText } from "./columns.ts";
-import { checkText, noted } from "./definitions.ts";
+import { checkText, commentOf, noted } from "./definitions.ts";
+import { optionsNote } from "../definition/notes.ts";
 
 /** Returns a column list such as `a, b DESC`. */
 export function keyColumnsText(writer: SqlWriter, columns: readonly KeyColumn[]): string {
@@ -59,9 +60,22 @@ export function indexTexts(
     if (key.kind === "PRIMARY") return hidden;
     const unique = key.kind === "UNIQUE" ? "UNIQUE " : "";
     return [
-      `CREATE ${unique}INDEX ${condition}${inBackticks(index)} ON ${asName(table.text)} ${list}`,
+      `CREATE ${unique}INDEX ${condition}${inBackticks(index)} ON ${asName(table.text)} ${
+        keyNote(key)
+      }${list}`,
       ...hidden,
     ];
+  });
+}
+
+/** Records the properties of a key that a SQLite index lacks. */
+export function keyNote({ kind, options = [] }: KeyDefinition): string {
+  const after = (word: string): Token | undefined =>
+    options.findLast((_, at) => options[at - 1]?.word === word);
+  const comment = after("COMMENT");
+  return optionsNote({
+    comment: comment?.kind === "string" ? commentOf(comment) : undefined,
+    parser: kind === "FULLTEXT" ? keyOf(after("PARSER")?.text ?? "") : undefined,
   });
 }
 

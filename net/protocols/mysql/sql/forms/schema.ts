@@ -105,9 +105,10 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   enterTable(writer, { database: database ?? name.database, table, end }, []);
   const where = tokens.findIndex(({ word }, at) => at > end && word === "WHERE");
   const condition = where < 0 ? "" : ` WHERE ${conditionOf(writer, tokens.slice(where + 1)).sql}`;
-  const kind = tokens[start]!.word === "UNIQUE" ? "UNIQUE" : "INDEX";
+  const { word } = tokens[start]!;
+  const kind = word === "UNIQUE" || word === "FULLTEXT" ? word : "INDEX";
   const definition = { kind, name: name.table, columns: keyColumnsOf(columns), rest: NO_TOKENS } as const;
-  const key = newKey(writer, definition, condition);
+  const key = newKey(writer, { ...definition, options: tokens.slice(end + 1) }, condition);
   writer.alterations.push({ table: nameText(table), changes: [{ kind: "add key", key, isConditional }] });
 }
 

@@ -22,6 +22,8 @@ export interface KeyDefinition {
   readonly columns: readonly KeyColumn[];
   /** The tokens after the columns, such as `REFERENCES …`, or the condition of a CHECK. */
   readonly rest: Tokens;
+  /** All tokens after the columns, including options such as `COMMENT 'a'`, which `rest` omits. */
+  readonly options?: Tokens;
 }
 
 const KINDS: Readonly<Record<string, KeyDefinition["kind"]>> = {
@@ -64,7 +66,8 @@ export function keyOf(tokens: Tokens): KeyDefinition | undefined {
   const group = tokens[at];
   const isSize = group?.inner[0]?.kind === "number";
   if (group?.kind !== "group" || (isPlain && isSize)) return undefined;
-  return { kind, name, columns: keyColumnsOf(group), rest: withoutOptions(tokens.slice(at + 1)) };
+  const options = tokens.slice(at + 1);
+  return { kind, name, columns: keyColumnsOf(group), rest: withoutOptions(options), options };
 }
 
 export function keyColumnsOf({ inner }: Token): readonly KeyColumn[] {

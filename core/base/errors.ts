@@ -68,9 +68,9 @@ export const ERROR_CODES = {
   parameter_mismatch: never("The parameters do not match the statement's placeholders."),
   /** The statement was canceled and had no effect. Send it again only if it is still needed. */
   cancelled: never("The statement was canceled and had no effect."),
-  /** Another write changed data that this transaction read. Retry the whole transaction. */
+  /** Another write changed data that this transaction read, or its executor was lost. Retry the whole transaction. */
   transaction_conflict: safe(
-    "Another write changed data that this transaction read.",
+    "Another write changed data that this transaction read, or its executor was lost.",
   ),
   /**
    * SQLite crashed while running this request, or the request is blocked after causing two crashes. Change the statement,

@@ -75,12 +75,12 @@ export class QueryCosts {
 
   /**
    * Returns the lane of a batch: long if any statement is long, otherwise unknown if any is unknown. An
-   * unknown CALL counts as short, because loading its module is a one-time cost.
+   * unknown CALL counts as short, because loading its module is a one-time cost, unless executors are scarce.
    */
   laneOfWrites(texts: readonly string[]): ReadLane {
     const lanes = new Set([...new Set(texts)].map((sql) => {
       const lane = this.laneOf(sql, INLINE_WRITE_MS_MAX);
-      return lane === "unknown" && isCall(sql) ? "short" : lane;
+      return lane === "unknown" && isCall(sql) && !this.#areExecutorsScarce ? "short" : lane;
     }));
     return lanes.has("long") ? "long" : lanes.has("unknown") ? "unknown" : "short";
   }

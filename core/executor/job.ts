@@ -72,9 +72,21 @@ export interface Running<R> {
   readonly stop: () => void;
 }
 
+/**
+ * Why an executor was lost. `killed` means a signal from outside. `preempted` means that the pool needed the
+ * executor for another database.
+ */
+export type LossCause = "crashed" | "hung" | "killed" | "preempted";
+
+/**
+ * How many times work is rerun after its executor was killed. The number is small because the work itself may have
+ * provoked the kernel's out-of-memory killer.
+ */
+export const RERUNS_MAX = 2;
+
 /** Indicates that the executor terminated and that the work had no effect. */
 export class ExecutorLost extends Error {
-  /** Whether the executor was running this work when it was lost. If not, the work may be resent. */
+  /** Whether this work may have caused the loss. If not, it may be resent. */
   readonly isCulprit: boolean;
 
   constructor(isCulprit: boolean) {
@@ -95,6 +107,9 @@ export interface QueryJob {
   readonly deadlineMs: Milliseconds;
   readonly view: View;
   readonly otherViews: readonly View[] | undefined;
+  /** The number of executors that were killed while they had this query. */
+  readonly killCount?: number;
+  readonly wasPreempted?: boolean;
   readonly settle: (outcome: EncodedFields | NodeError) => void;
 }
 

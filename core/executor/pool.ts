@@ -22,9 +22,11 @@ import { CodeDelivery } from "./code_delivery.ts";
 import { FEW_PAGES, QueryCosts, WHOLE_PAGES } from "./costs.ts";
 import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
 import { FILE_EXECUTOR_COUNT, FilePool } from "./file_pool.ts";
+import { Isolation } from "./isolation.ts";
 import {
   type FileSize,
   type InlineQuery,
+  type LossCause,
   type PoolQuery,
   type Running,
   type TransactionWork,
@@ -35,6 +37,14 @@ import {
 import type { Difference } from "./pages_job.ts";
 import { type PagesWithCode, withoutMissing } from "./pages_with_code.ts";
 import type { PoolOptions } from "./pool_options.ts";
+import {
+  CHECK_MS,
+  FAILED_STARTS_MAX,
+  IDLE_FILES_MS_MAX,
+  IDLE_MS_MAX,
+  IDLE_SLOW_MS_MAX,
+  RETRY_MS,
+} from "./pool_timing.ts";
 import { ReaderPool } from "./reader_pool.ts";
 import type { ActiveStatement } from "./active_statement.ts";
 import { LocalExecutor } from "./local_executor.ts";
@@ -47,34 +57,10 @@ import { ShortSlice } from "./short_slice.ts";
 import { ExecutorSlot, ExecutorSlots, EXTRA_MAX } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
 
-/** How long an idle executor is kept. An executor uses 50 MiB, and a replacement can start within 200 ms. */
-const IDLE_MS_MAX = 30_000;
-/**
- * The idle timeout for an executor that has run a slow statement. It is shorter because the statement may
- * have used a lot of memory, which is released only when the process exits.
- */
-const IDLE_SLOW_MS_MAX = 5_000;
-/** Under a memory budget, the idle timeout for the executors that handle branches, uploads and restores. */
-const IDLE_FILES_MS_MAX = 1_000;
-
-/**
- * If no executor has ever started successfully, the node exits after this many failed starts. Such failures
- * suggest a broken installation.
- */
-const FAILED_STARTS_MAX = 3;
-/**
- * The delay before retrying a failed executor start. The delay doubles with each failure, up to the maximum.
- * If a write is waiting for an executor, its timeout can be reported up to this much later.
- */
-const RETRY_MS = { first: 100, max: 2_000 };
-
 /** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */
 export function executorCountMax(executorCount: number): number {
   return executorCount + EXTRA_MAX + FILE_EXECUTOR_COUNT;
 }
-
-/** The interval between checks of busy executors and waiting jobs. */
-const CHECK_MS = 10;
 
 /**
  * The main thread's interface to the executors that run queries, writes and file jobs. It replaces executors
@@ -84,6 +70,7 @@ export class SqlPool {
   readonly #options: PoolOptions;
   readonly #executors: ExecutorSlots;
   readonly #shares: ExecutorShares;
+  readonly #isolation: Isolation | undefined;
   readonly #readers: ReaderPool;
   readonly #writers: WriterPool;
   readonly code: CodeDelivery;
@@ -128,7 +115,9 @@ export class SqlPool {
       this.otherReaders.add(local.slot);
     }
     const sessionBytesMax = memory === undefined ? SESSION_BYTES_DEFAULT : openBytesPerProcess(memory);
-    const deps = { ...options, sessionBytesMax, newJobId: () => this.#newJobId(), local: this.#local };
+    const isolation = this.#isolation = memory && new Isolation(this.#executors, options.clock);
+    const newJobId = (): number => this.#newJobId();
+    const deps = { ...options, isolation, sessionBytesMax, newJobId, local: this.#local };
     // Readers and writers keep separate cost estimates, because the same SQL may take very different times as
     // a query and as a write.
     this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts(memory !== undefined));
@@ -393,9 +382,13 @@ export class SqlPool {
     this.#shares.rejectLate(now);
     this.#writers.recallBlocked(now);
     for (const slot of this.#slots) {
-      if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", true);
+      if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", "hung");
       else if (slot.idleMs(now) > this.#idleMsMax(slot)) this.#retire(slot);
     }
+    const surplus = this.#isolation?.surplus();
+    if (surplus !== undefined) this.#retire(surplus);
+    const preempted = this.#isolation?.preempt(() => [...this.#readers.claims, ...this.#writers.claims]);
+    if (preempted !== undefined) this.#lose(preempted, "was needed for another database", "preempted");
     this.#dispatch();
   }
 
@@ -438,7 +431,7 @@ export class SqlPool {
   stopQueries(): void {
     this.#rejectsQueries = true;
     const busy = [...this.#readers.failAll(stopping()), ...this.#files.giveUp(stopping())];
-    for (const slot of busy) this.#lose(slot, "was busy when the node stopped");
+    for (const slot of busy) this.#lose(slot, "was busy when the node stopped", "killed");
   }
 
   stop(): void {
@@ -473,7 +466,7 @@ export class SqlPool {
           if (hasCrashedAtStart && this.#failedStarts + 1 >= FAILED_STARTS_MAX) {
             return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} executors failed to start`);
           }
-          this.#lose(slot, reason);
+          this.#lose(slot, reason, isCulprit ? "crashed" : "killed");
           if (isCulprit && slot.lostWork !== undefined) this.#options.quarantine.recordCrash(slot.lostWork);
         },
       }));
@@ -550,16 +543,16 @@ export class SqlPool {
     this.#writers.onExecutorLost(slot);
   }
 
-  /** Terminates and replaces an executor. Its running jobs fail, and its sessions are reopened on demand. */
-  #lose(slot: ExecutorSlot, reason: string, isHung = false): void {
+  /** Terminates and replaces an executor. Its jobs fail or are rerun, and its sessions are reopened on demand. */
+  #lose(slot: ExecutorSlot, reason: string, cause: LossCause): void {
     if (this.#stopped || slot.isLost) return;
     slot.isLost = true;
-    const works = slot.isReady ? slot.runningJobs.flatMap(worksOf) : [];
+    const works = slot.isReady && cause !== "preempted" ? slot.runningJobs.flatMap(worksOf) : [];
     this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
     // The kill may be delayed only if the executor is hung and was running a single statement. An executor
     // that copies files must exit before another copy starts.
-    slot.terminate(isHung && slot.lostWork !== undefined);
+    slot.terminate(cause === "hung" && slot.lostWork !== undefined);
     this.replacedExecutorCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });
     if (this.#files.leave(slot, reason)) return;
@@ -570,8 +563,8 @@ export class SqlPool {
       const next = this.#executors.replace(slot);
       if (!this.#rejectsQueries && !isStartPaused) void next.executor;
     }
-    this.#readers.onExecutorLost(slot, reason);
-    this.#writers.onExecutorLost(slot);
+    this.#readers.onExecutorLost(slot, reason, cause);
+    this.#writers.onExecutorLost(slot, cause);
     this.#dispatch();
   }
 

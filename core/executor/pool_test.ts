@@ -83,7 +83,7 @@ Deno.test("SqlPool retries queries one at a time after a crash, and blames only 
   bench.reader(0).finish();
   strictEqual(await innocent, "innocent");
   deepStrictEqual(sqlOf(0), ["guilty"]);
-  bench.reader(0).die("failed: out of memory");
+  bench.reader(0).die("failed: out of memory", true);
   await rejects(guilty, { code: "engine_failed" });
   strictEqual(bench.pool.replacedExecutorCount, 2);
 });
@@ -491,4 +491,24 @@ Deno.test("SqlPool lowers the priority of an executor that cannot report during 
   strictEqual(executor.isEvictable, false);
   bench.clock.advance(200);
   strictEqual(executor.isEvictable, true);
+});
+
+Deno.test("SqlPool reruns a query or write twice if its executor is killed from outside", async () => {
+  const bench = new PoolFixture(1);
+  const kill = (): void => {
+    bench.reader(0).answer({ kind: "ready" });
+    bench.reader(0).die("ended with SIGKILL");
+  };
+  const survivor = bench.read("survivor");
+  for (let i = 0; i < 2; i++) kill();
+  bench.reader(0).finish();
+  strictEqual(await survivor, "survivor");
+  const huge = bench.read("huge");
+  for (let i = 0; i < 3; i++) kill();
+  for (let i = 0; i < 3; i++) {
+    bench.write(11);
+    kill();
+  }
+  await rejects(huge, { code: "engine_failed" });
+  deepStrictEqual(bench.lost, [[11, false], [11, false], [11, true]]);
 });

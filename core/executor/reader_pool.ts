@@ -2,10 +2,11 @@ import { fromErrorRecord, NodeError } from "../base/errors.ts";
 import type { GroupId, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, EndOfTurn } from "../base/ports.ts";
-import type { View } from "../pages/database.ts";
+import type { Database, View } from "../pages/database.ts";
 import { type ActiveStatement, cancelledByOthers } from "./active_statement.ts";
 import type { QueryCosts, ReadLane } from "./costs.ts";
-import type { PoolQuery, QueryJob } from "./job.ts";
+import type { Claim, Isolation } from "./isolation.ts";
+import { type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX } from "./job.ts";
 import type { ReadJob, ReadResults } from "./messages.ts";
 import { unpackResponses } from "./packed_results.ts";
 import type { SlowStatements } from "./slow_statements.ts";
@@ -20,6 +21,7 @@ interface ReaderPoolDeps {
   readonly newJobId: () => number;
   /** The memory for the sessions of one executor. */
   readonly sessionBytesMax: number;
+  readonly isolation?: Isolation | undefined;
 }
 
 /** Maximum number of queries per message. The executor hands back any queries that are stuck behind a slow one. */
@@ -41,6 +43,9 @@ export class ReaderPool {
   readonly #slots: ExecutorSlots;
   readonly #costs: QueryCosts;
   readonly #waiting = new ReadQueue<QueryJob>();
+  /** The number of each database's latest turn in `#nextTurn`. */
+  readonly #turns = new WeakMap<Database, number>();
+  #turnCount = 0;
   #isDispatchDue = false;
   #isGathering = false;
   #stopped = false;
@@ -55,6 +60,10 @@ export class ReaderPool {
 
   get waitingCount(): number {
     return this.#waiting.length;
+  }
+
+  get claims(): Claim[] {
+    return this.#waiting.all().map(claimOf);
   }
 
   /**
@@ -177,17 +186,22 @@ export class ReaderPool {
   }
 
   /**
-   * Handles the queries of a lost executor. If the executor had only one query, that query fails. If it had
-   * several, any of them may have caused the crash, so each is retried in a separate message.
+   * Handles the queries of a lost executor. If it crashed or hung with only one query, that query fails. If it
+   * had several, any of them may be the cause, so each is retried in a separate message.
    */
-  onExecutorLost(slot: ExecutorSlot, reason: string): void {
+  onExecutorLost(slot: ExecutorSlot, reason: string, cause: LossCause): void {
     const reads = queriesOf(slot);
     const isCulprit = slot.isReady && reads.length === 1;
     const again: QueryJob[] = [];
     for (const read of reads) {
+      const { killCount = 0 } = read;
+      const alone = { ...read, lane: "long", expectedMs: undefined } as const;
       if (slot.isCancelled(read.job.jobId)) read.settle(cancelled());
-      else if (!isCulprit) again.push({ ...read, lane: "long", expectedMs: undefined });
-      else {
+      else if (cause === "preempted") again.push({ ...alone, wasPreempted: reads.length === 1 });
+      else if (!isCulprit) again.push(alone);
+      else if (cause === "killed" && killCount < RERUNS_MAX) {
+        again.push({ ...alone, killCount: killCount + 1 });
+      } else {
         const code = this.#deps.clock.nowMs() >= read.deadlineMs ? "timeout" : "engine_failed";
         read.settle(new NodeError(code, `Query failed: its executor ${reason} and was replaced`));
       }
@@ -229,7 +243,8 @@ export class ReaderPool {
   dispatch(): void {
     if (this.#stopped || this.#waiting.length === 0) return;
     const nowMs = this.#deps.clock.nowMs();
-    this.#dispatchShort(nowMs);
+    if (this.#deps.isolation?.isUncontended ?? true) this.#dispatchShort(nowMs);
+    else this.#dispatch("short", () => this.#slots.forShort(), nowMs);
     this.#dispatch("unknown", () => this.#slots.forAny(), nowMs);
     this.#dispatch("long", () => this.#slots.forLong(), nowMs);
     if (this.#waiting.length > 0) this.#slots.startAnother();
@@ -256,12 +271,35 @@ export class ReaderPool {
    * Sends a lane's waiting queries to the executors that `free` returns. `free` is called again after each
    * message, because using one executor can make the others ineligible.
    */
-  #dispatch(lane: "unknown" | "long", free: () => ExecutorSlot[], nowMs: Milliseconds): void {
+  #dispatch(lane: ReadLane, free: () => ExecutorSlot[], nowMs: Milliseconds): void {
+    const { isolation } = this.#deps;
     while (this.#waiting.lengthOf(lane) > 0) {
-      const [slot] = free();
+      const [slot, count] = isolation === undefined ? [free()[0]] : this.#nextTurn(lane, isolation, free());
       if (slot === undefined) return;
-      this.#send(slot, lane, nowMs);
+      this.#send(slot, lane, nowMs, count);
     }
+  }
+
+  /**
+   * Finds the least recently served database that may use an executor, and moves its queries to the front.
+   * @returns the executor and the number of those queries
+   */
+  #nextTurn(lane: ReadLane, isolation: Isolation, free: readonly ExecutorSlot[]): [ExecutorSlot?, number?] {
+    if (this.#slots.idle.length === 0) return [];
+    const turnOf = ({ view }: QueryJob): number => this.#turns.get(view.database) ?? 0;
+    let rejected: QueryJob | undefined;
+    for (const read of this.#waiting.oldest(lane, Infinity).sort((a, b) => turnOf(a) - turnOf(b))) {
+      if (rejected !== undefined && isAlike(read, rejected)) continue;
+      const [slot] = read.job.kind === "pages" && free.length > 0
+        ? free
+        : isolation.choose(claimOf(read), free);
+      if (slot !== undefined) {
+        this.#turns.set(read.view.database, ++this.#turnCount);
+        return [slot, this.#waiting.promote(lane, (other) => isAlike(read, other))];
+      }
+      rejected = read;
+    }
+    return [];
   }
 
   #gather(): void {
@@ -273,9 +311,9 @@ export class ReaderPool {
     });
   }
 
-  #send(slot: ExecutorSlot, lane: ReadLane, nowMs: Milliseconds): void {
+  #send(slot: ExecutorSlot, lane: ReadLane, nowMs: Milliseconds, eligibleCount = Infinity): void {
     const countMax = lane === "long" ? this.#longCount() : READS_PER_MESSAGE_MAX[lane];
-    const reads = this.#waiting.take(lane, countMax).filter(isReadable);
+    const reads = this.#waiting.take(lane, Math.min(countMax, eligibleCount)).filter(isReadable);
     if (reads.length === 0) return;
     const started = reads.map((job) => ({ job, jobId: job.job.jobId, runMsMax: job.deadlineMs - nowMs }));
     const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
@@ -323,6 +361,16 @@ export class ReaderPool {
 
 function queriesOf(slot: ExecutorSlot): QueryJob[] {
   return slot.jobs.filter((job) => job.kind === "query");
+}
+
+function claimOf({ view: { database }, lane, wasPreempted }: QueryJob): Claim {
+  return { database, lane, wasPreempted };
+}
+
+/** Whether two queries of one lane may use the same executors. */
+function isAlike(a: QueryJob, b: QueryJob): boolean {
+  return a.view.database === b.view.database && a.wasPreempted === b.wasPreempted &&
+    (a.job.kind === "pages") === (b.job.kind === "pages");
 }
 
 function cancelled(): NodeError {
@@ -383,6 +431,11 @@ export class ReadQueue<
   /** Returns queries to the front of the queue, because they have already waited. */
   putBack(reads: readonly T[]): void {
     for (const read of reads.toReversed()) this.#lanes[read.lane].unshift(read);
+  }
+
+  /** Moves a lane's matching queries to its front, and returns their number. */
+  promote(lane: ReadLane, fits: (read: T) => boolean): number {
+    return this.#lanes[lane].sort((a, b) => Number(fits(b)) - Number(fits(a))).findLastIndex(fits) + 1;
   }
 
   /**

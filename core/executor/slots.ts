@@ -400,6 +400,24 @@ export class ExecutorSlots {
     return this.#slots.length >= this.#countMax;
   }
 
+  /** Whether as many executors have open transactions as the memory budget allows in total. */
+  get isFullOfTransactions(): boolean {
+    return this.#slots.filter((slot) => slot.isInTransaction).length >= this.#countMax;
+  }
+
+  /** See `startSurplus`. */
+  get hasSurplus(): boolean {
+    return this.#slots.length > this.#countMax;
+  }
+
+  get isShortSliceRunning(): boolean {
+    return this.isFull && this.#slice?.isRunning === true;
+  }
+
+  get idle(): ExecutorSlot[] {
+    return this.#slots.filter((slot) => this.#isIdle(slot));
+  }
+
   get all(): readonly ExecutorSlot[] {
     return this.#slots;
   }
@@ -416,9 +434,9 @@ export class ExecutorSlots {
    * executors with open transactions are avoided.
    */
   forWrite(lane: ReadLane): ExecutorSlot[] {
-    const idle = this.#slots.filter((slot) => this.#isIdle(slot));
+    const { idle } = this;
     const free = idle.filter((slot) => !slot.isSlow && (lane === "short" || !slot.isInTransaction));
-    return free.length > 0 || this.#isAnotherComing() ? free : idle;
+    return free.length > 0 || this.isAnotherComing() ? free : idle;
   }
 
   /**
@@ -431,12 +449,10 @@ export class ExecutorSlots {
     );
     const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
-    if (normal.length === 1 && this.isFull && this.#slice?.isRunning) return [];
+    if (normal.length === 1 && this.isShortSliceRunning) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
     // As a last resort, use an executor that has an open transaction rather than wait forever.
-    return normal.length > 0 || this.#isAnotherComing()
-      ? free
-      : this.#slots.filter((slot) => this.#isIdle(slot));
+    return normal.length > 0 || this.isAnotherComing() ? free : this.idle;
   }
 
   /** Returns idle executors for work that is known to be slow, listing low-priority executors first. */
@@ -460,6 +476,12 @@ export class ExecutorSlots {
     let slot = this.#slots.find(({ isReady }) => !isReady);
     if (slot === undefined && this.#mayStart()) this.#slots.push(slot = this.#make());
     void slot?.executor;
+  }
+
+  /** Starts one executor beyond the memory budget, for work that would otherwise endanger open transactions. */
+  startSurplus(): void {
+    if (this.#slots.length === this.#countMax && !this.isStartPaused) this.#slots.push(this.#make());
+    this.startAnother();
   }
 
   /**
@@ -531,7 +553,8 @@ export class ExecutorSlots {
     return this.#slots.length < Math.min(this.#count + Math.min(extra, EXTRA_MAX), this.#countMax);
   }
 
-  #isAnotherComing(): boolean {
+  /** Whether an executor is starting, or `startAnother` would start one. */
+  isAnotherComing(): boolean {
     return !this.isStartPaused && (this.#mayStart() || this.#slots.some(({ isReady }) => !isReady));
   }
 

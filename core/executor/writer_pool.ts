@@ -4,7 +4,16 @@ import type { Clock } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 import { FeedCursor } from "../pages/feed.ts";
 import type { QueryCosts } from "./costs.ts";
-import { ExecutorLost, type Job, type Running, type WriterJob, type WriterWork } from "./job.ts";
+import type { Claim, Isolation } from "./isolation.ts";
+import {
+  ExecutorLost,
+  type Job,
+  type LossCause,
+  RERUNS_MAX,
+  type Running,
+  type WriterJob,
+  type WriterWork,
+} from "./job.ts";
 import type { LocalExecutor } from "./local_executor.ts";
 import { beginsTransaction, type TransactionResults, type WriteResults } from "./messages.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
@@ -16,6 +25,7 @@ interface WriterPoolDeps {
   readonly quarantine: Quarantine;
   /** Runs inline statements on the main thread. */
   readonly local?: LocalExecutor | undefined;
+  readonly isolation?: Isolation | undefined;
 }
 
 type Results = WriteResults | TransactionResults;
@@ -59,6 +69,8 @@ export class WriterPool {
   readonly #waiting = new Map<Database, WriterJob>();
   /** The executors that received fast batches during the current `dispatch`, and how many. */
   readonly #groups = new Map<ExecutorSlot, number>();
+  /** The number of executors that were killed while running a database's work, since it last finished any. */
+  readonly #killCounts = new WeakMap<Database, number>();
   #startDepth = 0;
   /** The number of writes run inline. */
   inlineCount = 0;
@@ -73,10 +85,15 @@ export class WriterPool {
     return this.#waiting.has(database);
   }
 
+  get claims(): Claim[] {
+    return Array.from(this.#waiting.values(), claimOf);
+  }
+
   /** See `SqlPool.pinWriter`. */
   pin(database: Database, onLost: () => void): boolean {
     const session = this.#sessions.get(database);
-    if (session === undefined || !this.#slots.forWrite("short").includes(session.slot)) return false;
+    const claim = { database, lane: "short", beginsTransaction: true } as const;
+    if (session === undefined || !this.#freeFor(claim).includes(session.slot)) return false;
     session.slot.transactions.add(database);
     session.onLost = onLost;
     return true;
@@ -195,7 +212,8 @@ export class WriterPool {
    * Chooses an executor for the job, or returns undefined if the job must wait. If the database's session is
    * in a different executor, the session moves to the chosen one.
    */
-  #slotFor({ database, lane, schemaCookie, mayJoinGroup }: WriterJob): ExecutorSlot | undefined {
+  #slotFor(job: WriterJob): ExecutorSlot | undefined {
+    const { database, schemaCookie, mayJoinGroup } = job;
     const { local, clock } = this.#deps;
     const session = this.#sessions.get(database);
     let home = session?.slot;
@@ -205,13 +223,21 @@ export class WriterPool {
       home = undefined;
     } else if (schemaCookie !== undefined && local?.mayWrite(database)) return local.slotInTurn;
     if (home?.transactions.has(database)) return home.isBusy ? undefined : home;
-    const free = lane === "long" ? this.#slots.forLong() : this.#slots.forWrite(lane);
+    const free = this.#freeFor(claimOf(job));
     const groups = mayJoinGroup ? this.#openGroups() : [];
     if (home !== undefined) {
       if (free.includes(home) || groups.includes(home)) return home;
       if (home.isBusy && !home.isSlow && clock.nowMs() - home.beganMs < MOVE_MS) return undefined;
     }
     return groups[0] ?? free.toSorted((a, b) => a.writers.size - b.writers.size)[0];
+  }
+
+  #freeFor(claim: Claim): readonly ExecutorSlot[] {
+    const { lane } = claim;
+    const free = lane === "long" ? this.#slots.forLong() : this.#slots.forWrite(lane);
+    // Moving a session away from open transactions would cost more than a short write does.
+    if (lane === "short" && !claim.beginsTransaction) return free;
+    return this.#deps.isolation?.choose(claim, free) ?? free;
   }
 
   /** Returns the executors whose group has space for another batch. */
@@ -286,6 +312,7 @@ export class WriterPool {
     if (job === undefined || job.work.kind !== "write") return;
     const { database, work: { requests } } = job;
     const { local } = this.#deps;
+    this.#killCounts.delete(database);
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
     if (slot === local?.slot) {
       this.inlineCount += requests.length - unfinished.length;
@@ -303,7 +330,10 @@ export class WriterPool {
   onTransactionResults(slot: ExecutorSlot, results: TransactionResults): void {
     const job = this.#ended(slot, results.jobId);
     if (job === undefined) return;
-    if (!results.isOpen) slot.transactions.delete(job.database);
+    if (!results.isOpen) {
+      slot.transactions.delete(job.database);
+      this.#killCounts.delete(job.database);
+    }
     if (results.died) this.#leave(job.database, slot);
     job.settle(results);
   }
@@ -333,12 +363,14 @@ export class WriterPool {
   }
 
   /** Forgets the sessions of a lost executor and fails the work that depended on them. */
-  onExecutorLost(slot: ExecutorSlot): void {
+  onExecutorLost(slot: ExecutorSlot, cause?: LossCause): void {
     const sent = slot.jobs.filter((job) => job.kind === "writer");
     // The rest of a group never started.
     const [running] = sent;
     for (const job of sent) {
-      this.#ended(slot, job.jobId)?.settle(new ExecutorLost(slot.isReady && job === running));
+      const isCulprit = slot.isReady && job === running &&
+        (cause !== "killed" || this.#countKill(job) > RERUNS_MAX);
+      this.#ended(slot, job.jobId)?.settle(new ExecutorLost(isCulprit));
     }
     for (const database of slot.writers) {
       const session = this.#sessions.get(database);
@@ -352,6 +384,16 @@ export class WriterPool {
       else waiting.settle(new ExecutorLost(false));
     }
   }
+
+  #countKill({ database }: WriterJob): number {
+    const count = (this.#killCounts.get(database) ?? 0) + 1;
+    this.#killCounts.set(database, count);
+    return count;
+  }
+}
+
+function claimOf({ database, lane, work }: WriterJob): Claim {
+  return { database, lane, beginsTransaction: work.kind === "transaction" && beginsTransaction(work.step) };
 }
 
 function sqlOf(work: WriterWork): string[] {

@@ -21,7 +21,7 @@ Deno.test("SqlPool blames the write that was running when an executor was lost, 
   bench.write(11);
   bench.write(12);
   executor!.finishWrite();
-  executor!.die("died");
+  executor!.die("died", true);
   await settle();
   deepStrictEqual(bench.lost, [[12, true]]);
   bench.reader(0).answer({ kind: "ready" });

@@ -35,11 +35,11 @@ function isRunning(processId: number): boolean {
   }
 }
 
-function resume(processId: number): void {
+function signal(processId: number, name: Deno.Signal): void {
   try {
-    Deno.kill(processId, "SIGCONT");
+    Deno.kill(processId, name);
   } catch {
-    // The node has killed it.
+    // The process has already exited.
   }
 }
 
@@ -74,7 +74,7 @@ Deno.test("an unresponsive executor is killed when its statement times out (prom
   for (const processId of stopped) Deno.kill(processId, "SIGSTOP");
   // An executor that gets no statement stays stopped, and would keep the node's output open forever.
   using _resume = {
-    [Symbol.dispose]: () => stopped.forEach(resume),
+    [Symbol.dispose]: () => stopped.forEach((processId) => signal(processId, "SIGCONT")),
   };
   const { body } = await ask(node, "main", "query", { sql: "SELECT count(*), 1 FROM t", timeout_ms: 500 });
   strictEqual(body.error.code, "timeout");
@@ -85,14 +85,22 @@ Deno.test("kill -9 of all executors fails only the statements that they were run
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
   await ask(node, "main", "execute", { sql: TABLE });
-  for (let round = 1; round <= 3; round++) {
+  for (let round = 1; round <= 2; round++) {
     const running = ask(node, "main", "query", { sql: ENDLESS, timeout_ms: 60_000 });
     await ask(node, "main", "execute", { sql: "INSERT INTO t VALUES (1)" });
     await eventually("the query runs", async () => {
       const { body } = await node.request("GET", "/metrics");
       return /^walraft_waiting_reads 0$/m.test(body);
     });
-    for (const processId of executorsOf(node)) Deno.kill(processId, "SIGKILL");
+    let hasEnded = false;
+    void running.finally(() => hasEnded = true);
+    // The query is rerun twice before it fails.
+    await eventually("the query fails", async () => {
+      const { body } = await node.request("GET", "/v1/databases/main/activity");
+      if (!JSON.stringify(body).includes('"running"')) return hasEnded;
+      for (const processId of executorsOf(node)) signal(processId, "SIGKILL");
+      return false;
+    });
     strictEqual((await running).body.error.code, "engine_failed");
     // A query sent right after the kill may also be assigned to a dead executor.
     await eventually("queries succeed", async () => {

@@ -197,19 +197,19 @@ export class PoolFixture {
   }
 
   /**
-   * Returns a database that is not in the page store. This works because the pool never looks up databases in
-   * the page store.
+   * Returns a database. It need not be in the page store, because the pool never looks up databases there.
    */
   database(id: number): Database {
-    const known = this.#databases.get(id) ?? new Database(id, `database-${id}`, 512, true);
+    const known = this.store.get(id) ?? this.#databases.get(id) ??
+      new Database(id, `database-${id}`, 512, true);
     this.#databases.set(id, known);
     return known;
   }
 
-  write(databaseId: number, sql = "w"): void {
+  write(databaseId: number, sql = "w", runMsMax = 1_000): void {
     const statements = [{ sql, parameters: [] }];
     const requests: WriteJob[] = [
-      { kind: "execute", statements, format: "json", rowShape: "arrays", runMsMax: 1_000 },
+      { kind: "execute", statements, format: "json", rowShape: "arrays", runMsMax },
     ];
     const work = { kind: "write", batchNumber: 1, requests, ...this.#opening(databaseId) } as const;
     this.#watch(databaseId, this.pool.write(this.database(databaseId), work));

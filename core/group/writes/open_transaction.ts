@@ -355,7 +355,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       this.#running = undefined;
       return this.#writer.leave(this, [this.#pending]);
     }
-    this.lose(isLost ? engineLost("Transaction ended: the executor") : error as NodeError);
+    this.lose(isLost ? executorLost(error) : error as NodeError);
     this.#writer.leave(this);
   }
 
@@ -443,6 +443,12 @@ export function unconfirmed(cause: NodeError): NodeError {
   const message = "The transaction was rolled back, but the row counts and row IDs that it returned " +
     "could not be confirmed and may be wrong; run it again if you need them";
   return new NodeError(cause.mayHaveCommitted ? "timeout" : cause.code, message, {}, { cause });
+}
+
+function executorLost({ isCulprit }: ExecutorLost): NodeError {
+  if (isCulprit) return engineLost("Transaction ended: the executor");
+  const message = "Transaction ended: the executor was lost; nothing was logged; retry the transaction";
+  return new NodeError("transaction_conflict", message);
 }
 
 function sessionLost(): NodeError {

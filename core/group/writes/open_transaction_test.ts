@@ -192,8 +192,8 @@ Deno.test("OpenTransaction ends when its executor is lost, but is retried if it 
   const running = transaction.run(STATEMENT, OPTIONS);
   const begun = bench.begin();
   await bench.loseExecutor(false);
-  await rejects(running, { code: "engine_failed" });
-  await rejects(transaction.commit(1_000), { code: "engine_failed" });
+  await rejects(running, { code: "transaction_conflict", retry: "safe" });
+  await rejects(transaction.commit(1_000), { code: "transaction_conflict" });
   await transaction.rollback();
   deepStrictEqual(bench.stepKinds, ["begin", "run", "begin"]);
   await bench.loseExecutor(false);

@@ -1,13 +1,29 @@
 import { withoutBlank } from "./blank_text.ts";
+import { QUOTED, unquote } from "./sql_tokens.ts";
 
 const COMMENTS = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/g;
-/** A word, a number or a quoted string. */
-const VALUE = String.raw`[\w\x80-\uffff-]+|\d+(?:\.\d*)?(?:e[-+]?\d+)?|'[^']*'|"[^"]*"`;
+/** A word, a number, a string or a quoted name. */
+const VALUE = String.raw`(?:[-+]\s*)?(?:[\w\x80-\uffff]+|\d+(?:\.\d*)?(?:e[-+]?\d+)?)|${QUOTED}`;
+const named = (name: string): string => `(?:\\b${name}|["'\`[]${name}["'\`\\]])`;
 const FOREIGN_KEYS = new RegExp(
-  String.raw`^\s*PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*[=(]\s*(${VALUE})(?:\s*\))?[\s;]*$`,
+  String.raw`^\s*PRAGMA\s*(?:${named("main")}\s*\.\s*)?${named("foreign_keys")}` +
+    String.raw`\s*(?:==?|\()\s*(${VALUE})(?:\s*\))?[\s;]*$`,
   "i",
 );
-export const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
+
+/** With `guarded`, foreign keys are enforced, but a statement fails if a foreign key action changes rows. */
+export type ForeignKeyMode = "on" | "off" | "guarded";
+
+/** Returns the statement that changes the mode of an interactive transaction. Release 0.4 and earlier reject it. */
+export function modeStatement(mode: ForeignKeyMode): string {
+  return `PRAGMA walraft_foreign_keys = ${mode}`;
+}
+
+/** Reads a Boolean PRAGMA value as SQLite does: by the low byte of a leading 32-bit integer, or as a keyword. */
+export function isSwitchedOn(value: string): boolean {
+  const number = Number(/^(?:0x[\da-f]+|\d+)/i.exec(value)?.[0]);
+  return Number.isNaN(number) ? /^(?:on|yes|true)$/i.test(value) : number < 2 ** 31 && number % 256 !== 0;
+}
 
 /**
  * Parses a `PRAGMA foreign_keys = VALUE` statement and returns the setting. Returns undefined for any other
@@ -19,7 +35,5 @@ export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
   if (!/^PRAGMA/i.test(withoutBlank(sql))) return undefined;
   const [, value] = FOREIGN_KEYS.exec(sql.replace(COMMENTS, " ")) ?? [];
   if (value === undefined) return undefined;
-  const text = value.replace(/^['"]|['"]$/g, "");
-  // SQLite ignores whatever follows a leading integer, and treats an unknown word as off.
-  return SWITCHED_ON.test(/^\d+/.exec(text)?.[0] ?? text) ? "on" : "off";
+  return isSwitchedOn(unquote(value.replace(/^\+\s*/, ""))) ? "on" : "off";
 }

@@ -1,4 +1,5 @@
 import { strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { foreignKeysSwitch } from "./foreign_keys_switch.ts";
 
 Deno.test("foreignKeysSwitch() ignores comments and matches only a lone PRAGMA foreign_keys", () => {
@@ -22,4 +23,19 @@ Deno.test("foreignKeysSwitch() ignores comments and matches only a lone PRAGMA f
     "SELECT 'PRAGMA foreign_keys = OFF'": undefined,
   };
   for (const [sql, to] of Object.entries(texts)) strictEqual(foreignKeysSwitch(sql), to, sql);
+});
+
+Deno.test("foreignKeysSwitch() reads names and values as SQLite does", () => {
+  using sqlite = new DatabaseSync(":memory:");
+  const values = "01 00 0x1 0x0 0XA +1 +0 -1 2 256 4294967297 '' '01' '+1' [on] [off] `yes` full TRUE".split(
+    " ",
+  );
+  for (const start of ["foreign_keys =", '"foreign_keys"==', "[main].`foreign_keys` ="]) {
+    for (const value of values) {
+      const sql = `PRAGMA ${start} ${value}`;
+      sqlite.exec(sql);
+      const isOn = sqlite.prepare("PRAGMA foreign_keys").get()!.foreign_keys === 1;
+      strictEqual(foreignKeysSwitch(sql), isOn ? "on" : "off", sql);
+    }
+  }
 });

@@ -31,6 +31,8 @@ export interface ClientState {
    * it leaves any.
    */
   readonly checksForeignKeys?: boolean;
+  /** Selects the `ForeignKeyMode` `guarded`. */
+  readonly guardsForeignKeys?: boolean;
   /**
    * The values of `last_insert_rowid()` and `changes()`. They default to 0, because older nodes omit them
    * when forwarding a request.

@@ -2,6 +2,7 @@
  * The allowlist of PRAGMAs. A denylist would be unsafe, because any SQLite release may add a dangerous
  * PRAGMA. Such a PRAGMA could modify files or change the state of a connection that many clients share.
  */
+import { foreignKeysSwitch } from "../../base/foreign_keys_switch.ts";
 
 /** PRAGMAs that are read-only with or without an argument. */
 const REPORTING: ReadonlySet<string> = new Set([
@@ -104,7 +105,6 @@ const OFF = /^(?:0|off|no|false)$/i;
  */
 const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: string]>> = {
   journal_mode: [/^(wal)?$/i, "SELECT 'wal' AS journal_mode"],
-  foreign_keys: [/^([1-9]\d*|on|yes|true)$/i, "SELECT 1 AS foreign_keys WHERE 0"],
   // sqlite-wasm lacks this PRAGMA, so the query infers the encoding from the bytes of a string. This works
   // only after the schema is loaded.
   encoding: [
@@ -150,9 +150,11 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
 
 /** Returns the query that replaces a no-op PRAGMA, or undefined for any other SQL. */
 export function settledPragma(sql: string): string | undefined {
+  if (foreignKeysSwitch(sql) === "on") return "SELECT 1 AS foreign_keys WHERE 0";
   const [, name = "", value = ""] = SETTING.exec(sql) ?? [];
-  const [values, response] = SETTLED[name.toLowerCase()] ?? [];
-  return values?.test(value) ? response?.replace("$value", value) : undefined;
+  if (!Object.hasOwn(SETTLED, name.toLowerCase())) return undefined;
+  const [values, response] = SETTLED[name.toLowerCase()]!;
+  return values.test(value) ? response.replace("$value", value) : undefined;
 }
 
 /** Returns the reason for rejecting the PRAGMA, or undefined if it is allowed. */

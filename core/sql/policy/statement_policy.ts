@@ -89,6 +89,22 @@ const RESERVED_NAME = /^(sqlite_)?walraft(_|$)/i;
 /** The system tables that any client may read. Only built-in procedures write to them (`procedures/built_in/`). */
 const READABLE_NAME = /^sqlite_walraft_(modules|jobs|timers|cron|cache)$/i;
 
+/** A change of rows in a compiled statement. An UPDATE has one for each assigned column. */
+export interface RowAccess {
+  readonly event: "INSERT" | "UPDATE" | "DELETE";
+  readonly table: string;
+  readonly column: string;
+  /** The trigger that makes the change. It is empty for the statement itself and for foreign key actions. */
+  readonly trigger: string;
+}
+
+const ROW_EVENTS: ReadonlyMap<number, RowAccess["event"]> = new Map([
+  [Action.insert, "INSERT"],
+  [Action.update, "UPDATE"],
+  [Action.delete, "DELETE"],
+]);
+const NO_WRITES: readonly RowAccess[] = [];
+
 /** The accesses that the authorizer observed while one statement was compiled. */
 export interface StatementFacts {
   /** Whether the authorizer was called at all. VACUUM never calls it. */
@@ -98,6 +114,8 @@ export interface StatementFacts {
   readonly changesSchema: boolean;
   /** The tables whose rows or columns the statement changes. May contain duplicates. */
   readonly changedTables: readonly string[];
+  /** The row changes outside SQLite's own tables, in order of compilation. The statement's own come first. */
+  readonly writes: readonly RowAccess[];
   /**
    * Whether this is ALTER TABLE. A rename needs an extra check, because the authorizer does not receive the
    * new table name.
@@ -132,6 +150,7 @@ export class StatementPolicy {
   #adds = false;
   #changesSchema = false;
   #changedTables = NO_TABLES;
+  #writes: RowAccess[] | undefined;
   #altersTable = false;
   #hasInner = false;
   #isPragma = false;
@@ -158,6 +177,10 @@ export class StatementPolicy {
     this.#altersTable ||= action === Action.alterTable;
     if (TABLE_CHANGES.has(action)) {
       this.#changedTables = [...this.#changedTables, action === Action.alterTable ? second : first];
+    }
+    const event = ROW_EVENTS.get(action);
+    if (event !== undefined && !first.startsWith("sqlite_")) {
+      (this.#writes ??= []).push({ event, table: first, column: second, trigger: inner });
     }
     this.#hasInner ||= inner !== "";
     this.#isPragma ||= action === Action.pragma;
@@ -191,6 +214,7 @@ export class StatementPolicy {
     this.#adds = false;
     this.#changesSchema = false;
     this.#changedTables = NO_TABLES;
+    this.#writes = undefined;
     this.#altersTable = false;
     this.#hasInner = false;
     this.#isPragma = false;
@@ -205,6 +229,7 @@ export class StatementPolicy {
       adds: this.#adds,
       changesSchema: this.#changesSchema,
       changedTables: this.#changedTables,
+      writes: this.#writes?.slice() ?? NO_WRITES,
       altersTable: this.#altersTable,
       hasInner: this.#hasInner,
       isPragma: this.#isPragma,

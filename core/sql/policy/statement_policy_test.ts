@@ -247,7 +247,9 @@ Deno.test("readers and writers accept PRAGMAs that would have no effect", async 
       assert.deepEqual(queryJson(reader, sql, [], 1).rows, rows, sql);
     }
     assert.equal(codeOf(() => database.execute("PRAGMA journal_mode = DELETE")), "statement_refused");
-    assert.equal(codeOf(() => database.execute("PRAGMA foreign_keys = OFF")), "statement_refused");
+    for (const text of ["foreign_keys = OFF", "foreign_keys = ''", "trusted_schema('')", "constructor"]) {
+      assert.equal(codeOf(() => database.execute(`PRAGMA ${text}`)), "statement_refused", text);
+    }
   }
 });
 

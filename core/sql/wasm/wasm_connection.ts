@@ -21,6 +21,7 @@ import type { ModuleSource, SqlFunction, SqliteInstance, SqliteModule } from "./
 import { WasmStatement } from "./wasm_statement.ts";
 
 const PREPARE_PERSISTENT = 1;
+const PRAGMA_ACTION = 19;
 const VERDICTS: Readonly<Record<AuthorizerVerdict, number>> = { allow: 0, deny: 1, ignore: 2 };
 /** SQLITE_DELETE, SQLITE_INSERT and SQLITE_UPDATE. */
 const ROW_CHANGES: Readonly<Record<number, RowChange>> = { 9: "removed", 18: "added", 23: "changed" };
@@ -163,7 +164,9 @@ export class WasmConnection implements EngineConnection {
     const text = (pointer: number): string => pointer === 0 ? "" : this.#module.UTF8ToString(pointer);
     const callback = (_: number, action: number, a: number, b: number, c: number, d: number): number => {
       try {
-        return VERDICTS[authorizer(action, text(a), text(b), text(c), text(d))];
+        // An empty PRAGMA value turns a setting off, so it must not look like a missing value.
+        const second = action === PRAGMA_ACTION && b !== 0 ? text(b) || "''" : text(b);
+        return VERDICTS[authorizer(action, text(a), second, text(c), text(d))];
       } catch (error) {
         this.#authorizerFailure ??= error ?? new Error("Unknown failure in the authorizer");
         return VERDICTS.deny;

@@ -1,12 +1,14 @@
-import { foreignKeysSwitch } from "../../base/foreign_keys_switch.ts";
+import { type ForeignKeyMode, foreignKeysSwitch, modeStatement } from "../../base/foreign_keys_switch.ts";
 import { EngineOption } from "../engine.ts";
 import type { StatementFacts } from "../policy/statement_policy.ts";
+import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { ClientState } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
 
 /** A no-op statement. It replaces a client's `PRAGMA foreign_keys` after `obey` has applied the setting. */
 const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";
+const MODES = (["on", "off", "guarded"] as const).map((mode) => ({ mode, sql: modeStatement(mode) }));
 
 /**
  * Controls whether the writer's connection enforces foreign keys. While enforcement is off, a
@@ -15,6 +17,7 @@ const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";
 export class ForeignKeys {
   readonly #session: SqlSession;
   #areOn = true;
+  #isGuarded = false;
   /**
    * The check for the current batch. The check starts when foreign keys are turned off. This is undefined if
    * the client opted out of the check.
@@ -23,6 +26,61 @@ export class ForeignKeys {
 
   constructor(session: SqlSession) {
     this.#session = session;
+  }
+
+  /** Whether `checkActions` can fail a statement that has already changed rows. */
+  get isGuarded(): boolean {
+    return this.#isGuarded;
+  }
+
+  /** Sets the mode for a client's request or transaction. */
+  load(client: ClientState | undefined): void {
+    this.#setMode(
+      client?.foreignKeys === false ? "off" : client?.guardsForeignKeys === true ? "guarded" : "on",
+    );
+  }
+
+  /**
+   * Applies a `modeStatement` in an interactive transaction.
+   * @returns the SQL to run in place of `sql`
+   */
+  obeyMode(sql: string): string {
+    const found = MODES.find((each) => each.sql === sql);
+    if (found === undefined) return sql;
+    this.#setMode(found.mode);
+    return SETTLED_SWITCH;
+  }
+
+  #setMode(mode: ForeignKeyMode): void {
+    this.enforce(mode !== "off");
+    this.#isGuarded = mode === "guarded";
+    // The facts of a statement that was compiled with foreign keys off do not list its actions.
+    if (this.#isGuarded) this.#session.forgetStatements();
+  }
+
+  /**
+   * In the mode `guarded`, rejects a finished statement that has foreign key actions and changed more than its own rows.
+   * @param totalBefore the connection's total change count before the statement
+   */
+  checkActions({ writes }: StatementFacts, totalBefore: number | bigint): void {
+    if (!this.#isGuarded) return;
+    const { connection } = this.#session;
+    if (Number(connection.totalChanges()) - Number(totalBefore) <= Number(connection.changes())) return;
+    const [own, ...others] = writes.filter(({ trigger }) => trigger === "");
+    // An UPDATE or an upsert lists its own table repeatedly, so only the schema shows whether that is an action.
+    const action = others.find(({ table }) => table !== own!.table) ??
+      (others.length > 0 && this.#referencesItself(own!.table) ? own : undefined);
+    if (action === undefined) return;
+    throw rejected(
+      `a foreign key action would change rows of ${action.table}, because PRAGMA foreign_keys = OFF ran inside ` +
+        "this transaction or on another connection; run it before BEGIN on a connection without an HTTP proxy, " +
+        "or run PRAGMA foreign_keys = ON to allow the change",
+    );
+  }
+
+  #referencesItself(table: string): boolean {
+    const sql = 'SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE';
+    return this.#session.examine(sql, [table], () => true).length > 0;
   }
 
   enforce(on: boolean): void {

@@ -149,7 +149,7 @@ export class WriteRunner {
   #loadClientState(client: ClientState | undefined): void {
     const { connection } = this.#session;
     this.procedures.beginTransaction();
-    this.foreignKeys.enforce(client?.foreignKeys ?? true);
+    this.foreignKeys.load(client);
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
     connection.setChanges(client?.changes ?? 0);
   }
@@ -179,7 +179,10 @@ export class WriteRunner {
       if (change !== undefined) return this.#changeSchema(change, target);
       if (job.isDescribed) return describeStatement(this.#session, sql, target);
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(job.statement, target));
-      return this.#session.use(sql, (compiled) => this.#inside(compiled, parameters, target));
+      return this.#session.use(
+        this.foreignKeys.obeyMode(sql),
+        (compiled) => this.#inside(compiled, parameters, target),
+      );
     };
     try {
       return this.#session.withDeadline(this.#clock.nowMs() + job.runMsMax, () => policy.inTransaction(run));
@@ -204,7 +207,8 @@ export class WriteRunner {
       throw rejected("VACUUM cannot run inside a transaction; send it as a separate request");
     }
     const run = () => this.#statement(compiled, parameters, target);
-    const mayFailLate = !compiled.isReadOnly && (compiled.returnsRows || compiled.facts.altersTable);
+    const mayFailLate = !compiled.isReadOnly &&
+      (compiled.returnsRows || compiled.facts.altersTable || this.foreignKeys.isGuarded);
     // A column change runs several statements, so SQLite cannot undo it after an error.
     if (compiled.columnChange !== undefined) return this.#inSavepoint(undefined, run);
     return mayFailLate ? this.#inSavepoint(compiled, run) : run();
@@ -334,7 +338,7 @@ export class WriteRunner {
       this.#note(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
-      if (compiled.needsTransaction) return this.#inTransaction(run);
+      if (compiled.needsTransaction || this.foreignKeys.isGuarded) return this.#inTransaction(run);
       return this.#checked(() => {
         const fields = run();
         if (compiled.facts.isPragma) this.#endPragma();
@@ -420,6 +424,7 @@ export class WriteRunner {
       // PRAGMA incremental_vacuum returns a row with no columns for each page that it frees.
       while (hasRow) hasRow = engine.step();
     }
+    this.foreignKeys.checkActions(compiled.facts, totalBefore);
     // Check for reserved names here, because SQLite does not pass a renamed table's new name to the
     // authorizer.
     const taken = reserved === undefined ? undefined : newReservedName(this.#session, reserved);

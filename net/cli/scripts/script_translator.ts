@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { foreignKeysSwitch, SWITCHED_ON } from "../../../core/base/foreign_keys_switch.ts";
+import { foreignKeysSwitch, isSwitchedOn } from "../../../core/base/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { COMMENT } from "../../../core/base/sql_tokens.ts";
 import type { SqlStatement } from "../../client/mod.ts";
@@ -137,12 +137,16 @@ export class ScriptTranslator implements Disposable {
   }
 
   *#pragma(text: string): Generator<SqlStatement> {
+    const foreignKeys = foreignKeysSwitch(text);
+    if (foreignKeys !== undefined) {
+      this.foreignKeys = foreignKeys;
+      return;
+    }
     const { setting, value } = settingOf(text);
     if (value === undefined && setting !== "wal_checkpoint") return yield { sql: text };
     if (FILE_SETTINGS.has(setting)) return;
-    if (setting === "foreign_keys") this.foreignKeys = foreignKeysSwitch(text);
-    else if (setting === "writable_schema") {
-      const isOn = SWITCHED_ON.test(value ?? "");
+    if (setting === "writable_schema") {
+      const isOn = isSwitchedOn(value ?? "");
       // A dump turns writable_schema off only after creating all other objects, so the deferred statements
       // can run now.
       if (!isOn) yield* this.finish();

@@ -1,5 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import { type ForeignKeyMode, foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
@@ -21,6 +21,7 @@ import type {
 } from "../../../core/sql/values.ts";
 import { ConflictHistory } from "./conflict_history.ts";
 import type { ClientRetries } from "./expected_retries.ts";
+import { ForeignKeySetting } from "./foreign_key_setting.ts";
 import type { PendingResponses } from "./pending_responses.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
@@ -58,6 +59,8 @@ interface SessionOptions {
   readonly activityId?: string;
   /** Set if the client may retry a transaction in a different session. */
   readonly retries?: ClientRetries;
+  /** The initial mode, if the session continues an earlier one. */
+  readonly foreignKeys?: ForeignKeyMode | undefined;
 }
 
 /** A statement's parameters and result columns, as reported by SQLite. */
@@ -77,14 +80,14 @@ const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
  * writer's connection can load that state.
  */
 const STATE_FUNCTIONS: ReadonlySet<string> = new Set(["last_insert_rowid", "changes"]);
-const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\b/i;
+const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\W+(?:main\W+)?foreign_keys\b/i;
 /**
  * Nondeterministic functions. A query that calls them needs the writer, because a deferred transaction could
  * not revalidate the query's result.
  */
 const RANDOM_FUNCTIONS: ReadonlySet<string> = new Set(["random", "randomblob"]);
-/** The state of a new connection. Reader connections always have this state. */
-const FRESH: ClientState = { foreignKeys: true, lastInsertRowid: 0, changes: 0 };
+/** The counters of a new connection. Reader connections always have these values. */
+const FRESH: Pick<ClientState, "lastInsertRowid" | "changes"> = { lastInsertRowid: 0, changes: 0 };
 
 /**
  * One client's connection to one database. The session holds the per-connection state that SQLite would
@@ -98,6 +101,7 @@ export class Session {
   format: ResultFormat;
   /** The isolation of the next transaction. Do not change it while a transaction is open. */
   isolation: Isolation = "serializable";
+  readonly foreignKeys: ForeignKeySetting;
   readonly #options: SessionOptions;
   /** Whether the open transaction is known to hold the write lock. */
   #hasWriter = false;
@@ -108,7 +112,7 @@ export class Session {
    */
   #optimistic: { firstStatement?: Statement } | undefined;
   #state: TransactionState = NONE;
-  #client = FRESH;
+  #counters = FRESH;
   #hasLostCounters = false;
   #isClosed = false;
   /**
@@ -125,6 +129,18 @@ export class Session {
     this.#database = database;
     this.#options = options;
     this.format = options.format;
+    this.foreignKeys = new ForeignKeySetting(options.foreignKeys);
+  }
+
+  get #client(): ClientState {
+    const { mode } = this.foreignKeys;
+    const client = { foreignKeys: mode !== "off", ...this.#counters };
+    return mode === "guarded" ? { ...client, guardsForeignKeys: true } : client;
+  }
+
+  /** Whether a transaction is open and has taken the write lock. */
+  get holdsLock(): boolean {
+    return this.#state.kind === "open" && this.#hasWriter;
   }
 
   /** False from BEGIN until the transaction ends for any reason. */
@@ -139,12 +155,12 @@ export class Session {
 
   /** Whether the session still has the state of a new connection. */
   get isUnused(): boolean {
-    return this.#state.kind === "none" && this.#client === FRESH && !this.#hasLostCounters;
+    return this.hasOnlyCounters && this.#counters === FRESH && !this.#hasLostCounters;
   }
 
   /** Whether the session's only state is the values of `last_insert_rowid()` and `changes()`. */
   get hasOnlyCounters(): boolean {
-    return this.#state.kind === "none" && this.#client.foreignKeys === FRESH.foreignKeys;
+    return this.#state.kind === "none" && this.foreignKeys.isInitial;
   }
 
   /**
@@ -289,21 +305,20 @@ export class Session {
   }
 
   /**
-   * Applies a per-connection PRAGMA. As in SQLite, it has no effect inside a transaction.
-   *
+   * Applies a per-connection PRAGMA.
    * @returns whether the statement was such a PRAGMA
    */
   #set(text: string): boolean {
     const setting = foreignKeysSwitch(text);
     if (setting === undefined) return false;
-    if (this.#state.kind === "none") this.#client = { ...this.#client, foreignKeys: setting === "on" };
+    this.foreignKeys.runPragma(setting, this.hasTransaction);
     return true;
   }
 
   /** Whether the statement reads connection state that this session has changed. */
   #asksForState(text: string): boolean {
-    const { foreignKeys, changes, lastInsertRowid } = this.#client;
-    if (ASKS_FOR_FOREIGN_KEYS.test(text)) return foreignKeys !== FRESH.foreignKeys;
+    const { changes, lastInsertRowid } = this.#counters;
+    if (this.foreignKeys.mode === "off" && ASKS_FOR_FOREIGN_KEYS.test(text)) return true;
     const hasWritten = changes !== FRESH.changes || lastInsertRowid !== FRESH.lastInsertRowid;
     return hasWritten && callsOneOf(STATE_FUNCTIONS, text);
   }
@@ -318,7 +333,7 @@ export class Session {
     const fields = await response;
     if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
       const { changes, lastInsertRowid } = fields.outcome;
-      this.#client = { ...this.#client, changes, lastInsertRowid };
+      this.#counters = { lastInsertRowid, changes };
       if (lastInsertRowid !== FRESH.lastInsertRowid) this.#hasLostCounters = false;
     }
     return fields;
@@ -394,6 +409,7 @@ export class Session {
     if (this.#optimistic?.firstStatement !== undefined) this.#conflicts.record("only_read");
     this.#optimistic = access === "deferred" && this.isolation === "serializable" ? {} : undefined;
     const client = this.#client;
+    this.foreignKeys.beginTransaction();
     const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
     this.#observeIndex(0);
     this.#hasWriter = access === "write";
@@ -416,7 +432,12 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsOneOf(RANDOM_FUNCTIONS, text))));
-    return this.#inTransaction(text, parameters, { ...RESPONSE, format: this.format, needsWriter, signal });
+    const options = { ...RESPONSE, format: this.format, needsWriter, signal };
+    if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
+      return this.#inTransaction(text, parameters, options);
+    }
+    return this.foreignKeys.apply((sql) => this.#inTransaction(sql, [], { ...options, ...AS_ROWS }))
+      .then(() => this.#inTransaction(text, parameters, options));
   }
 
   async #inTransaction(

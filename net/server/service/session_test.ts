@@ -74,12 +74,32 @@ Deno.test("Session: PRAGMA foreign_keys applies per client, including in transac
       1,
     ]]]);
     deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [3]]);
-    // The PRAGMA has no effect inside a transaction, as in SQLite.
+    // ON has no effect inside a transaction, as in SQLite.
     await one.run("BEGIN; PRAGMA foreign_keys = on; INSERT INTO b VALUES (9); COMMIT");
     await other.run("DELETE FROM a WHERE id = 3");
     deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [9]]);
     await one.run("PRAGMA foreign_keys = 1");
     await rejects(one.run("INSERT INTO b VALUES (10)"), sqliteCode(787));
+  }));
+
+Deno.test("Session: after PRAGMA foreign_keys = OFF in a transaction, only statements that cascade fail", () =>
+  withClients(async (one) => {
+    await one.run(`CREATE TABLE a (id INTEGER PRIMARY KEY, up REFERENCES a ON DELETE SET NULL);
+      CREATE TABLE b (a REFERENCES a ON DELETE CASCADE ON UPDATE CASCADE);
+      CREATE TABLE tree (id INTEGER PRIMARY KEY, up REFERENCES tree ON DELETE CASCADE);
+      INSERT INTO a (id) VALUES (1), (2), (3); INSERT INTO b VALUES (1); INSERT INTO tree VALUES (1, NULL), (2, 1);
+      BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM a WHERE id = 2`);
+    const cascading = [
+      "DROP TABLE a",
+      "DELETE FROM a",
+      "UPDATE a SET id = id + 5",
+      "REPLACE INTO a (id) VALUES (1)",
+    ];
+    for (const sql of cascading) await rejects(one.run(sql), /would change rows of b/, sql);
+    await rejects(one.run("DELETE FROM tree WHERE id = 1"), /would change rows of tree/);
+    deepStrictEqual(await one.run("DROP TABLE tree; COMMIT; SELECT id, a FROM a, b"), [[1, 1], [3, 1]]);
+    deepStrictEqual(await one.run("DELETE FROM a WHERE id = 1; SELECT a FROM b"), []);
+    await one.run("INSERT INTO a (id) VALUES (4); BEGIN; PRAGMA foreign_keys = OFF; DROP TABLE a; COMMIT");
   }));
 
 Deno.test("Session: PRAGMA foreign_keys may contain comments, but no trailing tokens", async () => {

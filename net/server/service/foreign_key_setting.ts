@@ -1,0 +1,82 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import { type ForeignKeyMode, modeStatement } from "../../../core/base/foreign_keys_switch.ts";
+import { toRows } from "../../../core/base/settings.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+
+const FOREIGN_KEYS = "SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name) WHERE s.type = 'table'";
+const WITH_ACTIONS = `${FOREIGN_KEYS} AND NOT (
+  on_delete IN ('NO ACTION', 'RESTRICT') AND on_update IN ('NO ACTION', 'RESTRICT'))`;
+
+/** A session's foreign key mode. A change inside a transaction reaches the writer before the next write. */
+export class ForeignKeySetting {
+  readonly #initial: ForeignKeyMode;
+  /** The mode in which statements and transactions start. */
+  #mode: ForeignKeyMode;
+  /** The mode for the next statement of the open transaction. */
+  #wanted: ForeignKeyMode = "on";
+  /** The writer's mode in the open transaction. */
+  #applied: ForeignKeyMode = "on";
+  #lastPragma: "on" | "off" | undefined;
+
+  constructor(initial: ForeignKeyMode = "on") {
+    this.#mode = this.#initial = initial;
+  }
+
+  get mode(): ForeignKeyMode {
+    return this.#mode;
+  }
+
+  get isInitial(): boolean {
+    return this.#mode === this.#initial;
+  }
+
+  /** Whether `apply` must be called before the open transaction writes. */
+  get isPending(): boolean {
+    return this.#wanted !== this.#applied;
+  }
+
+  /** Sets the mode from the next statement on, even inside a transaction. */
+  set(mode: ForeignKeyMode): void {
+    this.#mode = this.#wanted = mode;
+  }
+
+  /**
+   * Runs `PRAGMA foreign_keys`. SQLite ignores it inside a transaction, and migration tools rely on that for ON.
+   * Ignoring OFF would let cascades delete rows, so OFF guards the rest of the transaction.
+   */
+  runPragma(setting: "on" | "off", isInTransaction: boolean): void {
+    if (!isInTransaction) this.#mode = this.#lastPragma = setting;
+    else if (this.#mode === "on") this.#wanted = setting === "on" ? "on" : "guarded";
+    // A guarded session may have lost its client's setting, and the client now repeats it.
+    else if (setting === "off") this.#wanted = "off";
+  }
+
+  /** Returns the value of the last PRAGMA outside a transaction, if one ran since the previous call. */
+  takePragma(): "on" | "off" | undefined {
+    const setting = this.#lastPragma;
+    this.#lastPragma = undefined;
+    return setting;
+  }
+
+  beginTransaction(): void {
+    this.#wanted = this.#applied = this.#mode;
+  }
+
+  /** @param run runs a statement on the writer in the open transaction, with the format `AS_ROWS` */
+  async apply(run: (sql: string) => Promise<EncodedFields>): Promise<void> {
+    try {
+      await run(modeStatement(this.#wanted));
+      this.#applied = this.#wanted;
+    } catch (error) {
+      if (!(error instanceof NodeError) || error.code !== "statement_refused") throw error;
+      // An older leader cannot change the mode. Continue if the old mode cannot store different rows.
+      const { bytes } = await run(`${this.#wanted === "on" ? FOREIGN_KEYS : WITH_ACTIONS} LIMIT 1`);
+      if (toRows(bytes).length === 0) return;
+      throw new NodeError(
+        "statement_refused",
+        "Cannot change foreign key enforcement inside a transaction: the leader runs an older version of walraft; " +
+          "change it before the transaction begins, or finish the upgrade",
+      );
+    }
+  }
+}

@@ -121,6 +121,7 @@ export class HranaHttp implements HttpExtension {
       const response = await this.#service.handle(
         { database, principal, ...toMessage(endpoint, body) },
         request.signal,
+        request,
       );
       if (decode !== undefined) return await protobufResponse(endpoint, joinJson(response));
       return {

@@ -4,6 +4,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock, Random } from "../../../core/base/ports.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
 import type { Sql } from "../../../core/service/sql.ts";
+import type { HttpRequest } from "../../server/http/http_message.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import { ExpectedRetries } from "../../server/service/expected_retries.ts";
@@ -12,6 +13,7 @@ import { Session } from "../../server/service/session.ts";
 import { batonOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
+import { isNativeClient, type NativeClient, NativeClients } from "./native_clients.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
@@ -23,6 +25,8 @@ export type HranaMessage =
     readonly database: string;
     /** Version 0.1 nodes omit this field, because all of their clients are administrators. */
     readonly principal?: Principal;
+    /** Set for libSQL's native client. Release 0.4 and earlier ignore this field. */
+    readonly native?: NativeClient;
   }
   & (
     | { readonly kind: "pipeline"; readonly request: PipelineRequest }
@@ -55,6 +59,7 @@ export class HranaService {
   readonly #access: Access;
   readonly #createDatabases: boolean;
   readonly #streams: StreamTable;
+  readonly #natives: NativeClients;
   readonly #retries = new ExpectedRetries();
   readonly memory: ClientMemory;
 
@@ -72,6 +77,7 @@ export class HranaService {
     this.#access = access;
     this.#createDatabases = createDatabases;
     this.#streams = new StreamTable(node.nodeId, clock, random);
+    this.#natives = new NativeClients(clock);
     node.handleForwarded(HRANA, async (body) => {
       const message = JSON.parse(new TextDecoder().decode(body)) as HranaMessage;
       const isNew = !("baton" in message.request) || message.request.baton === undefined;
@@ -82,8 +88,16 @@ export class HranaService {
     });
   }
 
-  /** @throws NodeError if the protocol requires a status other than 200 */
-  async handle(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+  /**
+   * @param http the HTTP request that carried the message
+   * @throws NodeError if the protocol requires a status other than 200
+   */
+  async handle(message: HranaMessage, signal: CancelSignal, http?: HttpRequest): Promise<Json> {
+    if (http !== undefined && isNativeClient(http)) {
+      const baton = "baton" in message.request ? message.request.baton : undefined;
+      const respond = (native: NativeClient) => this.handle({ ...message, native }, signal);
+      return await this.#natives.serve(http, keyOf(message), baton, respond);
+    }
     try {
       return await this.#route(message, signal);
     } catch (error) {
@@ -266,7 +280,9 @@ export class HranaService {
         const { committedIndex } = stream;
         // walraft's client uses this log index to get read-your-writes consistency on any node.
         const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
-        return [`"baton":${JSON.stringify(next)},"base_url":null${index}`];
+        const [{ native }, setting] = [message, stream.takeForeignKeys()];
+        const reported = native && setting ? this.#natives.report(keyOf(message), native, setting) : "";
+        return [`"baton":${JSON.stringify(next)},"base_url":null${reported}${index}`];
       });
     } catch (error) {
       await stream.close();
@@ -274,13 +290,24 @@ export class HranaService {
     }
   }
 
-  #open({ database, principal = ADMIN }: Pick<HranaMessage, "database" | "principal">): Stream {
+  #open(
+    { database, principal = ADMIN, native }: Pick<HranaMessage, "database" | "principal" | "native">,
+  ): Stream {
     // The stream modifies its principal, so it needs its own copy.
     const client = { ...principal };
     const node = this.#access.nodeFor(client);
     const { responses, calls } = this.memory;
-    const retries = this.#retries.of(() => `${database} ${ownerOf({ principal })}`);
-    const options = { format: HRANA, responses, calls, retries, mayBeMissing: this.#createDatabases };
+    const retries = this.#retries.of(() => keyOf({ database, principal }));
+    const foreignKeys = native &&
+      (native.foreignKeys ?? this.#natives.modeOf(keyOf({ database, principal })));
+    const options = {
+      format: HRANA,
+      responses,
+      calls,
+      retries,
+      foreignKeys,
+      mayBeMissing: this.#createDatabases,
+    };
     const { compatibility } = this.#access;
     return new Stream(new Session(node, database, options), client, this.memory, async () => {
       await compatibility.refresh();
@@ -295,6 +322,10 @@ export class HranaService {
  */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);
+}
+
+function keyOf(message: Pick<HranaMessage, "database" | "principal">): string {
+  return `${message.database} ${ownerOf(message)}`;
 }
 
 /**

@@ -78,6 +78,11 @@ export class Stream {
     return this.#session.hasOnlyCounters && this.#storedSql.isEmpty;
   }
 
+  /** See `ForeignKeySetting.takePragma`. */
+  takeForeignKeys(): "on" | "off" | undefined {
+    return this.#session.foreignKeys.takePragma();
+  }
+
   /** See `Session.loseCounters`. */
   loseCounters(): void {
     this.#session.loseCounters();

@@ -15,6 +15,7 @@ import {
   type HttpRequest,
   type HttpResponse,
   isStream,
+  type RequestConnection,
 } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
@@ -174,7 +175,7 @@ export class HttpConnection implements ServedConnection {
 
   #openRequest(head: RequestHead): ConnectionRequest {
     const { io } = this;
-    const request = new ConnectionRequest(head, this.#arrivedMs, this.#admit);
+    const request = new ConnectionRequest(head, this.#arrivedMs, this.#admit, io.identity);
     io.onEnded = () => request.abort();
     if (head.framing !== "chunked" && head.framing <= io.end - io.start) {
       const end = io.start + head.framing;
@@ -264,11 +265,13 @@ class ConnectionRequest extends Abort implements HttpRequest {
   readonly headers: ReadonlyMap<string, string>;
   readonly arrivedMs: Milliseconds;
   readonly admit: () => void;
+  readonly connection: RequestConnection;
   body: Uint8Array | BodyReader = NO_BODY;
   isBodyRead = false;
 
-  constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void) {
+  constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void, connection: RequestConnection) {
     super();
+    this.connection = connection;
     this.arrivedMs = arrivedMs;
     this.version = head.version;
     this.admit = admit;

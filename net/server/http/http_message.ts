@@ -17,6 +17,12 @@ export interface BodyReader {
   read(): Promise<Uint8Array | null>;
 }
 
+/** The connection on which a request arrived. All requests of a connection share this object. */
+export interface RequestConnection {
+  /** Whether the server closed the connection before the client did, for example because it was idle. */
+  readonly wasDropped: boolean;
+}
+
 export interface HttpRequest {
   readonly version: HttpVersion;
   /** The method exactly as sent, since methods are case-sensitive. */
@@ -32,6 +38,7 @@ export interface HttpRequest {
    * response.
    */
   readonly body: Uint8Array | BodyReader;
+  readonly connection?: RequestConnection;
   /** When the head was fully received, by the server's clock. */
   readonly arrivedMs?: Milliseconds;
   /**

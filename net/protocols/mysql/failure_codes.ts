@@ -95,9 +95,17 @@ export function failureOf(error: unknown): MysqlFailure {
   return MysqlFailure.decode(message) ?? new MysqlFailure(number, state, message);
 }
 
-function codeOf({ code, message, details: { sqlite_code: sqliteCode } }: ErrorRecord): Code {
+/** Whether a foreign key's RESTRICT action failed. SQLite reports that with the result code of a trigger. */
+export function isRestricted({ message, details }: ErrorRecord): boolean {
+  return details.sqlite_code === 1811 &&
+    message.replace(SQL_MESSAGE_PREFIX, "") === "FOREIGN KEY constraint failed";
+}
+
+function codeOf(record: ErrorRecord): Code {
+  const { code, message, details: { sqlite_code: sqliteCode } } = record;
   const known = sqliteCode === undefined ? undefined : SQLITE_CODES.get(sqliteCode);
   if (known !== undefined) return known;
+  if (isRestricted(record)) return [1451, "23000"];
   if (code === "sql_error") {
     const found = SQLITE_WORDS.find(([words]) => words.test(message));
     if (found !== undefined) return found[1];

@@ -8,12 +8,17 @@ import { selectNewRows } from "./new_rows.ts";
 import type { WritePlace } from "./row_writes.ts";
 import { type Reference, referencesOf } from "./table_columns.ts";
 
-export async function brokenReference(write: RowWrite, place: WritePlace): Promise<MysqlFailure> {
+/** @param isRestricted whether a RESTRICT action failed, which only a change to a parent row can cause */
+export async function brokenReference(
+  write: RowWrite,
+  place: WritePlace,
+  isRestricted: boolean,
+): Promise<MysqlFailure> {
   const { verb, table: facts, newRows } = write;
   const { node, database } = place;
   const table = facts.columns[0]?.table ?? "";
   const references = await referencesOf(node, database, table).catch(() => []);
-  const own = verb === "DELETE"
+  const own = verb === "DELETE" || isRestricted
     ? []
     : facts.references.filter(({ columns }) =>
       verb === "INSERT" || columns.some((column) => newRows?.values.has(column))
@@ -21,10 +26,9 @@ export async function brokenReference(write: RowWrite, place: WritePlace): Promi
   const others = references.filter(({ parent }) => parent.toLowerCase() === table.toLowerCase());
   const isCertain = own.length === 1 && (others.length === 0 || write.isUpsert === true);
   const orphaned = isCertain ? own[0] : await firstWithoutParent(write, own, place);
-  if (
-    orphaned === undefined &&
-    (others.length > 0 ? write.isUpsert !== true : verb !== "INSERT" && own.length === 0)
-  ) {
+  const isParent = isRestricted || own.length === 0 && (verb !== "INSERT" || others.length > 0) ||
+    others.length > 0 && write.isUpsert !== true;
+  if (orphaned === undefined && isParent) {
     // If there are several candidate foreign keys, the schema alone does not show which one failed. Omit the
     // name rather than risk reporting the wrong key.
     const [only] = others.length === 1 ? others : [];

@@ -4,6 +4,7 @@
  */
 import { ERROR_CODES, toErrorRecord } from "../../../../core/base/errors.ts";
 import { MysqlFailure, nullRejected } from "../failure.ts";
+import { isRestricted } from "../failure_codes.ts";
 import { PREFIX_SUFFIX } from "../sql/definition/prefix_keys.ts";
 import { prefixText, repeatsKey, type RowValues, rowWithKey } from "../sql/forms/key_lookups.ts";
 import type { RowWrite } from "../sql/row_write.ts";
@@ -29,9 +30,12 @@ export async function brokenRule(
   place: WritePlace,
 ): Promise<unknown> {
   if (error instanceof MysqlFailure) return error;
-  const { code, message, details } = toErrorRecord(error);
+  const record = toErrorRecord(error);
+  const { code, message, details } = record;
   if (ERROR_CODES[code].mayHaveCommitted) return error;
-  if (details.sqlite_code === FOREIGN_KEY_CODE) return write ? await brokenReference(write, place) : error;
+  if (details.sqlite_code === FOREIGN_KEY_CODE || isRestricted(record)) {
+    return write ? await brokenReference(write, place, isRestricted(record)) : error;
+  }
   const [, rule, index, named, list = ""] = BROKEN.exec(message) ?? [];
   if (rule === undefined) return error;
   const own = write?.table.columns[0]?.table;

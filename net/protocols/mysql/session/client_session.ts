@@ -330,7 +330,9 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Done> {
     const asked = { ...statement, ...only(text) };
-    const query = await this.#shown(asked, parameters) ?? { ...asked, parameters };
+    const shown = await this.#shown(asked, parameters);
+    if (shown === undefined && statement.command === "SET") await this.transactions.enter(asked, signal);
+    const query = shown ?? { ...asked, parameters };
     const rows = await this.#rowsOf(query, query.parameters, signal);
     return { changes: this.#own.keep(rows, into!), insertId: 0 };
   }
@@ -430,10 +432,7 @@ export class ClientSession implements ServerFacts {
     return { changes, insertId, warnings: statement.warnings };
   }
 
-  /**
-   * Runs a statement in the database that the statement specifies. If that database is not the current one,
-   * the statement runs outside the client's transaction.
-   */
+  /** Runs a statement in the database that the statement specifies. */
   async #runIn(
     statement: ClientStatement,
     bind: WritePlace["bind"],
@@ -442,11 +441,6 @@ export class ClientSession implements ServerFacts {
     session = this.transactions.sessionFor(statement.database),
   ): Promise<Result> {
     const { kind, database } = statement;
-    if (
-      session !== this.transactions.session && kind !== "read" && this.transactions.session.hasTransaction
-    ) {
-      throw unsupported(`Changing ${database} in a transaction on ${this.database}`);
-    }
     session.format = format;
     if (kind === "write" || kind === "call") {
       const changed = database ?? this.database;

@@ -1,4 +1,5 @@
 import { NodeError } from "../../../../core/base/errors.ts";
+import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
@@ -9,7 +10,7 @@ import { may, mayCallSome, type Principal } from "../../../common/principal.ts";
 import type { ClientMemory } from "../../../server/service/client_memory.ts";
 import type { CompatibilitySettings } from "../../../server/service/compatibility.ts";
 import { type LockWait, Session, type SessionNode } from "../../../server/service/session.ts";
-import { readsTables } from "../../../server/service/unchecked_transaction.ts";
+import { type Isolation, readsTables } from "../../../server/service/unchecked_transaction.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { Status } from "../packets/protocol.ts";
 import {
@@ -17,8 +18,6 @@ import {
   BEGIN_READ_ONLY,
   type ClientStatement,
   COMMIT,
-  FOREIGN_KEYS,
-  NO_FOREIGN_KEYS,
   only,
   ROLLBACK,
 } from "../sql/client_statement.ts";
@@ -27,6 +26,7 @@ import { isSystemSchema } from "../sql/server_tables.ts";
 import { type Setting, Variables } from "../sql/settings.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
+import { OtherReads } from "./other_reads.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
 import { withinWait, type WriterWait } from "./writer_wait.ts";
@@ -61,6 +61,8 @@ export class ClientTransactions {
   #unlocked: Session;
   readonly #settings: TransactionSettings;
   readonly #tables = new TableLocks();
+  readonly #otherReads = new OtherReads();
+  #beganMs = 0;
   #hasWritten = false;
   /** Undefined if the transaction creates its savepoints immediately. */
   #savepoints: DeferredSavepoints | undefined;
@@ -100,13 +102,14 @@ export class ClientTransactions {
   }
 
   /**
-   * Returns a session for `database`. If it is not the current database, the session does not take part in
+   * Returns a session for `database`. If it is not the current database, the session can only read in
    * the client's transaction.
    */
   sessionFor(database: string | undefined): Session {
     if (database === undefined || database === this.#database) return this.session;
     const locked = this.#tables.get(database);
-    return locked === undefined ? this.#open(database) : this.#withSettings(locked.session);
+    if (locked !== undefined) return this.#withSettings(locked.session);
+    return this.#otherReads.get(database) ?? this.#open(database);
   }
 
   /**
@@ -120,8 +123,8 @@ export class ClientTransactions {
   }
 
   /**
-   * Switches databases. If the open transaction has not written anything, it restarts in the new database. If
-   * it has, the switch is rejected, because the writes would be lost.
+   * Switches databases. An open transaction continues in the new database, and keeps its snapshot of the old one.
+   * The switch is rejected if the transaction has written or holds the write lock.
    */
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
@@ -130,17 +133,39 @@ export class ClientTransactions {
     if (hasTransaction && this.#hasWritten) {
       throw unsupported(`Switching from ${this.#database} with uncommitted changes (COMMIT first)`);
     }
-    const { onlyReads, isolation } = this.session;
-    await this.end(ROLLBACK);
+    const previous = this.session;
+    const { onlyReads, isolation } = previous;
+    if (previous !== this.#unlocked || previous.isAutocommit) {
+      // Either LOCK TABLES protects the reads, or the client has already received an error for them.
+      if (hasTransaction) await previous.run(ROLLBACK, []);
+    } else if (previous.holdsLock) {
+      throw unsupported(`Switching from ${this.#database} while holding its write lock (COMMIT first)`);
+    }
+    await this.#otherReads.closeIfOld(name, this.#deps.clock.nowMs() - this.#beganMs);
+    const [left, resumed] = [this.#database, this.#otherReads.take(name)];
     this.#database = name;
-    this.#unlocked = this.#open();
+    this.#unlocked = resumed ?? this.#open();
     this.#withSettings(this.session);
-    if (hasTransaction) await this.#begin(onlyReads, isolation);
+    if (previous.hasTransaction) await this.#otherReads.keep(left, previous);
+    if (hasTransaction && resumed === undefined) {
+      await this.#beginIn(name, this.session, onlyReads, isolation);
+    }
+  }
+
+  /** Extends the open transaction to another database that a statement names. */
+  async #include({ kind, database = this.#database }: ClientStatement): Promise<void> {
+    if (database === this.#database || !this.session.hasTransaction) return;
+    if (kind !== "read") throw unsupported(`Changing ${database} in a transaction on ${this.#database}`);
+    await this.#otherReads.closeIfOld(database, this.#deps.clock.nowMs() - this.#beganMs);
+    if (this.#otherReads.get(database) !== undefined || this.#tables.get(database) !== undefined) return;
+    const session = this.#open(database);
+    await this.#beginIn(database, session, this.session.onlyReads, this.session.isolation);
+    await this.#otherReads.keep(database, session);
   }
 
   /** Rolls back the open transaction and releases all table locks. */
   async close(): Promise<void> {
-    await Promise.all([this.#tables.release(), this.#unlocked.close()]);
+    await Promise.all([this.#tables.release(), this.#unlocked.close(), this.#otherReads.close()]);
   }
 
   /** Runs COMMIT or ROLLBACK. With AND CHAIN, a new transaction begins with the same settings. */
@@ -159,11 +184,20 @@ export class ClientTransactions {
    * begins a transaction.
    * @returns false if the statement needs no further execution
    */
-  async enter({ kind, text }: ClientStatement, signal: CancelSignal): Promise<boolean> {
+  async enter(statement: ClientStatement, signal: CancelSignal): Promise<boolean> {
+    const { kind, keyword, text } = statement;
+    const checks = keyword === "PRAGMA" ? foreignKeysSwitch(text) : undefined;
+    if (checks !== undefined && !this.session.hasTransaction) {
+      await this.set({ name: "foreign_key_checks", value: checks });
+      return false;
+    }
     if (!this.session.hasTransaction && (kind !== "read" || readsTables(text))) {
       if (this.#isAutocommit || kind === "begin_immediate") this.#settings.consume();
       else await this.#begin();
+      if (kind === "begin_immediate") this.#beganMs = this.#deps.clock.nowMs();
     }
+    if (statement.database !== undefined) await this.#include(statement);
+    if (kind === "write" || kind === "call") this.#otherReads.requireSnapshot(this.#database);
     const savepoints = this.#savepoints;
     if (savepoints === undefined || kind === "read" || this.session.isAutocommit) return true;
     if (kind === "savepoint" && savepoints.run(text)) return false;
@@ -202,16 +236,24 @@ export class ClientTransactions {
   }
 
   async #begin(isReadOnly = this.#settings.isReadOnly, isolation = this.#settings.isolation): Promise<void> {
-    const { session } = this;
-    const { principal } = this.#deps;
-    isReadOnly ||= !this.#mayWrite(this.#database) && !mayCallSome(principal, this.#database);
     this.#settings.consume();
+    this.#beganMs = this.#deps.clock.nowMs();
     this.#hasWritten = false;
     // A serializable transaction does not defer savepoints. Taking the write lock early prevents later
     // conflicts.
     this.#savepoints = isolation === "serializable" ? undefined : new DeferredSavepoints();
+    await this.#beginIn(this.#database, this.session, isReadOnly, isolation);
+  }
+
+  async #beginIn(
+    database: string,
+    session: Session,
+    isReadOnly: boolean,
+    isolation: Isolation,
+  ): Promise<void> {
+    isReadOnly ||= !this.#mayWrite(database) && !mayCallSome(this.#deps.principal, database);
     // The isolation level makes no difference in a locked database, because no other client can change it.
-    if (session === this.#unlocked) session.isolation = isolation;
+    if (this.#tables.get(database) === undefined) session.isolation = isolation;
     await session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, []);
   }
 
@@ -297,7 +339,7 @@ export class ClientTransactions {
     try {
       if (this.session.hasTransaction) await this.session.run(statement, []);
     } finally {
-      this.#withSettings(this.session);
+      if (!this.session.hasTransaction) await this.#otherReads.close();
     }
   }
 
@@ -372,12 +414,10 @@ export class ClientTransactions {
     return this.#withSettings(new Session(node, database, options));
   }
 
-  /**
-   * Applies `foreign_key_checks`, the only setting that SQLite keeps per connection. SQLite ignores the
-   * change inside a transaction.
-   */
+  /** Applies `foreign_key_checks`, the only setting that SQLite keeps per connection. */
   #withSettings(session: Session): Session {
-    void session.run(this.variables.get("foreign_key_checks") === 0 ? NO_FOREIGN_KEYS : FOREIGN_KEYS, []);
+    const mode = this.variables.get("foreign_key_checks") === 0 ? "off" : "on";
+    if (mode !== session.foreignKeys.mode) session.foreignKeys.set(mode);
     return session;
   }
 }

@@ -17,8 +17,6 @@ export const SAVEPOINT = only("SAVEPOINT several_statements");
 export const UNDO = only("ROLLBACK TO several_statements");
 export const RELEASE = only("RELEASE several_statements");
 const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: "" };
-export const FOREIGN_KEYS = only("PRAGMA foreign_keys = 1");
-export const NO_FOREIGN_KEYS = only("PRAGMA foreign_keys = 0");
 
 /** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
 export function withTypes({ text, tables: { types } }: ClientStatement): string {

@@ -8,9 +8,8 @@
  * RAISE, so the error is raised by passing its message to `json_extract` as an invalid path.
  */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
-import type { EngineStatement } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
-import type { SqlSession } from "../sql_session.ts";
+import type { SchemaReader, SchemaRow } from "../schema_reader.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { DIMENSIONS_MAX, ELEMENT_BYTES, VectorError, type VectorMetric } from "./vector_values.ts";
 
@@ -40,7 +39,7 @@ const TUNING =
 const USAGE = "write CREATE INDEX name ON table (libsql_vector_idx(column, 'option=value', …))";
 const UTF8 = new TextDecoder();
 
-const textOf = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
+const textOf = (row: SchemaRow, column: number): string => UTF8.decode(row.columnText(column));
 
 /**
  * Translates `CREATE INDEX … (libsql_vector_idx(…))`. SQLite has already checked the statement's syntax, the
@@ -48,7 +47,7 @@ const textOf = (row: EngineStatement, column: number): string => UTF8.decode(row
  *
  * @throws VectorError
  */
-export function translateCreateIndex(session: SqlSession, sql: string): string {
+export function translateCreateIndex(session: SchemaReader, sql: string): string {
   const all = [...tokensOf(sql)];
   const open = all.findIndex(({ text }) => text === "(");
   const head = all.slice(0, open).map(({ text }) => foldCase(text)).join(" ");
@@ -100,7 +99,7 @@ function metricOf(options: readonly SqlToken[]): VectorMetric {
   return metric;
 }
 
-function dimensionsOf(session: SqlSession, table: string, column: string): number {
+function dimensionsOf(session: SchemaReader, table: string, column: string): number {
   const [type] = session.examine(
     "SELECT type FROM pragma_table_xinfo(?1) WHERE name = ?2 COLLATE NOCASE",
     [table, column],
@@ -120,7 +119,7 @@ function dimensionsOf(session: SqlSession, table: string, column: string): numbe
 }
 
 /** Returns the rowid, or the primary key of a WITHOUT ROWID table. */
-function keyOf(session: SqlSession, table: string): string {
+function keyOf(session: SchemaReader, table: string): string {
   const [key = "_rowid_", second] = session.examine(
     "SELECT c.name FROM pragma_table_list(?1) t, pragma_table_info(?1) c WHERE t.wr AND c.pk",
     [table],
@@ -131,7 +130,7 @@ function keyOf(session: SqlSession, table: string): string {
 }
 
 /** Returns the vector index with this name, or all vector indexes. */
-export function vectorIndexes(session: SqlSession, name: string | undefined): VectorIndex[] {
+export function vectorIndexes(session: SchemaReader, name: string | undefined): VectorIndex[] {
   const candidates = session.examine(
     `SELECT s.name, s.tbl_name, s.sql, c.name FROM sqlite_schema s, pragma_index_info(s.name) c
       WHERE s.type = 'index' AND s.sql LIKE '%/* vector index v1:%' AND s.name = coalesce(?1, s.name) COLLATE NOCASE`,
@@ -158,7 +157,7 @@ export function vectorIndexes(session: SqlSession, name: string | undefined): Ve
  * Rejects a redefined table if a column now declares other dimensions than its vector index has recorded.
  * @throws NodeError statement_refused
  */
-export function requireIndexedDimensions(session: SqlSession, table: string): void {
+export function requireIndexedDimensions(session: SchemaReader, table: string): void {
   const indexes = session.examine(
     `SELECT s.name, s.sql, c.name, c.type FROM sqlite_schema s, pragma_index_info(s.name) i, pragma_table_xinfo(?1) c
       WHERE s.type = 'index' AND s.tbl_name = ?1 COLLATE NOCASE AND s.sql LIKE '%/* vector index v1:%' AND c.cid = i.cid`,
@@ -166,7 +165,7 @@ export function requireIndexedDimensions(session: SqlSession, table: string): vo
     (row) => ({ name: textOf(row, 0), sql: textOf(row, 1), column: textOf(row, 2), type: textOf(row, 3) }),
   );
   for (const { name, sql, column, type } of indexes) {
-    const where = tokensOf(sql).find(({ text }) => text === "WHERE");
+    const where = [...tokensOf(sql)].find(({ text }) => text === "WHERE");
     const recorded = where && MARKER.exec(sql.slice(where.end))?.[2];
     const declared = COLUMN_TYPE.exec(type)?.[1];
     if (recorded === undefined || declared === undefined || Number(declared) === Number(recorded)) continue;

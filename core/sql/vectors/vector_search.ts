@@ -1,6 +1,6 @@
 /** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that scans the table. */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
-import type { SqlSession } from "../sql_session.ts";
+import type { SchemaReader } from "../schema_reader.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { closingOf, type VectorIndex, vectorIndexes } from "./vector_index.ts";
@@ -26,7 +26,7 @@ interface Edit {
  * Replaces every call in `sql`. The arguments stay in place and appear once, so parameters keep their numbers.
  * @throws VectorError
  */
-export function translateSearches(session: SqlSession, sql: string): string {
+export function translateSearches(session: SchemaReader, sql: string): string {
   const tokens = [...tokensOf(sql)];
   const words = tokens.map((token) => token.text.startsWith("'") ? "'" : foldCase(nameOf(token)));
   const calls = words.flatMap((word, at) => word === "vector_top_k" && words[at + 1] === "(" ? [at] : []);
@@ -41,7 +41,7 @@ export function translateSearches(session: SqlSession, sql: string): string {
 
 /** @param words the tokens in lowercase and without quotes */
 function editsOf(
-  session: SqlSession,
+  session: SchemaReader,
   tokens: readonly SqlToken[],
   words: readonly string[],
   at: number,

@@ -1,7 +1,7 @@
 import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import { missingFunction } from "../sql_errors.ts";
-import type { SqlSession } from "../sql_session.ts";
+import type { SchemaReader } from "../schema_reader.ts";
 import { VECTOR_FUNCTIONS } from "./vector_functions.ts";
 import { translateCreateIndex } from "./vector_index.ts";
 import { translateSearches } from "./vector_search.ts";
@@ -16,7 +16,11 @@ const MISSING_SEARCH = /^no such table: (?:main\.)?vector_top_k$/i;
  * @returns undefined if `error` has another cause
  * @throws SqliteError if the statement misuses a vector feature
  */
-export function translateVectorSql(session: SqlSession, sql: string, error: SqliteError): string | undefined {
+export function translateVectorSql(
+  session: SchemaReader,
+  sql: string,
+  error: SqliteError,
+): string | undefined {
   const name = missingFunction(error)?.toLowerCase() ?? "";
   try {
     if (OTHER_CONSTRUCTOR.test(name)) throw new VectorError(`${name}() is not supported; use vector32()`);

@@ -1,0 +1,11 @@
+import type { EngineStatement } from "./engine.ts";
+
+export type SchemaRow = Pick<EngineStatement, "columnText" | "columnInteger">;
+
+/**
+ * The part of `SqlSession` that looks up the schema. Code that needs nothing else also runs on native SQLite, in
+ * the CLI and in the client's `local()`.
+ */
+export interface SchemaReader {
+  examine<T>(sql: string, parameters: readonly (string | null)[], read: (row: SchemaRow) => T): T[];
+}

@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import { bufferLimits } from "../../core/base/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
+import type { EventSink } from "../../core/base/ports.ts";
 import { messageOf } from "../../core/base/thrown.ts";
 import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
@@ -21,7 +22,7 @@ interface OpenArchive {
  */
 export async function openArchive(
   tuning: NodeTuning & { readonly dataDirectory: string },
-  deps: Omit<StoreDeps, "signal">,
+  deps: Omit<StoreDeps, "signal"> & { readonly events: EventSink },
 ): Promise<OpenArchive> {
   const { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory } =
     tuning;
@@ -41,7 +42,7 @@ export async function openArchive(
           keepMs,
           requestsPerSecond: archiveRequests,
           uploadsMax: bufferLimits(memorySharesOf(tuning)).archiveUploadsMax,
-          sites: new LocalSites(dataDirectory),
+          sites: new LocalSites(dataDirectory, deps.events),
         },
       },
       close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node is stopping`)),

@@ -5,7 +5,7 @@ import { options } from "../../tests/support/parsed_line.ts";
 import { openArchive } from "./open_archive.ts";
 import { SERVE } from "../cli/node/serve.ts";
 
-const deps = { clock: new ManualClock(), random: new SeededRandom(1) };
+const deps = { clock: new ManualClock(), random: new SeededRandom(1), events: { event: () => {} } };
 
 Deno.test("openArchive() returns the store with its settings, and nothing without --archive", async () => {
   const line =

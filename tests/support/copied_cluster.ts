@@ -8,6 +8,8 @@ import { type Member, newShell, NodeCluster, type NodeTuning } from "./node_clus
 /** Each node runs on its own host, so no node can detect whether another node is running. */
 export class CopiedCluster extends ArchivingCluster {
   readonly #name: string;
+  /** The nodes that report their site without a host identity, as version 0.4.0 did. */
+  readonly anonymous = new Set<NodeId>();
 
   constructor(name: string, store: DisturbedStore, tuning: NodeTuning, seed: number) {
     super({ store }, tuning);
@@ -27,7 +29,8 @@ export class CopiedCluster extends ArchivingCluster {
 
   #siteOf(id: NodeId): Site {
     const name = `${this.#name}-${id}`;
-    return { host: name, boot: name, device: "1", directory: name, path: "/data", mounts: "" };
+    const host = this.anonymous.has(id) ? "" : name;
+    return { host, boot: host, device: "1", directory: name, path: "/data", mounts: "" };
   }
 
   /** Copies every data directory as it is now. The copy is not running. */

@@ -1,7 +1,7 @@
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Conflict, LocalRecord } from "./local_record.ts";
 import { type CommittedLog, type Epoch, OwnHistory } from "./own_history.ts";
-import { isSameSite, type Site } from "./site.ts";
+import { isAnonymous, isSameSite, type Site } from "./site.ts";
 
 interface ArchiveMemoryDeps {
   readonly clusterId: string;
@@ -41,7 +41,7 @@ export class ArchiveMemory {
     const record = stored?.clusterId === clusterId ? stored : undefined;
     this.history = new OwnHistory(log, withinLog(record?.epochs ?? [], log), () => this.isDirty = true);
     if (record?.site !== undefined && site !== undefined && isSameSite(record.site, site)) {
-      this.#memberSites = record.memberSites;
+      this.#memberSites = record.memberSites.filter((known) => !isAnonymous(known));
     }
     if (record?.url !== url) return;
     this.#notedIndex = record.notedIndex;
@@ -66,6 +66,12 @@ export class ArchiveMemory {
 
   /** Whether the site belongs to this node or to a node that this node has been connected to. */
   isMemberSite(site: Site): boolean {
+    // During a rolling upgrade, a failover from an older node must not delay archiving. An anonymous site
+    // therefore counts if a member has reported it since this node started.
+    if (isAnonymous(site)) {
+      const fields = ["boot", "machine", "device", "directory", "path"] as const;
+      return this.#memberSites.some((known) => fields.every((field) => known[field] === site[field]));
+    }
     return [this.#deps.site, ...this.#memberSites].some((known) =>
       known !== undefined && isSameSite(known, site)
     );

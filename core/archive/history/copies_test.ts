@@ -357,3 +357,15 @@ for (const isListed of [true, false]) {
     await original.assertArchiveMatches();
   });
 }
+
+Deno.test("copies: a failover from a member without a host identity does not delay archiving", async () => {
+  const original = await withData(3);
+  const { nodeId } = original.leader;
+  original.anonymous.add(nodeId);
+  await original.wait(25_000);
+  original.cluster.crash(nodeId);
+  await original.until(() => (original.cluster.leader?.id ?? nodeId) !== nodeId);
+  await original.write(insert("after"));
+  await original.settle();
+  deepStrictEqual(original.events("archive_failed"), []);
+});

@@ -4,7 +4,7 @@ export interface Site {
   readonly host: string;
   /** Identifies the operating system installation. Most containers have no such identifier. */
   readonly machine?: string | undefined;
-  /** Identifies the running kernel, which all containers on a host share. */
+  /** Identifies the running kernel, which all containers on a host share. See also `isAnonymous`. */
   readonly boot: string;
   /** Identifies the file system until the next boot. */
   readonly device: string;
@@ -34,11 +34,16 @@ export interface Sites {
  * reboot or the recreation of a container. A copy or a disk snapshot has a different site.
  */
 export function isSameSite(a: Site, b: Site): boolean {
-  if (a.directory !== b.directory) return false;
+  if (a.directory !== b.directory || isAnonymous(a) || isAnonymous(b)) return false;
   if (a.boot === b.boot) return a.device === b.device;
   // Comparing host names is not enough, because a pod started from a volume snapshot has the same host name
   // as the original pod.
-  return a.host === b.host && a.machine !== undefined && a.machine === b.machine;
+  return a.host !== "" && a.host === b.host && a.machine !== undefined && a.machine === b.machine;
+}
+
+/** Whether the site could be on any machine. Version 0.4.0 recorded an empty `host`, `boot` and `mounts`. */
+export function isAnonymous({ boot }: Site): boolean {
+  return boot === "";
 }
 
 export function isSite(value: unknown): value is Site {

@@ -179,8 +179,8 @@ export class Admission {
   #checkLastWriter(owner: Owner, { writer, isReleased }: Progress, note: ProgressNote | undefined): boolean {
     const { store, clusterId, nodeId, clock, leaseRenewalMs, memory, sites } = this.#deps;
     if (writer?.site === undefined || sites === undefined || memory.isMemberSite(writer.site)) return false;
-    const where =
-      `node ${writer.nodeId} of cluster ${owner.clusterId} in ${writer.site.path} on ${writer.site.host}`;
+    const host = writer.site.host || "an unknown host";
+    const where = `node ${writer.nodeId} of cluster ${owner.clusterId} in ${writer.site.path} on ${host}`;
     const inUse = (): ArchiveInUse =>
       this.stop(
         owner,

@@ -42,6 +42,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
 
   archive_checked: "info",
   archive_credentials_refreshed: "info",
+  branch_copied: "info",
   engine_kept: "info",
   log_restarted: "info",
   started: "info",
@@ -87,6 +88,9 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   peer_refused: "warn",
   access_refused: "warn",
   few_files: "warn",
+  host_unidentified: "warn",
+  permission_missing: "warn",
+  jwks_claim_editable: "warn",
   signed_tokens_unrestricted: "warn",
   certificate_expires: "warn",
   certificate_unusable: "warn",

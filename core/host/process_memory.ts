@@ -47,12 +47,8 @@ export function bufferCollector(): () => void {
 
 /** Returns the container's memory limit, or undefined if there is none or it cannot be read. It never prompts. */
 export function containerMemoryBytes(): number | undefined {
-  try {
-    if (Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" }).state !== "granted") return;
-    const bytes = process.constrainedMemory();
-    // Without a limit, cgroup v1 reports a number close to 2 ** 63.
-    return bytes > 0 && Number.isSafeInteger(bytes) ? bytes : undefined;
-  } catch {
-    return undefined;
-  }
+  if (Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" }).state !== "granted") return;
+  const bytes = process.constrainedMemory();
+  // Without a limit, cgroup v1 reports a number close to 2 ** 63.
+  return bytes > 0 && Number.isSafeInteger(bytes) ? bytes : undefined;
 }

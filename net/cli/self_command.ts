@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { IS_COMPILED } from "../../core/host/compiled.ts";
+import { SYSTEM_PERMISSIONS } from "../../core/host/system_permissions.ts";
 
 /**
  * The program's Deno permissions. The program must be able to access any file or address in its options,
@@ -10,7 +11,7 @@ import { IS_COMPILED } from "../../core/host/compiled.ts";
 export const PERMISSIONS = [
   "-RWNE",
   "--allow-run",
-  "--allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo",
+  `--allow-sys=${Object.keys(SYSTEM_PERMISSIONS).join(",")}`,
 ];
 
 /**

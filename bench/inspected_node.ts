@@ -1,7 +1,7 @@
 import type { NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { eventually } from "../tests/cluster/process_cluster.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
-import { SHARED_PORT_FLAG, V8_FLAGS } from "../net/cli/self_command.ts";
+import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../net/cli/self_command.ts";
 import { Inspector } from "./inspector.ts";
 
 /** A cluster node that was restarted with the inspector enabled and then became the leader. */
@@ -22,7 +22,7 @@ export class InspectedNode {
     const addresses = ["--http", `127.0.0.1:${node.httpPort}`, "--raft", `127.0.0.1:${node.raftPort}`];
     const args = [
       "run",
-      "-A",
+      ...PERMISSIONS,
       `--inspect=127.0.0.1:${port}`,
       V8_FLAGS,
       SHARED_PORT_FLAG,

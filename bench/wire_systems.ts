@@ -1,3 +1,4 @@
+import { PERMISSIONS } from "../net/cli/self_command.ts";
 import type { ServerProcesses } from "./server_processes.ts";
 
 /** Node options for the benchmarks that use leader leases. */
@@ -68,7 +69,7 @@ function startWalraft(
   const program = new URL("../main.ts", import.meta.url).pathname;
   return servers.start(Deno.execPath(), [
     "run",
-    "-A",
+    ...PERMISSIONS,
     "--v8-flags=--max-semi-space-size=2",
     program,
     "serve",

@@ -29,7 +29,10 @@ async function withProgram(
     await run((args, environment = {}) =>
       new Deno.Command(Deno.execPath(), {
         args: ["run", ...PERMISSIONS, "--quiet", "--config", config, `${directory}/program.ts`, ...args],
-        env: { ...environment, WALRAFT_SELF_COMMAND: JSON.stringify([Deno.execPath(), "run", "-A", nodes]) },
+        env: {
+          ...environment,
+          WALRAFT_SELF_COMMAND: JSON.stringify([Deno.execPath(), "run", ...PERMISSIONS, nodes]),
+        },
         stdin: "piped",
         stdout: "piped",
         stderr: "piped",

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { TSC } from "../../net/cli/packaging/build_package.ts";
 import { programVersion } from "../../core/host/program_version.ts";
+import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -133,7 +134,14 @@ Deno.test({
 
       await test.step("a Deno program embeds a node and exits after close()", async () => {
         await Deno.writeTextFile(`${directory}/member.ts`, MEMBER);
-        const args = ["run", "-A", "--check", "member.ts", `${directory}/data`, String(freePorts(1))];
+        const args = [
+          "run",
+          ...PERMISSIONS,
+          "--check",
+          "member.ts",
+          `${directory}/data`,
+          String(freePorts(1)),
+        ];
         assert.equal(await run(Deno.execPath(), args, directory), "5\n");
       });
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { runCommandLine } from "../../net/cli/command_line.ts";
+import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { connect } from "../../net/client/mod.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -12,7 +13,7 @@ const WAIT_MS = 120_000;
 
 /** Runs `walraft dev` in this process, with its node in a child process. */
 function startDev(root: string, port: number, ...args: string[]) {
-  const selfCommand = [Deno.execPath(), "run", "-A", "--no-check", MAIN];
+  const selfCommand = [Deno.execPath(), "run", ...PERMISSIONS, "--no-check", MAIN];
   const context = capturedContext({ selfCommand, environment: Deno.env.toObject() });
   const { output } = context;
   const addresses = [`--http=127.0.0.1:${port}`, `--raft=127.0.0.1:${port + 1}`];

@@ -1,5 +1,5 @@
 import { strictEqual } from "node:assert/strict";
-import { V8_FLAGS } from "../../net/cli/self_command.ts";
+import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
 
@@ -13,7 +13,7 @@ class GuestBook {
   start(number: number): void {
     const args = [number, this.directory, this.#ports, this.#ports + 3].map(String);
     const command = new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", "--no-check", V8_FLAGS, PROGRAM, ...args],
+      args: ["run", ...PERMISSIONS, "--no-check", V8_FLAGS, PROGRAM, ...args],
       stdin: "null",
     });
     this.#processes.set(number, command.spawn());

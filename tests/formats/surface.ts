@@ -6,6 +6,7 @@
  * To record a release: `deno run -A tests/formats/surface.ts COMMIT`
  */
 import { fail } from "node:assert/strict";
+import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { extractRelease } from "../cluster/older_program.ts";
 import { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import type { Schema } from "./openapi_cover.ts";
@@ -151,7 +152,7 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
   const { body: metrics } = await node.request("GET", "/metrics");
   const { body: openapi } = await node.request("GET", "/v1/openapi.json");
   const shell = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", node.program, "shell", node.url, "-c", ".help"],
+    args: ["run", ...PERMISSIONS, node.program, "shell", node.url, "-c", ".help"],
   });
   const { stdout, success } = await shell.output();
   if (!success) fail("walraft shell failed");

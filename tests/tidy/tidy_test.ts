@@ -11,6 +11,7 @@ import { MANUAL_BYTES_MAX, manualIsShort, noCommitHashes } from "./manual_checks
 import { plainEnglish } from "./plain_english.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import pure from "./pure.json" with { type: "json" };
+import { shippedPermissions } from "./shipped_permissions.ts";
 
 const NPX_DENO = "npx -y deno@2.9.6";
 
@@ -53,6 +54,12 @@ const RULES: readonly TidyRule[] = [
       "core/log/log.ts": "// core/log/log.ts and `log.ts`\nconst path = `gone.ts`;",
     },
     complaint: /^core\/README\.md mentions core\/sql\/pool, which does not exist$/,
+  },
+  {
+    name: "tests start the program with the shipped permissions",
+    check: shippedPermissions,
+    broken: { "net/a_test.ts": `// deno run -A\nconst args = ["run", "-A", MAIN];` },
+    complaint: /^net\/a_test\.ts:2 grants all permissions/,
   },
   {
     name: "every limit is used",

@@ -198,7 +198,7 @@ Deno.test("an executor exits silently if its node dies during startup", async ()
     const settings = JSON.stringify({ ...engine, dataDirectory, record: 0, nodeProcessId: 0, limits: {} });
     const main = new URL("../../../main.ts", import.meta.url).pathname;
     const { stderr } = await new Deno.Command("sh", {
-      args: ["-c", '"$0" run -A "$1" executor "$2" | true', Deno.execPath(), main, settings],
+      args: ["-c", '"$0" run --allow-read "$1" executor "$2" | true', Deno.execPath(), main, settings],
       stdin: "null",
     }).output();
     strictEqual(new TextDecoder().decode(stderr), "");

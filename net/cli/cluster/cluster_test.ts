@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type CapturedContext, capturedContext } from "../../../tests/support/captured_context.ts";
 import { freePorts } from "../../../tests/support/free_ports.ts";
 import { options as optionsOf } from "../../../tests/support/parsed_line.ts";
+import { PERMISSIONS } from "../self_command.ts";
 import { CLUSTER, type ClusterOptions } from "./cluster.ts";
 import { nodeEnvironment, planNodes } from "./cluster_plan.ts";
 import { DevelopmentCluster } from "./development_cluster.ts";
@@ -128,7 +129,7 @@ function fakeContext(nodes: number, httpPort: number, environment: Record<string
     selfCommand: [
       Deno.execPath(),
       "run",
-      "-A",
+      ...PERMISSIONS,
       new URL("../../../tests/support/fake_node.ts", import.meta.url).pathname,
     ],
   });

@@ -1,6 +1,9 @@
 import type { NodeId } from "../../core/base/ids.ts";
 import type { MemberCertificates } from "../../core/base/ports.ts";
 
+/** Do not change this phrase. Peers recognize the rejection by it, because it has no code of its own. */
+export const OTHER_OWNER = "is the certificate of member";
+
 /** This node's view of which certificate belongs to which member. */
 export class CertificateOwners {
   #members: MemberCertificates["members"] = [];
@@ -20,9 +23,7 @@ export class CertificateOwners {
   problem(name: string, peer: NodeId): string | undefined {
     const owner = this.#members.find(({ certificateName }) => certificateName === name);
     if (owner !== undefined) {
-      return peer === 0 || owner.id === peer
-        ? undefined
-        : `${name} is the certificate of member ${owner.id}, not ${peer}`;
+      return peer === 0 || owner.id === peer ? undefined : `${name} ${OTHER_OWNER} ${owner.id}, not ${peer}`;
     }
     if (this.#removed.has(name)) {
       return `the member with the certificate ${name} was removed; to rejoin, give its machine a certificate with a different name`;

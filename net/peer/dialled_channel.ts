@@ -1,6 +1,7 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import { messageOf } from "../../core/base/thrown.ts";
+import { ReplacementGrace } from "./replacement_grace.ts";
 import type { Frame } from "./wire/frame.ts";
 import { HandshakeRejected } from "./wire/handshake.ts";
 import type { Channel } from "./wire/hello.ts";
@@ -49,6 +50,7 @@ export class DialledChannel {
   /** The last error that was logged. The same error is not logged again until a connection has succeeded. */
   #reportedTrouble = "";
   #hasOtherSecret = false;
+  readonly #grace = new ReplacementGrace();
 
   /** Starts dialing immediately. */
   constructor(options: DialledChannelOptions) {
@@ -145,10 +147,10 @@ export class DialledChannel {
   }
 
   #onFailed(error: unknown): void {
-    const { peer, channel, events } = this.#options;
+    const { peer, channel, clock, events } = this.#options;
     this.#hasOtherSecret = error instanceof HandshakeRejected && error.code === "secret";
     const text = messageOf(error);
-    if (text !== this.#reportedTrouble) {
+    if (!this.#grace.excuses(error, clock.nowMs()) && text !== this.#reportedTrouble) {
       this.#reportedTrouble = text;
       const facts = { peer: peer.id, channel, address: peer.raftAddress, text };
       if (error instanceof HandshakeRejected) {

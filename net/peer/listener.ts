@@ -1,6 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { messageOf } from "../../core/base/thrown.ts";
+import { ReplacementGrace } from "./replacement_grace.ts";
 import { HandshakeRejected, ListenerHandshake, type Opening } from "./wire/handshake.ts";
 import { listen } from "../common/tcp/listen.ts";
 import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
@@ -41,6 +42,7 @@ interface Unopened extends Placed {
 export class Listener {
   readonly #options: ListenerOptions;
   readonly #unopened: Places;
+  readonly #grace = new ReplacementGrace();
   #listener: Deno.TcpListener | undefined;
   #acceptLoop: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -158,7 +160,8 @@ export class Listener {
     const code = error instanceof HandshakeRejected ? error.code : undefined;
     // A final rejection is one that the dialer cannot overcome by retrying. If this node uses only secrets,
     // the dialer may still succeed with another secret.
-    const isFinal = code === "secret" && (tls !== undefined || secrets.length === 0);
+    const isFinal = code === "secret" && (tls !== undefined || secrets.length === 0) &&
+      !this.#grace.excuses(error, clock.nowMs());
     // Operators need to see final rejections. The event is rate-limited because a rejected peer may retry
     // indefinitely.
     if (isFinal && clock.nowMs() - this.#reportedRejectionMs >= REPORT_REJECTION_MS) {

@@ -67,8 +67,21 @@ Deno.test("TcpTransport identifies members by their certificate names", async ()
   using authority = await TestAuthority.create();
   const one = await memberTls(authority, "one");
   const two = await memberTls(authority, "two");
-  one.owners.update({ members: [{ id: 3, certificateName: "two" }] });
-  match(await connect({ tls: one }, { tls: two }), /two is the certificate of member 3, not 2/);
+  two.owners.update({ members: [{ id: 3, certificateName: "one" }] });
+  const harness = new TcpHarness();
+  await harness.start(1, new Recorder(), { tls: one });
+  await harness.start(2, new Recorder(), { tls: two });
+  harness.connect(1, [2]);
+  // Node 1 may have just replaced member 3, so the mismatch is a warning only if it persists.
+  const warnings = () => ["access_refused", "peer_refused"].map((name) => harness.eventsNamed(name)[0]);
+  await harness.until("node 1 is rejected", () => harness.eventsNamed("peer_not_accepted").length > 0);
+  equal(warnings().some(Boolean), false);
+  await harness.until("both nodes warn", () => warnings().every(Boolean), 50);
+  for (const each of warnings()) match(`${each?.facts.text}`, /one is the certificate of member 3, not 1/);
+  await harness.close();
+
+  one.owners.update({ members: [{ id: 2, certificateName: "other" }] });
+  match(await connect({ tls: one }, { tls: two }), /member 2 has the certificate other, not two/);
   two.owners.update({ members: [], removedCertificates: ["one"] });
   one.owners.update({ members: [] });
   match(await connect({ tls: one }, { tls: two }), /the member with the certificate one was removed/);

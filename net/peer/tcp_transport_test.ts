@@ -52,7 +52,11 @@ for (const { title, one, two, code } of MISMATCHES) {
     await harness.start(2, heard, two);
     harness.connect(1, [2]);
     const rejections = () => harness.eventsNamed("peer_refused");
-    await harness.until("both channels are rejected", () => rejections().length === 2);
+    await harness.until(
+      "both channels are rejected",
+      () => rejections().length === 2,
+      code === "target" ? 50 : 1,
+    );
     await harness.until("time passes", () => harness.clock.nowMs() > 20_000, 250);
     deepEqual(rejections().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [[code, "call"], [
       code,

@@ -176,7 +176,7 @@ Deno.test("a client over the connection limit receives an error", async () => {
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
     const { payload } = assertDefined(await client.next(), "a response");
-    match(new TextDecoder().decode(payload), /#08004Too many connections$/);
+    match(new TextDecoder().decode(payload), /#08004Too many connections: the limit is \d+ /);
     strictEqual(await client.next(), undefined);
     client.close();
   }, 0);

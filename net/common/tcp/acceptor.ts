@@ -1,7 +1,9 @@
+import { setImmediate } from "node:timers/promises";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { BorrowedPlaces, type BorrowPlaces, type Placed, Places } from "./places.ts";
+import type { ReachedLimit } from "./reached_limit.ts";
 import type { TlsDemands } from "./server_tls.ts";
 import { type PortTls, TlsConnection } from "./tls_connection.ts";
 
@@ -19,18 +21,18 @@ export interface AcceptorOptions extends TlsDemands {
   readonly listener: Deno.TcpListener;
   readonly clock: Clock;
   readonly connectionCountMax: number;
-  /** If set, the connection limit is borrowed as needed, and `connectionCountMax` is ignored. */
+  /** If set, the connection limit is borrowed as needed, and `connectionCountMax` is only reported. */
   readonly borrowPlaces?: BorrowPlaces | undefined;
   /** Undefined if the port is unencrypted. */
   readonly tls?: PortTls | undefined;
   /** @param from the client's address */
   readonly open: (stream: ByteStream, from: string) => ServedConnection;
   /**
-   * Sends an error to a client that exceeds the connection limit. If this callback is missing or returns
-   * undefined, the socket is closed without a response. TLS ports never use the callback, because a handshake
-   * costs more than serving a typical request.
+   * Sends an error to a client that exceeds the connection limit. If this callback is missing, the socket is
+   * closed without a response. TLS ports never use the callback, because a handshake costs more than serving a
+   * typical request.
    */
-  readonly refuse?: (stream: ByteStream) => ServedConnection | undefined;
+  readonly refuse?: (stream: ByteStream, limit: ReachedLimit) => ServedConnection;
   /**
    * Sends an error to an unencrypted client on a port that requires TLS. If this callback is missing or
    * returns undefined, the socket is closed without a response.
@@ -47,11 +49,17 @@ const TICK_MS = 250;
 const TICK_SLACK_MS = 100;
 /** The retry delay after `accept` fails, usually because file descriptors have run out. */
 const ACCEPT_RETRY_MS = 100;
+/**
+ * A rejected connection keeps a file descriptor while its client reads the error. Beyond this many, the oldest
+ * one is closed, because its error has already been sent.
+ */
+const REJECTED_MAX = 64;
 
 /** Accepts connections, checks all their deadlines with a single timer, and drains them on shutdown. */
 export class Acceptor {
   readonly #options: AcceptorOptions;
   readonly #connections = new Set<ServedConnection>();
+  readonly #rejected = new Set<ServedConnection>();
   readonly #places: Places;
   readonly #borrowed: BorrowedPlaces | undefined;
   #listener: Deno.TcpListener | undefined;
@@ -139,6 +147,8 @@ export class Acceptor {
         if (this.#borrowed !== undefined) await this.#borrowed.reserve();
         if (this.#isStopping) socket.close();
         else this.#admit(socket);
+        // A burst is accepted without yielding, but each error must be sent before its connection is closed.
+        if (this.#rejected.size > REJECTED_MAX / 2) await setImmediate();
       } catch (error) {
         if (this.#listener !== listener) return;
         this.#options.onAcceptFailed(error);
@@ -171,6 +181,7 @@ export class Acceptor {
     this.#scheduleTick();
     void connection.run().then(() => {
       this.#connections.delete(connection);
+      this.#rejected.delete(connection);
       this.#places.leave(connection);
       this.#signalIfEmpty();
     });
@@ -178,12 +189,29 @@ export class Acceptor {
 
   #place(socket: Deno.TcpConn): ServedConnection | undefined {
     const { hostname } = socket.remoteAddr;
-    const { tls, open, refuse } = this.#options;
-    if (!this.#places.makeSpaceFor(hostname)) return tls === undefined ? refuse?.(socket) : undefined;
+    const { tls, open } = this.#options;
+    if (!this.#places.makeSpaceFor(hostname)) return tls === undefined ? this.#reject(socket) : undefined;
     const connection = tls === undefined
       ? open(socket, hostname)
       : new TlsConnection(socket, hostname, tls, this.#options);
     this.#places.take(connection, hostname);
+    return connection;
+  }
+
+  #reject(socket: Deno.TcpConn): ServedConnection | undefined {
+    const { refuse, connectionCountMax } = this.#options;
+    if (refuse === undefined) return undefined;
+    const [oldest] = this.#rejected;
+    if (oldest !== undefined && this.#rejected.size >= REJECTED_MAX) {
+      this.#rejected.delete(oldest);
+      oldest.close();
+    }
+    const { taken, countMax, shareMax } = this.#places;
+    const limit: ReachedLimit = taken < countMax
+      ? { name: "connections_per_address", value: shareMax }
+      : { name: "connections", value: connectionCountMax };
+    const connection = refuse(socket, limit);
+    this.#rejected.add(connection);
     return connection;
   }
 

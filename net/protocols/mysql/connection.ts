@@ -36,8 +36,8 @@ interface MysqlConnectionDeps extends ServedMessagesDeps {
   /** Random bytes that the client hashes together with its password. */
   readonly nonce: Uint8Array;
   readonly connections: ConnectionTable;
-  /** Whether the connection limit was reached. If so, the server sends an error instead of serving the client. */
-  readonly isRejected: boolean;
+  /** Describes the connection limit, if this client exceeds it. */
+  readonly rejection: string | undefined;
   readonly memory: ClientMemory;
   readonly locks: NamedLocks;
   readonly clock: Clock;
@@ -88,9 +88,10 @@ export class MysqlConnection extends ServedMessages<Packet> {
 
   protected override async begin(): Promise<boolean> {
     const { stream } = this;
-    const { connectionId, isRejected, nonce, tls } = this.#deps;
-    if (isRejected) {
-      await this.#replyTo(BEFORE_GREETING).failure(new MysqlFailure(1040, "08004", "Too many connections"));
+    const { connectionId, rejection, nonce, tls } = this.#deps;
+    if (rejection !== undefined) {
+      const failure = new MysqlFailure(1040, "08004", `Too many connections: ${rejection}`);
+      await this.#replyTo(BEFORE_GREETING).failure(failure);
       await stream.linger();
       return false;
     }

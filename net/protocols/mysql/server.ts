@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
+import { explainLimit } from "../../common/tcp/reached_limit.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
@@ -54,12 +55,12 @@ export class MysqlServer {
       clock,
       onFailure: (error: unknown) => events.event("mysql_command_failed", { error: stackOf(error) }),
     };
-    const open = (socket: ByteStream, address: string, isRejected: boolean): MysqlConnection => {
+    const open = (socket: ByteStream, address: string, rejection?: string): MysqlConnection => {
       const connectionId = connections.next();
       const nonce = nonceOf(random.bytes(NONCE_BYTES));
       const packets = new PacketReader(LIMITS.mysqlLoginBytesMax);
       const stream = new MessageStream(socket, STREAM_LIMITS, memory.unauthenticated, packets);
-      const deps = { ...shared, connectionId, nonce, address, isRejected };
+      const deps = { ...shared, connectionId, nonce, address, rejection };
       const connection = new MysqlConnection(stream, packets, deps);
       connections.add(connectionId, connection);
       return connection;
@@ -68,8 +69,9 @@ export class MysqlServer {
       listener,
       clock,
       connectionCountMax: limits.connectionCountMax,
-      open: (socket, address) => open(socket, address, false),
-      refuse: (socket) => open(socket, "", true),
+      open,
+      refuse: (socket, limit) =>
+        open(socket, "", explainLimit(limit, limits.connectionCountMax, memory.requests.isLowered)),
       onAcceptFailed: (error) => events.event("mysql_accept_failed", { error: String(error) }),
     });
   }

@@ -1,4 +1,3 @@
-import { orRaiseMemory } from "../../../core/base/buffer_limits.ts";
 import { NodeError, stackOf } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -7,6 +6,7 @@ import { Acceptor, type ServedConnection } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { listen, listenForSharing } from "../../common/tcp/listen.ts";
 import type { BorrowPlaces } from "../../common/tcp/places.ts";
+import { explainLimit, type ReachedLimit } from "../../common/tcp/reached_limit.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { type ConnectionLimits, HttpConnection, type HttpConnectionDeps, LINGER_MS } from "./connection.ts";
 import { ConnectionIo } from "./connection_io.ts";
@@ -14,12 +14,6 @@ import { errorResponse } from "./error_response.ts";
 import type { HttpHandler } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { writeResponse } from "./response_writer.ts";
-
-/**
- * The maximum number of rejected connections that may be receiving an error response at one time. Further
- * connections are closed without a response.
- */
-const CONCURRENT_REJECTIONS_MAX = 64;
 
 export interface HttpServerLimits extends ConnectionLimits {
   readonly connectionCountMax: number;
@@ -65,7 +59,6 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #listen: (hostname: string, port: number) => Deno.TcpListener;
   /** See `HttpConnectionDeps`. */
   shedsBeforeMs: Milliseconds = -Infinity;
-  #rejecting = 0;
   #date = { second: NaN, text: "" };
 
   /**
@@ -93,7 +86,7 @@ export class HttpServer implements HttpConnectionDeps {
       borrowPlaces: sharing?.borrowPlaces,
       tls: options.tls,
       open: (stream) => new HttpConnection(this.#io(stream), this),
-      refuse: (stream) => this.#rejectOneTooMany(stream),
+      refuse: (stream, limit) => this.#rejectOneTooMany(stream, limit),
       rejectUnencrypted: (stream) => this.#rejected(stream, needsTls()),
       onAcceptFailed: (error) => this.#events?.event("http_accept_failed", { error: String(error) }),
     });
@@ -147,19 +140,19 @@ export class HttpServer implements HttpConnectionDeps {
     return new ConnectionIo(stream, this.limits.headBytesMax, this.limits.writeMsMax);
   }
 
-  #rejectOneTooMany(stream: ByteStream): ServedConnection | undefined {
+  #rejectOneTooMany(stream: ByteStream, limit: ReachedLimit): ServedConnection {
     this.metrics.connectionsRejected++;
-    const limit = { name: "connections", value: this.limits.connectionCountMax };
-    const isLowered = this.metrics.memory.requests.isLowered === true &&
-      limit.value < LIMITS.connectionCountMax;
-    const message = "Cannot accept the connection: the node has too many connections; " +
-      `close idle ones${orRaiseMemory({ isLowered })}`;
+    const reason = explainLimit(
+      limit,
+      this.limits.connectionCountMax,
+      this.metrics.memory.requests.isLowered,
+    );
+    const message = `Cannot accept the connection: the node has too many connections; ${reason}`;
     return this.#rejected(stream, new NodeError("too_many_connections", message, { limit }));
   }
 
-  /** Returns a connection that only sends `error`, or undefined if too many rejections are in progress. */
-  #rejected(stream: ByteStream, error: NodeError): ServedConnection | undefined {
-    if (this.#rejecting >= CONCURRENT_REJECTIONS_MAX) return undefined;
+  /** Returns a connection that only sends `error`. */
+  #rejected(stream: ByteStream, error: NodeError): ServedConnection {
     const io = this.#io(stream);
     const close = (): void => io.close();
     const expire = (nowMs: Milliseconds): void => io.expire(nowMs);
@@ -167,7 +160,6 @@ export class HttpServer implements HttpConnectionDeps {
   }
 
   async #reject(io: ConnectionIo, error: NodeError): Promise<void> {
-    this.#rejecting++;
     try {
       await writeResponse(io, errorResponse(error, "json"), {
         version: "1.1",
@@ -179,7 +171,6 @@ export class HttpServer implements HttpConnectionDeps {
     } catch {
       io.close();
     }
-    this.#rejecting--;
   }
 }
 

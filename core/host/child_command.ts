@@ -4,13 +4,17 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { IS_COMPILED } from "./compiled.ts";
 
+/** The node's own score may already be high: Kubernetes gives a pod up to 1000, which is the maximum. */
+const RAISE_SCORE =
+  "read -r score </proc/self/oom_score_adj; echo $((score > 0 ? 1000 : 500)) >/proc/self/oom_score_adj";
+
 /**
  * A command prefix that raises a child's OOM score, so that Linux kills it before the node. Linux
  * lets any process raise its own score. The prefix uses a shell because Deno cannot write to /proc without
  * `--allow-all`.
  */
 export const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
-  ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
+  ? ["/bin/sh", "-c", `{ ${RAISE_SCORE}; } 2>/dev/null; exec "$0" "$@"`]
   : [];
 
 /**

@@ -17,6 +17,8 @@ export const RUNTIME_FLAGS: readonly string[] = [
   ...PERMISSIONS,
   V8_FLAGS,
   SHARED_PORT_FLAG,
+  // The binary would load its code cache from the shared temporary directory, without checking the owner.
+  "--no-code-cache",
   ...["--no-prompt", "--no-config", "--no-lock", "--no-remote", "--no-npm", "--no-check"],
 ];
 

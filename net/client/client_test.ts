@@ -420,6 +420,9 @@ Deno.test("an oversized or foreign response fails with invalid_answer", async ()
       (error) => isWalraftError(error, "invalid_answer") && error.message.includes("1000 bytes"),
     );
   }, { answerBytesMax: 1_000, discover: false });
+  await withNode(() => new Response("<html>", { status: 413 }), async (_node, client) => {
+    await assert.rejects(client.databases(), { code: "invalid_answer", message: /proxy .* body limit/ });
+  }, { discover: false });
   await withNode(() => new Response("<html>", { status: 404 }), async (_node, client) => {
     await assert.rejects(
       client.databases(),

@@ -168,9 +168,12 @@ function toResponse(attempt: Attempt, response: Response, text: string): Json {
  */
 function invalidResponse({ url, call }: Attempt, status: number, problem: string, cause: unknown) {
   const rejected = status >= 400 && status < 500;
+  const advice = status === 413
+    ? "; a proxy rejected the request as too large, so raise its body limit, such as nginx's client_max_body_size"
+    : "";
   return new WalraftError({
     code: "invalid_answer",
-    message: `Invalid response from ${url}${call.path}: HTTP ${status} ${problem}`,
+    message: `Invalid response from ${url}${call.path}: HTTP ${status} ${problem}${advice}`,
     retry: rejected ? "never" : call.isWrite ? "with_key" : "safe",
     mayHaveCommitted: !rejected && call.isWrite,
     status,

@@ -5,7 +5,7 @@
 import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
-import { requestToken, type TokenFunction } from "./call_token.ts";
+import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
 import { KnownCluster } from "./known_cluster.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
@@ -286,6 +286,9 @@ export class CallRunner {
     const pauseMs = this.#topology.leader === undefined ? DISCOVERY_PAUSE_MS : DISCOVERY_REFRESH_MS;
     if (!this.#options.discover || nowMs - this.#lastDiscoveryMs < pauseMs) return;
     this.#lastDiscoveryMs = nowMs;
+    // Browsers log every rejected request as an error, so skip one that cannot succeed.
+    this.#isDiscoveryForbidden = isProviderToken(token);
+    if (this.#isDiscoveryForbidden) return;
     for (const url of this.#topology.order("leader", nowMs)) {
       const timeoutMs = Math.min(DISCOVERY_MS_MAX, this.#remainingMs(progress));
       if (timeoutMs <= 0 || signal.aborted) return;

@@ -38,3 +38,19 @@ export async function requestToken(
     signal.removeEventListener("abort", onAbort);
   }
 }
+
+/**
+ * Whether a token is certainly an identity provider's. The only other JSON Web Tokens that nodes accept are
+ * signed with EdDSA, and have either no audience or the audience "walraft".
+ */
+export function isProviderToken(token: string | undefined): boolean {
+  const parts = token?.split(".") ?? [];
+  if (parts.length !== 3) return false;
+  try {
+    const [{ alg }, { iss, aud = "walraft" }] = parts.slice(0, 2)
+      .map((part) => JSON.parse(atob(part.replaceAll("-", "+").replaceAll("_", "/"))));
+    return iss !== undefined && (alg !== "EdDSA" || ![aud].flat().includes("walraft"));
+  } catch {
+    return false;
+  }
+}

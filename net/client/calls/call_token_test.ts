@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { SigningKey } from "../../../tests/support/identity_provider.ts";
 import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
 import { answer, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { Client, type ClientOptions } from "../client.ts";
@@ -60,4 +61,20 @@ Deno.test("a token that may not list the nodes fails over among the given URLs, 
   runtime.advance(60_000);
   await write();
   assert.deepEqual([isolated.requests.length, healthy.requests.length], [2, 2]);
+});
+
+Deno.test("the client does not try to list the nodes with an identity provider's token", async () => {
+  const cases = [["ES256", undefined, 0], ["EdDSA", "board", 0], ["EdDSA", "walraft", 1], [
+    "EdDSA",
+    undefined,
+    1,
+  ]] as const;
+  for (const [algorithm, aud, requests] of cases) {
+    await using node = new ScriptedNode();
+    node.script = () => answer(WRITTEN);
+    await writer([node], {
+      token: await new SigningKey({ wallMs: () => 0 }, "k", algorithm).sign({ aud }),
+    })();
+    assert.equal(node.seen("/v1/cluster").length, requests, `${algorithm} ${aud}`);
+  }
 });

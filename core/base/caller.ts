@@ -32,8 +32,42 @@ export const TRUSTED_CALLER: Caller = { mayRunInternal: true, seesDiagnostics: t
 export function callerText(caller: Caller | undefined): string | undefined {
   if (caller === undefined || caller.user === "unknown") return undefined;
   const { user, mayRunInternal } = caller;
-  const field = user === undefined
-    ? ""
-    : `,"user":{"id":${JSON.stringify(user.subject)},"claims":${user.claims}}`;
-  return `{"internal":${mayRunInternal}${field}}`;
+  return `{"internal":${mayRunInternal}${user === undefined ? "" : `,${userFields(user)}`}}`;
+}
+
+/** A quick test for JSON that may contain an integer beyond 2^53. */
+const LONG_INTEGER = /[:,[]\s*-?\d{16}/;
+
+/**
+ * A module's `JSON.parse` would round large integers, so they are sent as strings, and `bigints` lists their
+ * paths. A module from an older version ignores the list, but still gets every digit.
+ */
+function userFields({ subject, claims }: Identity): string {
+  const user = (json: string): string => `"user":{"id":${JSON.stringify(subject)},"claims":${json}}`;
+  if (!LONG_INTEGER.test(claims)) return user(claims);
+  const exact = decodeClaims(claims);
+  const json = JSON.stringify(exact, (_, value) => typeof value === "bigint" ? String(value) : value);
+  return `${user(json)},"bigints":${JSON.stringify(bigintPaths(exact))}`;
+}
+
+function bigintPaths(value: unknown): string[][] {
+  if (typeof value === "bigint") return [[]];
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([name, inner]) => bigintPaths(inner).map((path) => [name, ...path]));
+}
+
+/** Parses claims. An integer beyond 2^53 becomes a bigint. */
+export function decodeClaims(text: string): unknown {
+  const reviver = (_: string, value: unknown, { source = "" } = {}): unknown =>
+    /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value;
+  return JSON.parse(text, LONG_INTEGER.test(text) ? reviver : undefined);
+}
+
+/** The inverse of `decodeClaims`. A large double gets an exponent, so that it remains a number. */
+export function encodeClaims(claims: unknown): string {
+  const { rawJSON } = JSON as JSON & { rawJSON(text: string): object };
+  return JSON.stringify(claims, (_, value) => {
+    if (typeof value === "bigint") return rawJSON(String(value));
+    return Number.isInteger(value) && !Number.isSafeInteger(value) ? rawJSON(value.toExponential()) : value;
+  });
 }

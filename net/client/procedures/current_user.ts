@@ -1,5 +1,7 @@
 import type { ProcedureReader, User } from "./procedure_types.ts";
 
+type Fields = Record<string, unknown>;
+
 /**
  * The key of a function on `db` that returns the running call's caller, as `callerText` encodes it. A registered
  * symbol works across multiple copies of the package.
@@ -16,7 +18,15 @@ export function currentUser(db: ProcedureReader): User | undefined {
   const caller = (db as { [CALLER]?: () => string | undefined } | undefined)?.[CALLER];
   // `walraft deploy` searches the bundle for this message to find out whether a module uses this function.
   if (caller === undefined) throw new TypeError("currentUser() needs the db argument of a procedure");
-  return (JSON.parse(caller() ?? unknownCaller()) as { user?: User }).user;
+  const { user, bigints = [] }: { user?: User; bigints?: string[][] } = JSON.parse(
+    caller() ?? unknownCaller(),
+  );
+  for (const path of bigints) {
+    const name = path.pop() as string;
+    const parent = path.reduce((outer, key) => outer[key] as Fields, user?.claims as Fields);
+    parent[name] = BigInt(parent[name] as string);
+  }
+  return user;
 }
 
 export function unknownCaller(): never {

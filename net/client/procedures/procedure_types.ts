@@ -69,7 +69,7 @@ export interface JobOptions {
 export interface User {
   /** The token's `sub` claim. */
   readonly id: string;
-  /** All of the token's claims. */
+  /** All of the token's claims. An integer beyond 2^53 is a `bigint`. */
   readonly claims: { readonly [name: string]: unknown };
 }
 

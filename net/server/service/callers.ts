@@ -1,13 +1,18 @@
-import type { Caller, Identity } from "../../../core/base/caller.ts";
+import { Buffer } from "node:buffer";
+import { type Caller, decodeClaims, encodeClaims, type Identity } from "../../../core/base/caller.ts";
 import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { may, type Principal } from "../../common/principal.ts";
 
-/** Returns the user that a verified JSON Web Token identifies, or null if the token has no subject. */
-export function userOf(payload: { readonly sub?: unknown }): Identity | "unknown" | null {
-  const { sub: subject } = payload;
+/** Returns a verified JSON Web Token's claims as compact JSON, without rounding large integers. */
+export function claimsOf(token: string): string {
+  const text = new TextDecoder().decode(Buffer.from(token.split(".")[1] ?? "", "base64url"));
+  return encodeClaims(decodeClaims(text));
+}
+
+/** Returns the user that a token's `sub` claim identifies, or null if the token has no subject. */
+export function userOf(subject: unknown, claims: string): Identity | "unknown" | null {
   if (typeof subject !== "string" || subject === "") return null;
-  const claims = JSON.stringify(payload);
   return claims.length > LIMITS.claimsLengthMax ? "unknown" : { subject, claims };
 }
 

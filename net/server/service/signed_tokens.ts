@@ -5,7 +5,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { Grant, Principal, Right } from "../../common/principal.ts";
-import { userOf } from "./callers.ts";
+import { claimsOf, userOf } from "./callers.ts";
 import { sha256 } from "./tokens.ts";
 
 const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
@@ -56,9 +56,11 @@ export class SignedTokens {
     for (const key of this.#keys) {
       try {
         const { payload } = await jwtVerify(token, key, options);
+        const claims = claimsOf(token);
+        const user = userOf(payload.sub, claims);
         // Hash the claims rather than the token, because one signature has several valid encodings.
-        const claimsDigest = sha256(JSON.stringify(payload)).toHex();
-        const principal = { ...toPrincipal(Claims.parse(payload)), user: userOf(payload), claimsDigest };
+        const claimsDigest = sha256(claims).toHex();
+        const principal = { ...toPrincipal(Claims.parse(payload)), user, claimsDigest };
         this.#known.set(token, principal);
         return principal;
       } catch (error) {

@@ -1,4 +1,4 @@
-import { type Caller, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
+import { type Caller, encodeClaims, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
 import { clientDeps } from "../../client.ts";
 import { Database } from "../../database.ts";
 import { invalidArgument } from "../../walraft_error.ts";
@@ -34,9 +34,7 @@ export class LocalDatabase extends Database {
         `Cannot call as ${JSON.stringify(id)}: pass a user ID, as in db.as("ann", { role: "admin" })`,
       );
     }
-    const user = id === undefined
-      ? undefined
-      : { subject: id, claims: JSON.stringify({ ...claims, sub: id }) };
+    const user = id === undefined ? undefined : { subject: id, claims: encodeClaims({ ...claims, sub: id }) };
     const db = new LocalDatabase(this.#node, { user, mayRunInternal: false, seesDiagnostics: true });
     this.#users.push(db);
     return { module: (name, options) => db.module(name, options) };

@@ -5,6 +5,10 @@ import { keySource } from "./key_source.ts";
 import { ProviderKeys } from "./provider_keys.ts";
 import { ProviderTokens } from "./provider_tokens.ts";
 
+const COGNITO_ADVICE =
+  "Amazon Cognito lets users write custom attributes by default, and so choose any database; " +
+  "make this attribute read-only in every app client";
+
 /**
  * Starts loading a provider's keys. A node must start while the provider is down, so it waits only for a file.
  * @throws UsageError if the file is unusable
@@ -14,6 +18,8 @@ export async function openProvider(
   clock: Clock,
   events: EventSink,
 ): Promise<ProviderTokens> {
+  const claim = options.database?.claim;
+  if (claim?.startsWith("custom:")) events.event("jwks_claim_editable", { claim, advice: COGNITO_ADVICE });
   const keys = new ProviderKeys(keySource(options.keys, clock), clock, events);
   const loading = keys.reload();
   if (typeof options.keys === "string" && await loading === undefined) {

@@ -6,7 +6,7 @@ import { RecentMap } from "../../../../core/base/recent_map.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
 import type { Grant, Principal } from "../../../common/principal.ts";
 import type { ProviderOptions } from "../../../common/identity_provider.ts";
-import { userOf } from "../callers.ts";
+import { claimsOf, userOf } from "../callers.ts";
 import type { KeySet, ProviderKeys } from "./provider_keys.ts";
 
 /** Only public-key algorithms, because a key set is not secret. */
@@ -69,7 +69,7 @@ export class ProviderTokens {
         "Cannot verify the token: the identity provider's keys are unavailable; try again later",
       );
     }
-    const principal = this.#toPrincipal(payload);
+    const principal = this.#toPrincipal(payload, claimsOf(token));
     this.#known.set(token, { keys, principal });
     return principal;
   }
@@ -92,12 +92,12 @@ export class ProviderTokens {
     }
   }
 
-  #toPrincipal(payload: JWTPayload): Principal {
+  #toPrincipal(payload: JWTPayload, claims: string): Principal {
     const { audiences, audienceClaim } = this.#options;
     if (![payload[audienceClaim]].flat().some((each) => audiences.includes(each as string))) {
       throw rejected(`its "${audienceClaim}" claim does not match --jwks-audience`);
     }
-    const user = userOf(payload);
+    const user = userOf(payload.sub, claims);
     if (user === null) throw rejected('its "sub" claim is missing or is not a string');
     if (user === "unknown") throw rejected(`its claims exceed ${LIMITS.claimsLengthMax} characters`);
     const expiresMs = (payload.exp! + LEEWAY_S) * 1000;

@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { openProvider } from "./open_provider.ts";
+
+Deno.test("openProvider() warns if a Cognito custom attribute selects the database", async () => {
+  const keys = await Deno.makeTempFile();
+  const logged: string[] = [];
+  try {
+    await Deno.writeTextFile(keys, '{"keys":[]}');
+    for (const claim of ["org_id", "custom:tenant"]) {
+      const database = { prefix: "team-", claim, suffix: "" };
+      const options = { keys, issuer: "i", audiences: ["a"], audienceClaim: "aud", database, modules: ["m"] };
+      await openProvider(options, new ManualClock(), { event: (name) => logged.push(name) });
+    }
+  } finally {
+    await Deno.remove(keys);
+  }
+  assert.deepEqual(logged, ["jwks_loaded", "jwks_claim_editable", "jwks_loaded"]);
+});

@@ -1,6 +1,7 @@
 /** Provides a `fetch` that trusts a private CA or a self-signed certificate. */
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { createFetch } from "./proxy_bypass.ts";
 
 export type TrustingFetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 
@@ -14,7 +15,7 @@ const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE---
  * `authority` names.
  */
 export function trustingFetch(authority: string): TrustingFetch {
-  const client = Deno.createHttpClient({ caCerts: [authority] });
+  const send = createFetch({ caCerts: [authority] });
   const authorities = (authority.match(PEM_CERTIFICATE) ?? []).flatMap(parseAuthority);
   let fallback: Promise<TrustingFetch> | undefined;
   /** The origins whose last request succeeded through the fallback. */
@@ -23,11 +24,11 @@ export function trustingFetch(authority: string): TrustingFetch {
     const { protocol, hostname, origin } = new URL(url);
     const host = hostname.replace(/^\[|\]$/g, "");
     const namesHost = (each: X509Certificate) => isIP(host) === 0 ? each.checkHost(host) : each.checkIP(host);
-    if (protocol !== "https:" || !authorities.some(namesHost)) return await fetch(url, { ...init, client });
+    if (protocol !== "https:" || !authorities.some(namesHost)) return await send(url, init);
     // A stream can be sent only once, so it goes directly to the fallback.
     if (!selfSigned.has(origin) && !(init.body instanceof ReadableStream)) {
       try {
-        return await fetch(url, { ...init, client });
+        return await send(url, init);
       } catch (error) {
         if (!`${error} ${(error as Error).cause}`.includes("CaUsedAsEndEntity")) throw error;
       }

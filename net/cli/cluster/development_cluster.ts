@@ -1,4 +1,5 @@
 import { type Client, connect } from "../../client/mod.ts";
+import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import { ChildNode } from "./child_node.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { nodeEnvironment, type PlannedNode, planNodes } from "./cluster_plan.ts";
@@ -169,6 +170,7 @@ export class DevelopmentCluster {
     const nodes = this.#nodes;
     const { token } = this.#options;
     const client = connect(nodes.map((node) => node.url), {
+      fetch: outgoingFetch,
       timeoutMs: 2_000,
       ...(token === undefined ? {} : { token }),
     });
@@ -197,7 +199,7 @@ export class DevelopmentCluster {
     try {
       for (const node of nodes) {
         const limit = AbortSignal.any([signal, AbortSignal.timeout(2_000)]);
-        const response = await fetch(`${node.url}/readyz`, { signal: limit });
+        const response = await outgoingFetch(`${node.url}/readyz`, { signal: limit });
         await response.body?.cancel();
         if (!response.ok) return false;
       }

@@ -3,6 +3,7 @@
  * for those nodes.
  */
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
+import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import {
   type Arguments,
   type Command,
@@ -121,7 +122,7 @@ type Tries = Pick<ClientOptions, "fetch" | "attemptsMax" | "discover">;
 export function openClient(
   { urls, token, authority, timeoutMs }: ConnectionOptions,
   output: Pick<Output, "stderr">,
-  { fetch = globalThis.fetch, ...tries }: Tries = {},
+  { fetch = outgoingFetch, ...tries }: Tries = {},
 ): Client {
   const trusted = authority === undefined ? fetch : trustingFetch(authority);
   const client: Client = connect(urls, {

@@ -1,4 +1,5 @@
 import { connect } from "../../client/mod.ts";
+import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import { type DevelopmentCluster, sleep } from "../cluster/development_cluster.ts";
 
 interface LeaderLoss {
@@ -10,7 +11,7 @@ interface LeaderLoss {
 
 /** Kills the leader with SIGKILL, then retries a write until a new leader commits it. */
 export async function killLeader(cluster: DevelopmentCluster, database: string): Promise<LeaderLoss> {
-  const client = connect(cluster.urls);
+  const client = connect(cluster.urls, { fetch: outgoingFetch });
   const leaderName = async (): Promise<string> => {
     const { members, leaderId } = await client.cluster();
     const leader = members.find((member) => member.id === leaderId);
@@ -23,7 +24,9 @@ export async function killLeader(cluster: DevelopmentCluster, database: string):
   // `kill` sends the signal synchronously, so the write can start without waiting for the node's processes to
   // exit.
   const killed = cluster.kill(name);
-  await connect(others).database(database).execute("INSERT INTO visit (city) VALUES ('Lisbon')");
+  await connect(others, { fetch: outgoingFetch }).database(database).execute(
+    "INSERT INTO visit (city) VALUES ('Lisbon')",
+  );
   const nextWriteMs = Math.round(performance.now() - startMs);
   await killed;
   return { name, nextWriteMs, nextLeader: await leaderName() };

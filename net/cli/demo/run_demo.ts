@@ -1,4 +1,5 @@
 import { connect, type Database } from "../../client/mod.ts";
+import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import { openStream } from "../backup/file_stream.ts";
 import type { ClusterOptions } from "../cluster/cluster.ts";
 import { DevelopmentCluster } from "../cluster/development_cluster.ts";
@@ -71,7 +72,7 @@ class Demo {
   async run(): Promise<void> {
     this.#print(`Starting three nodes as separate processes, with data in ${this.#directory}`);
     await this.#cluster.start();
-    const nodes = this.#cluster.urls.map((url) => connect(url).database(DATABASE));
+    const nodes = this.#cluster.urls.map((url) => connect(url, { fetch: outgoingFetch }).database(DATABASE));
     await this.#load();
     await this.#search(nodes);
     await this.#write(nodes);
@@ -84,7 +85,7 @@ class Demo {
     const count = writeCitiesDatabase(path);
     const startMs = performance.now();
     const { size } = await Deno.stat(path);
-    await connect(this.#cluster.urls).database(DATABASE).restore(openStream(path));
+    await connect(this.#cluster.urls, { fetch: outgoingFetch }).database(DATABASE).restore(openStream(path));
     await Deno.remove(path);
     const [megabytes, seconds] = [size / 1e6, (performance.now() - startMs) / 1_000];
     this.#print(

@@ -1,4 +1,5 @@
 import { connect, type Database } from "../../client/mod.ts";
+import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import { sleep } from "../cluster/development_cluster.ts";
 
 /** The pause between rounds. The load is enough to show in charts without straining a laptop. */
@@ -15,7 +16,7 @@ export async function runSteadyLoad(
   database: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const nodes = urls.map((url) => connect(url).database(database));
+  const nodes = urls.map((url) => connect(url, { fetch: outgoingFetch }).database(database));
   while (!signal.aborted) {
     // Ignore errors, because the user may kill a majority of the nodes to see what happens.
     await Promise.all([write(nodes, signal), ...nodes.map((node) => read(node, signal))]).catch(() => {});

@@ -4,6 +4,7 @@
  */
 import { dirname, join } from "node:path";
 import { clientDeps } from "../../client/client.ts";
+import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import { visibleLines } from "../../common/table_format.ts";
 import { trustingFetch } from "../../common/trusting_fetch.ts";
 import type { ConnectionOptions } from "../connection/client_command.ts";
@@ -92,7 +93,7 @@ export function preparingIn(
   const { runner } = clientDeps(urls, {
     discover: false,
     ...(token !== undefined && { token }),
-    ...(authority !== undefined && { fetch: trustingFetch(authority) }),
+    fetch: authority === undefined ? outgoingFetch : trustingFetch(authority),
   });
   return async (statements) => {
     const requests = [...statements.map((sql) => ({ type: "describe", sql })), { type: "close" }];

@@ -1,5 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
+import { explainSpecialFile } from "../special_files.ts";
 import type { ArchiveEncryption } from "./archive_encryption.ts";
 
 export interface StoreDeps {
@@ -17,5 +18,5 @@ export const UNFINISHED_MS_MAX = 7 * 86_400_000;
 
 /** @param what the action that failed, such as `write shop/0000/….ltx to s3://bucket` */
 export function archiveFailed(what: string, reason: string, cause?: unknown): NodeError {
-  return new NodeError("archive_failed", `Cannot ${what}: ${reason}`, {}, { cause });
+  return new NodeError("archive_failed", `Cannot ${what}: ${explainSpecialFile(reason)}`, {}, { cause });
 }

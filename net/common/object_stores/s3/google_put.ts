@@ -30,8 +30,16 @@ export async function putToGoogle({ what, parts, timestamp, clock, send }: Googl
   let { value: body = new Uint8Array() } = await parts.next();
   let next = await parts.next();
   if (next.done) return (await send({ ...common, method: "PUT", headers, body, signedMs })).status !== 412;
+  // In a resumable upload, Content-MD5 would describe the whole object, not the request's body.
+  const resumable = { ...common, omitsMd5: true };
   const start = { ...headers, "x-goog-resumable": "start" };
-  const begun = await send({ ...common, method: "POST", headers: start, body: new Uint8Array(), signedMs });
+  const begun = await send({
+    ...resumable,
+    method: "POST",
+    headers: start,
+    body: new Uint8Array(),
+    signedMs,
+  });
   if (begun.status === 412) return await discard(parts);
   const uploadId = URL.parse(begun.headers.get("location") ?? "")?.searchParams.get("upload_id");
   if (!uploadId) throw archiveFailed(what, "the store returned no upload_id");
@@ -43,7 +51,7 @@ export async function putToGoogle({ what, parts, timestamp, clock, send }: Googl
     signedMs = clock.wallMs();
     const end = from + body.length;
     const { status, headers: received } = await send({
-      ...common,
+      ...resumable,
       method: "PUT",
       query: { upload_id: uploadId },
       headers: { "content-range": `bytes ${from}-${end - 1}/${next.done ? end : "*"}` },

@@ -4,7 +4,8 @@ import { createHash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
-import { messageOf } from "../../../../core/base/thrown.ts";
+import { causeOf } from "../../../../core/base/thrown.ts";
+import { outgoingFetch } from "../../proxy_bypass.ts";
 import { type TrustingFetch, trustingFetch } from "../../trusting_fetch.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
@@ -31,6 +32,8 @@ export interface S3Request {
   readonly signedMs?: Milliseconds;
   /** The signature scheme, if it is not Amazon's. */
   readonly signature?: "google";
+  /** Whether to send the body without a `Content-MD5` header. */
+  readonly omitsMd5?: boolean;
   /** Error statuses that are returned to the caller instead of thrown. */
   readonly accepts?: readonly number[];
 }
@@ -66,6 +69,11 @@ const REGION_DEFAULT = "us-east-1";
 const ERROR_BYTES_MAX = 64 * 1024;
 /** The slowest expected transfer rate, which is used to compute the request timeout. */
 const BYTES_PER_MS_MIN = 64;
+/**
+ * S3 can take several minutes to complete a multipart upload, and sends whitespace meanwhile. For this long,
+ * any data restarts the timeout of a POST. The limit keeps a faulty store from blocking the archive forever.
+ */
+const SLOW_POST_MS_MAX = 30 * 60_000;
 
 const decoder = new TextDecoder();
 
@@ -83,7 +91,7 @@ export class S3Requests {
     this.#settings = readSettings();
     this.#region = this.#settings.region ?? REGION_DEFAULT;
     const { authority } = this.#settings;
-    this.#fetch = authority === undefined ? (url, init) => fetch(url, init) : trustingFetch(authority);
+    this.#fetch = authority === undefined ? outgoingFetch : trustingFetch(authority);
     this.#keys = new KeyCache(this.#settings, readSettings, { ...deps, fetch: this.#fetch });
   }
 
@@ -94,7 +102,8 @@ export class S3Requests {
    */
   async send(what: string, request: S3Request): Promise<S3Response> {
     // Amazon S3 requires this checksum for bulk deletes, and for writes to a bucket with Object Lock.
-    const checksum = request.body === undefined ? {} : { "content-md5": await contentMd5(request.body) };
+    const { body, omitsMd5 } = request;
+    const checksum = body === undefined || omitsMd5 ? {} : { "content-md5": await contentMd5(body) };
     const complete = { ...request, headers: { ...request.headers, ...checksum } };
     for (let attempt = 1;; attempt++) {
       const problem = await this.#attempt(complete);
@@ -162,11 +171,10 @@ export class S3Requests {
     const limit = new AbortController();
     const bytesMax = Math.max(body?.length ?? 0, method === "GET" ? LIMITS.archivePieceBytesMax : 0);
     const limitMs = LIMITS.archiveAnswerMsMax + bytesMax / BYTES_PER_MS_MIN;
-    const forget = this.#deps.clock.after(
-      limitMs,
-      () => limit.abort(new Error("the request timed out")),
-    );
-    const { signal } = this.#deps;
+    const { clock, signal } = this.#deps;
+    const startTimer = () => clock.after(limitMs, () => limit.abort(new Error("the request timed out")));
+    const extendsUntilMs = clock.nowMs() + SLOW_POST_MS_MAX;
+    let forget = startTimer();
     try {
       const response = await this.#fetch(signed.url, {
         method,
@@ -175,7 +183,16 @@ export class S3Requests {
         signal: signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]),
         ...(body === undefined ? {} : { body }),
       });
-      return { status: response.status, headers: response.headers, body: await response.bytes() };
+      const received = { status: response.status, headers: response.headers };
+      if (method !== "POST") return { ...received, body: await response.bytes() };
+      const chunks: Uint8Array<ArrayBuffer>[] = [];
+      for await (const chunk of response.body ?? []) {
+        chunks.push(chunk);
+        if (clock.nowMs() >= extendsUntilMs) continue;
+        forget();
+        forget = startTimer();
+      }
+      return { ...received, body: await new Blob(chunks).bytes() };
     } finally {
       forget();
     }
@@ -229,12 +246,6 @@ interface Problem {
   /** Whether a retry may succeed. */
   readonly isTransient: boolean;
   readonly cause?: unknown;
-}
-
-/** Returns the underlying reason, which `fetch` wraps in a generic error. */
-function causeOf(error: unknown): string {
-  const inner = error instanceof Error && error.cause !== undefined ? error.cause : error;
-  return messageOf(inner);
 }
 
 function adviceFor(code: string): string {

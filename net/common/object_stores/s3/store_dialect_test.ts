@@ -47,6 +47,28 @@ Deno.test("S3Store sends the checksum that Object Lock requires with every objec
   assert.equal(writes, 4);
 });
 
+Deno.test("S3Store waits for a multipart upload to complete while the store sends whitespace", async () => {
+  let ticks = 0;
+  await using fixture = mock(({ method, url }) => {
+    if (method !== "POST" || !url.includes("uploadId")) return new Response("<UploadId>1</UploadId>");
+    return new Response(ReadableStream.from(whitespace()));
+  });
+  const { clock } = fixture;
+  const after = clock.after.bind(clock);
+  let restarted = Promise.withResolvers<void>();
+  clock.after = (...args) => (restarted.resolve(), after(...args));
+  async function* whitespace(): AsyncGenerator<Uint8Array> {
+    for (; ticks < 10; ticks++) {
+      restarted = Promise.withResolvers();
+      yield new TextEncoder().encode(" ");
+      const hang = setTimeout(() => assert.fail("The timeout was not restarted"), 60_000);
+      await restarted.promise.finally(() => clearTimeout(hang));
+      clock.advance(LIMITS.archiveAnswerMsMax - 1);
+    }
+  }
+  assert.deepEqual([await fixture.open().put("a", LARGE, 0), ticks], [true, 10]);
+});
+
 Deno.test("S3Store explains a rejected conditional write, addressing style or KMS key", async () => {
   const cases = [
     [() => new Response(null, { status: 501 }), /501; .* conditional writes \(If-None-Match: \*\), such as/],
@@ -101,6 +123,8 @@ function googleMock() {
     if ([...headers.keys()].some((name) => name.startsWith("x-amz-"))) {
       return rejection(400, "ExcessHeaderValues");
     }
+    const isResumable = method === "POST" || searchParams.has("upload_id");
+    if (headers.has("content-md5") === isResumable) return rejection(400, "BadDigest");
     if (!searchParams.has("upload_id")) {
       upload = { isConditional: headers.get("x-goog-if-generation-match") === "0", bytes: 0 };
     }

@@ -4,6 +4,7 @@ import { AwsV4Signer } from "aws4fetch";
 import { z } from "zod";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
+import { directClient } from "../../proxy_bypass.ts";
 import type { AwsKeys, CredentialSource, KeyProvider, Role } from "./credential_source.ts";
 import { readError, textOf } from "./s3_responses.ts";
 
@@ -193,9 +194,8 @@ async function assumeRole(
 
 /** Sends a request that bypasses `HTTP_PROXY`. A proxy would see the keys, or return its own machine's keys. */
 async function localRequest(url: string, init: RequestInit, call: Call): Promise<string> {
-  const { protocol, hostname, port } = new URL(url);
-  if (protocol === "https:") return await request(url, init, call);
-  using client = Deno.createHttpClient({ proxy: { transport: "tcp", hostname, port: Number(port || 80) } });
+  if (new URL(url).protocol === "https:") return await request(url, init, call);
+  using client = directClient();
   return await request(url, init, {
     ...call,
     fetch: (target, options) => fetch(target, { ...options, client }),

@@ -1,13 +1,19 @@
 import { Buffer } from "node:buffer";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
+import { causeOf } from "../../../../core/base/thrown.ts";
+import { outgoingFetch } from "../../../common/proxy_bypass.ts";
+import { readOptionFile, standardStreamOf } from "../../../common/special_files.ts";
 
 /** Returns the text of a JSON Web Key Set. */
 export type KeySource = () => Promise<string>;
 
 /** Returns a source that reads a URL or a file, with limits on size and time. */
 export function keySource(location: URL | string, clock: Clock): KeySource {
-  if (typeof location === "string") return async () => await readText((await Deno.open(location)).readable);
+  if (typeof location === "string") {
+    if (standardStreamOf(location) === "stdin") return () => Promise.try(readOptionFile, location);
+    return async () => await readText((await Deno.open(location)).readable);
+  }
   return async () => {
     const stop = new AbortController();
     const cancel = clock.after(
@@ -16,10 +22,16 @@ export function keySource(location: URL | string, clock: Clock): KeySource {
     );
     try {
       // A redirect could lead to an unencrypted URL.
-      const response = await fetch(location, { redirect: "manual", signal: stop.signal });
+      const response = await outgoingFetch(location, { redirect: "manual", signal: stop.signal });
       if (response.status === 200 && response.body !== null) return await readText(response.body);
       await response.body?.cancel();
       throw new Error(`the response has HTTP status ${response.status}`);
+    } catch (cause) {
+      const reason = causeOf(cause);
+      const advice = reason.includes("UnknownIssuer")
+        ? "; set DENO_CERT to the provider's CA certificate file"
+        : "";
+      throw new Error(reason + advice, { cause });
     } finally {
       cancel();
     }

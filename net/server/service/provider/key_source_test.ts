@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { selfSigned } from "../../../../tests/support/self_signed.ts";
 import { keySource } from "./key_source.ts";
 
 Deno.test("keySource() limits size and time, and follows no redirect", async () => {
@@ -16,4 +17,11 @@ Deno.test("keySource() limits size and time, and follows no redirect", async () 
   await assert.rejects(read("/moved"), /status 302/);
   await assert.rejects(read("/large"), /exceeds 262144 bytes/);
   await assert.rejects(read("/slow"), /timed out after 5000 ms/);
+});
+
+Deno.test("keySource() reports why a request failed", async () => {
+  const options = { hostname: "127.0.0.1", port: 0, onListen: () => {}, ...await selfSigned() };
+  await using server = Deno.serve(options, () => new Response());
+  const read = keySource(new URL(`https://127.0.0.1:${server.addr.port}`), new ManualClock());
+  await assert.rejects(read(), /invalid peer certificate/);
 });

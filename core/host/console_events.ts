@@ -87,6 +87,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   node_unreachable: "warn",
   peer_refused: "warn",
   access_refused: "warn",
+  cors_origin_ignored: "warn",
   few_files: "warn",
   host_unidentified: "warn",
   permission_missing: "warn",

@@ -1,3 +1,4 @@
+import { explainSpecialFile } from "../common/special_files.ts";
 import { parseCommandLine } from "./arguments.ts";
 import { type Command, type CommandContext, EXIT } from "./command.ts";
 import { UsageError } from "../common/usage_error.ts";
@@ -20,7 +21,7 @@ export async function runCommandLine(argv: readonly string[], context: CommandCo
     return isInterrupted() ? EXIT.interrupted : code;
   } catch (error) {
     if (error instanceof UsageError) {
-      output.stderr(`walraft: ${error.message}\n`);
+      output.stderr(`walraft: ${explainSpecialFile(error.message)}\n`);
       return EXIT.usage;
     }
     if (isInterrupted()) return EXIT.interrupted;

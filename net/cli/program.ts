@@ -1,5 +1,6 @@
 /** Connects a command to the process's streams, signals and environment. */
 import { programVersion } from "../../core/host/program_version.ts";
+import { readOptionFile } from "../common/special_files.ts";
 import type { CommandContext } from "./command.ts";
 import { runCommandLine } from "./command_line.ts";
 import { type Input, type Output, ReaderGone } from "./terminal/output.ts";
@@ -77,7 +78,7 @@ function processContext(entry: string, version: string): CommandContext {
     output: processOutput(),
     input: processInput(interrupted.signal),
     environment,
-    readFile: (path) => Deno.readTextFileSync(path),
+    readFile: readOptionFile,
     signal: interrupted.signal,
     version,
     entry,

@@ -1,6 +1,5 @@
 /** Builds the core's options from a node's options, with the real disk, transport and executors. */
 import { setImmediate } from "node:timers";
-import { reportMissingPermissions } from "../../core/host/system_permissions.ts";
 import type { NewMember } from "../../core/service/cluster.ts";
 import { NodeRemovedError } from "../../core/group/members/removal_check.ts";
 import type { ConsoleEvents } from "../../core/host/console_events.ts";
@@ -43,7 +42,6 @@ export async function nodeOptions(
   const shown = { secrets: options.clusterSecrets, tls, allowOldMembers: options.allowOldMembers };
   const memory = memorySharesOf(options);
   const budget = memory && executorBudget(memory);
-  reportMissingPermissions(events);
   const containerBytes = containerMemoryBytes();
   const { readerCount, cacheBytes } = poolSizes(options, containerBytes);
   const sessionBytesMax = sessionBytesOf(options, { readerCount, cacheBytes }, containerBytes);

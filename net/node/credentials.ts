@@ -2,6 +2,7 @@
 import { messageOf } from "../../core/base/thrown.ts";
 import type { ConsoleEvents } from "../../core/host/console_events.ts";
 import type { SystemClock } from "../../core/host/system_clock.ts";
+import { readOptionFile } from "../common/special_files.ts";
 import type { ServeOptions } from "../server/serve_options.ts";
 import { UsageError } from "../common/usage_error.ts";
 import type { AccessDeps } from "../server/service/access.ts";
@@ -43,7 +44,7 @@ async function signedTokens(
   if (jwtKeyFile === undefined) return undefined;
   const { readKeys, SignedTokens } = await import("../server/service/signed_tokens.ts");
   try {
-    const keys = readKeys(await Deno.readTextFile(jwtKeyFile));
+    const keys = readKeys(readOptionFile(jwtKeyFile));
     events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });
     return new SignedTokens(keys, clock);
   } catch (cause) {

@@ -1,6 +1,7 @@
 /** Starts a node from its options. `walraft serve` and embedded nodes both use this module. */
 import { bufferLimits } from "../../core/base/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
+import { reportMissingPermissions } from "../../core/host/system_permissions.ts";
 import type { NewMember } from "../../core/service/cluster.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { ConsoleEvents } from "../../core/host/console_events.ts";
@@ -9,6 +10,7 @@ import { programVersion } from "../../core/host/program_version.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
 import { openNode } from "../../core/node/open_node.ts";
+import { reportIgnoredOrigins } from "../server/http/cors.ts";
 import { memorySharesOf } from "../server/node_memory.ts";
 import { openArchive } from "../server/open_archive.ts";
 import type { ProtocolListener, ServeOptions } from "../server/serve_options.ts";
@@ -56,7 +58,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const events = new ConsoleEvents(options.logLevel, options.logFormat);
   const verifiers = await tokenVerifiers(options, clock, events);
   const tlsOf = await openTls(options, clock, events);
-  for (const { event, facts } of options.warnings) events.event(event, facts);
+  logWarnings(options, events);
   const archive = await openArchive(options, { clock, random, events });
   const lock = DataDirLock.take(options.dataDirectory);
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
@@ -154,6 +156,12 @@ function forPages(
   const schemes = tls === undefined ? ["http"] as const : secure;
   const origins = () => memberOrigins({ addresses: node.httpAddresses(), schemes, isOpen, allowsProxies });
   return { corsOrigins, memberOrigins: origins, allowsProxies };
+}
+
+function logWarnings({ warnings, corsOrigin }: ServeOptions, events: ConsoleEvents): void {
+  for (const { event, facts } of warnings) events.event(event, facts);
+  reportIgnoredOrigins(corsOrigin, events);
+  reportMissingPermissions(events);
 }
 
 function logStarted(

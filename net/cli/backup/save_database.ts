@@ -1,19 +1,14 @@
 /** Saves one database to a file or to standard output, for `backup` and the shell's `.backup`. */
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type BackupOptions, type Database, isWalraftError } from "../../client/mod.ts";
+import { standardStreamOf } from "../../common/special_files.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
 import { writeChunks } from "./file_stream.ts";
 import { checkNoLeftovers, findLeftover } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
-/**
- * The paths that refer to standard output. They are never opened as files, because Deno requires
- * `--allow-all` to open device paths.
- */
-const STANDARD_OUTPUT: ReadonlySet<string> = new Set(["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"]);
-
 export function isStandardOutput(path: string): boolean {
-  return STANDARD_OUTPUT.has(path);
+  return path === "-" || standardStreamOf(path) === "stdout";
 }
 
 /** Returns the name of the destination for messages. */

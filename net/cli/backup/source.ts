@@ -1,5 +1,6 @@
 /** The input of `load` and `restore`: a file, a pipe or standard input. */
 import { messageOf } from "../../../core/base/thrown.ts";
+import { standardStreamOf } from "../../common/special_files.ts";
 import type { CommandContext } from "../command.ts";
 import { openStream } from "./file_stream.ts";
 import { HEADER_BYTES } from "./sqlite_file.ts";
@@ -19,18 +20,12 @@ export interface Source {
   checkUnchanged(): Promise<void>;
 }
 
-/**
- * The paths that refer to standard input. They are never opened as files, because Deno requires `--allow-all`
- * to open device paths.
- */
-const STANDARD_INPUT: ReadonlySet<string> = new Set(["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"]);
-
 /** Opens a source. Error messages include the source's name. */
 export async function openSource(
   path: string,
   { input, signal }: Pick<CommandContext, "input" | "signal">,
 ): Promise<Source> {
-  const isStandard = STANDARD_INPUT.has(path);
+  const isStandard = path === "-" || standardStreamOf(path) === "stdin";
   const name = isStandard ? "standard input" : path;
   try {
     if (isStandard) return await openPipe(name, input.bytes());

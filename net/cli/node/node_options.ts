@@ -1,11 +1,12 @@
 /** Node options shared by `serve`, `cluster` and `demo`. */
 import { LIMITS } from "../../../core/base/limits.ts";
 import { MEMORY_BYTES_MIN } from "../../../core/base/memory_budget.ts";
+import { standardStreamOf } from "../../common/special_files.ts";
 import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../options/amount.ts";
 import { ARCHIVE_KEY_FILE, ARCHIVE_KMS_KEY, readArchiveEncryption } from "../options/archive_encryption.ts";
 import type { OptionReader } from "../options/option_reader.ts";
-import { type OptionSpec, optionText } from "../options/option_spec.ts";
+import { type GivenOption, type OptionSpec, optionText } from "../options/option_spec.ts";
 import { INSTANCE_ROLE, TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { SafetyChecks } from "./older_directory.ts";
@@ -135,7 +136,8 @@ const TUNING = [
     kind: "list",
     name: "cors-origin",
     value: "ORIGIN",
-    help: "allow web pages from this origin, such as https://app.example, to use the HTTP API; repeatable",
+    help:
+      "allow web pages from this origin, such as https://app.example or https://*.app.example, to use the HTTP API; repeatable",
   },
   {
     kind: "list",
@@ -272,7 +274,9 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
   }
   const secrets = { ...reader.tokens(), clusterSecrets: reader.secrets("cluster-secret") };
   for (const text of origins) {
-    if (URL.canParse(text) && new URL(text).origin === text) continue;
+    // `URL.origin` is "null" for an application's own scheme, as in capacitor://localhost.
+    const url = URL.parse(text);
+    if (url?.host && `${url.protocol}//${url.host}` === text) continue;
     throw new UsageError(
       `Cannot use "${text}" for ${reader.origin("cors-origin")}: it must be an origin as browsers send it, ` +
         "such as https://app.example or http://localhost:5173, without a path",
@@ -322,7 +326,13 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, chec
  */
 export function tuningFlags(reader: OptionReader): string[] {
   const forwarded: readonly OptionSpec[] = [...PROVIDER, ...TUNING];
-  return reader.given.filter(({ spec }) => forwarded.includes(spec)).map((option) =>
-    `--${option.spec.name}=${optionText(option)}`
-  );
+  const given = reader.given.filter(({ spec }) => forwarded.includes(spec));
+  given.forEach(rejectStandardStream);
+  return given.map((option) => `--${option.spec.name}=${optionText(option)}`);
+}
+
+/** Checks an option that is passed to another process, whose standard streams are different. */
+export function rejectStandardStream({ value, origin }: GivenOption): void {
+  if (standardStreamOf(String(value)) === undefined) return;
+  throw new UsageError(`Cannot use ${value} for ${origin}: another process must read it; use a regular file`);
 }

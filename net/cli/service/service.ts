@@ -1,8 +1,9 @@
-import { resolve } from "node:path";
+import { isAbsolute, resolve } from "node:path";
 import { type ArchivePlace, archivePlace } from "../../common/object_stores/archive_place.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { command, EXIT } from "../command.ts";
 import { formatHostPort, parseHostPort } from "../../common/host_port.ts";
+import { rejectStandardStream } from "../node/node_options.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import {
   type GivenOption,
@@ -178,9 +179,11 @@ function readServiceOptions(
   }
   // The archive path must be absolute, because a service has a different working directory.
   const placed = reader.with({ ...chosen, ...archiveDirectory });
-  // The node reads the config file itself. In a container, flags must override the host paths in that file.
-  const isWritten = ({ spec, source }: GivenOption): boolean =>
-    !NOT_WRITTEN.has(spec.name) && (source !== "file" || form !== "systemd" && isPath(spec));
+  placed.given.forEach(rejectStandardStream);
+  // The node reads the config file itself, so flags must override the paths that it would resolve differently.
+  const isWritten = ({ spec, source, value }: GivenOption): boolean =>
+    !NOT_WRITTEN.has(spec.name) &&
+    (source !== "file" || isPath(spec) && (form !== "systemd" || !isAbsolute(value as string)));
   const flags = placed.given.filter(isWritten)
     .map((option) => toFlag(option, option.spec.name in chosen, form !== "systemd"));
   const secret = flags.find(({ name }) => SECRETS.has(name))?.name;
@@ -191,6 +194,7 @@ function readServiceOptions(
   const memberCertificates = directory === undefined ? undefined : resolve(directory);
   const texts = [
     image,
+    node.dataDirectory,
     memberCertificates ?? "",
     ...flags.flatMap(({ value, source = "" }) => [value, source]),
   ];

@@ -1,5 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
+import { relative } from "node:path";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { runCommandLine } from "../command_line.ts";
 
@@ -238,5 +239,19 @@ Deno.test("service sets a memory limit that equals --memory, and none without th
     match(unit, limit, error);
     match(unit, /--memory=1GiB/);
     ok(!/MemoryMax|--memory|limits:/.test((await print(words)).unit));
+  }
+});
+
+Deno.test("service resolves a config file's relative paths, and waits for the mounts", async () => {
+  const config = await Deno.makeTempFile();
+  try {
+    const secrets = { "token-file": relative(".", SECRET_FILE), "cluster-secret-file": SECRET_FILE };
+    await Deno.writeTextFile(config, JSON.stringify({ data: "a b", archive: "/mnt/$5%", ...secrets }));
+    const { unit } = await print(["--config", config]);
+    ok(unit.includes(` "--data=${Deno.cwd()}/a b" `) && unit.includes(` --token-file=${SECRET_FILE} `), unit);
+    ok(!unit.includes("--cluster-secret-file"), unit);
+    ok(unit.includes(`\nRequiresMountsFor="${Deno.cwd()}/a b" /mnt/$5%%\n`), unit);
+  } finally {
+    await Deno.remove(config);
   }
 });

@@ -31,11 +31,14 @@ ${hasBucket ? `${keysNote}\n` : ""}[Unit]
 Description=walraft, a distributed SQLite
 Wants=network-online.target
 After=network-online.target
+RequiresMountsFor=${directories.map(quote).join(" ")}
 
 [Service]
 User=walraft
 ExecStart=${
-    [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quote).join(" ")
+    [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quoteArgument).join(
+      " ",
+    )
   }
 ${
     hasBucket
@@ -68,8 +71,13 @@ WantedBy=multi-user.target
 `;
 }
 
-/** Quotes one word of a unit's command line, escaping `%` and `$`, which systemd would expand. */
+/** Quotes one word of a command line, where systemd would also expand `$`. */
+function quoteArgument(word: string): string {
+  return quote(word.replaceAll("$", "$$$$"));
+}
+
+/** Quotes one word of a setting, escaping `%`, which systemd would expand. */
 function quote(word: string): string {
-  const text = word.replaceAll("%", "%%").replaceAll("$", "$$$$");
+  const text = word.replaceAll("%", "%%");
   return /^[\w@%+=:,./$-]+$/.test(text) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;
 }

@@ -1,4 +1,5 @@
 /** The dot commands that read and write files. */
+import { standardStreamOf } from "../../common/special_files.ts";
 import { saveDatabase, targetName } from "../backup/save_database.ts";
 import { decodeScript } from "../scripts/decode_script.ts";
 import { formatBytes } from "../../common/table_format.ts";
@@ -13,8 +14,11 @@ export const FILE_COMMANDS: DotCommands = [
     usage: ".read FILE",
     help: "run the statements in a file",
     run: async (session, args, signal) => {
-      const file = await Deno.open(required(args, ".read FILE"));
-      await session.nestedScript(decodeScript(file.readable), signal);
+      const path = required(args, ".read FILE");
+      const bytes = standardStreamOf(path) === "stdin"
+        ? session.takeInput()
+        : (await Deno.open(path)).readable;
+      await session.nestedScript(decodeScript(bytes), signal);
     },
   }],
   ["import", {

@@ -34,7 +34,7 @@ export async function importFile(
   if (dryRun) throw new Error("Cannot import in a dry run: the rows would be written");
   const target = await readTable(database, table, { signal });
   const read = toReadOptions(new OptionReader(READ_OPTIONS, { flags }).valuesOf(READ_OPTIONS));
-  const input = { isTerminal: false, bytes: () => new ReadableStream<Uint8Array<ArrayBuffer>>() };
+  const input = { isTerminal: false, bytes: () => session.takeInput() };
   const context = { input, output: session.output, signal };
   const source = await openSource(path, context);
   const load = { table, read, isPositional: true, replace: false, timeoutMs: TIMEOUT_MS };

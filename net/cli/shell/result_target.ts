@@ -1,8 +1,9 @@
+import { standardStreamOf } from "../../common/special_files.ts";
 import type { Output } from "../terminal/output.ts";
 
 const encoder = new TextEncoder();
 
-/** The destination for results: standard output, or the file set by `.output` or `.once`. */
+/** The destination for results: a standard stream, or the file set by `.output` or `.once`. */
 export class ResultTarget implements Disposable {
   readonly #output: Output;
   #file: Deno.FsFile | undefined;
@@ -26,7 +27,7 @@ export class ResultTarget implements Disposable {
 
   write(text: string): void {
     this.#hasWritten ||= text !== "";
-    if (this.#file === undefined) return this.#output.stdout(text);
+    if (this.#file === undefined) return this.#output[this.#path === "stdout" ? "stdout" : "stderr"](text);
     for (let bytes = encoder.encode(text); bytes.length > 0;) {
       bytes = bytes.subarray(this.#file.writeSync(bytes));
     }
@@ -36,10 +37,12 @@ export class ResultTarget implements Disposable {
   open(path: string | undefined, isOnce: boolean): void {
     this[Symbol.dispose]();
     if (path === undefined || path === "stdout" || path === "-") return;
+    const stream = standardStreamOf(path);
+    if (stream === "stdout") return;
     if (path === "off") {
       return void (this.#path = "off", this.#file = Deno.openSync("/dev/null", { write: true }));
     }
-    this.#file = Deno.openSync(path, { write: true, create: true, truncate: true });
+    if (stream !== "stderr") this.#file = Deno.openSync(path, { write: true, create: true, truncate: true });
     this.#path = path;
     this.#isOnce = isOnce;
     this.#hasWritten = false;

@@ -23,6 +23,7 @@ export async function runShell(options: ShellOptions, context: ClientContext): P
   const isInteractive = commands.length === 0 && context.input.isTerminal;
   using runner = new StatementRunner(context.client, options.database, options.level);
   using session = new ShellSession(runner, context.output, options.mode, isInteractive);
+  if (commands.length > 0) session.input = context.input;
   session.guard = options.guard;
   runner.dryRun = options.dryRun;
   if (!isInteractive) {

@@ -4,7 +4,7 @@ import { isWalraftError, type SqlValue } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { isDotCommand, runDotCommand } from "./dot_commands.ts";
 import { caretHint } from "./error_hint.ts";
-import { type Output, ReaderGone } from "../terminal/output.ts";
+import { type Input, type Output, ReaderGone } from "../terminal/output.ts";
 import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/script_origin.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
 import { requireWhere } from "../../common/change_guard.ts";
@@ -28,6 +28,8 @@ export class ShellSession implements Disposable {
   /** Receives notes and errors. */
   readonly output: Output;
   readonly results: ResultTarget;
+  /** Standard input, if it is still available to `.read` and `.import`. */
+  input: Input | undefined;
   mode: OutputMode;
   headers = true;
   timer = false;
@@ -87,6 +89,13 @@ export class ShellSession implements Disposable {
 
   [Symbol.dispose](): void {
     this.results[Symbol.dispose]();
+  }
+
+  takeInput(): ReadableStream<Uint8Array<ArrayBuffer>> {
+    const { input } = this;
+    this.input = undefined;
+    if (input !== undefined) return input.bytes();
+    throw new Error("Standard input is already in use; pass the commands with -c, and read it only once");
   }
 
   /** Discards the incomplete statement. Returns whether there was one. */

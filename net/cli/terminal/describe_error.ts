@@ -1,5 +1,6 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { isWalraftError } from "../../client/mod.ts";
+import { explainSpecialFile } from "../../common/special_files.ts";
 import { visibleLines } from "../../common/table_format.ts";
 
 /** CLI-specific advice for common errors. */
@@ -17,7 +18,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  * contain user data.
  */
 export function describeError(error: unknown): string {
-  if (!isWalraftError(error)) return visibleLines(messageOf(error));
+  if (!isWalraftError(error)) return visibleLines(explainSpecialFile(messageOf(error)));
   // The node's advice to send a header applies only to HTTP clients, so replace it with advice for the CLI.
   const message = error.message.replace(
     /send the header authorization: Bearer TOKEN/i,

@@ -1,22 +1,42 @@
 import { NodeError } from "../../../core/base/errors.ts";
+import type { EventSink } from "../../../core/base/ports.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 
 const METHODS = "GET, POST, PUT, DELETE";
 const REQUEST_HEADERS = "authorization, content-type, idempotency-key, last-event-id, walraft-cluster";
 const PREFLIGHT_SECONDS = 600;
+const HEADER_NAMES = /^[\w!#$%&'*+.^`|~, -]+$/;
+/** Matches `SCHEME://*.DOMAIN[:PORT]`. A top-level domain is not enough, because anyone can own a subdomain. */
+const SUBDOMAIN_PATTERN = /^([^*]+:\/\/)\*((?:(?:\.[\w-]+){2,}|\.localhost)(?::\d+)?)$/;
+
+/** Logs a warning for each unsupported pattern. Earlier versions accepted them, so they are not an error. */
+export function reportIgnoredOrigins(origins: readonly string[], events: EventSink): void {
+  const advice = "the only supported pattern is a leading *. before a domain, as in https://*.app.example";
+  for (const origin of origins) {
+    if (origin.includes("*") && !SUBDOMAIN_PATTERN.test(origin)) {
+      events.event("cors_origin_ignored", { origin, advice });
+    }
+  }
+}
 
 /** Implements CORS. A web page may use the API only if its origin is a cluster node or a configured origin. */
 export class CrossOrigin {
   readonly #origins: ReadonlySet<string>;
+  readonly #patterns: readonly RegExp[];
   readonly #memberOrigins: () => readonly string[];
 
   constructor(origins: readonly string[], memberOrigins: () => readonly string[] = () => []) {
     this.#origins = new Set(origins);
+    this.#patterns = origins.flatMap((origin) => {
+      const [, scheme, domain] = SUBDOMAIN_PATTERN.exec(origin)?.map(RegExp.escape) ?? [];
+      return scheme === undefined ? [] : [new RegExp(`^${scheme}[\\w.-]+${domain}$`)];
+    });
     this.#memberOrigins = memberOrigins;
   }
 
   #isAllowed(origin: string): boolean {
-    return this.#origins.has(origin) || this.#memberOrigins().includes(origin);
+    return this.#origins.has(origin) || this.#patterns.some((pattern) => pattern.test(origin)) ||
+      this.#memberOrigins().includes(origin);
   }
 
   /** Responds to a CORS preflight request, which carries no token. */
@@ -26,12 +46,15 @@ export class CrossOrigin {
     }
     const headers = this.headers(request);
     if (headers === undefined) return undefined;
+    // An allowed page may send any header, such as those that tracing libraries add.
+    const requested = request.headers.get("access-control-request-headers") ?? "";
+    const allowed = HEADER_NAMES.test(requested) ? `${REQUEST_HEADERS}, ${requested}` : REQUEST_HEADERS;
     return {
       status: 204,
       headers: [
         ...headers,
         `access-control-allow-methods: ${METHODS}`,
-        `access-control-allow-headers: ${REQUEST_HEADERS}`,
+        `access-control-allow-headers: ${allowed}`,
         `access-control-max-age: ${PREFLIGHT_SECONDS}`,
       ],
       body: [],

@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import { standardStreamOf } from "../../common/special_files.ts";
 import { parseTokenFile, type TokenFile } from "../../common/token_file.ts";
 import { digestOf } from "./tokens.ts";
 
@@ -58,6 +59,7 @@ export class AdminTokenFile {
 
 /** A pipe, such as `--token-file <(command)`, can be read only once. A second read could block the node. */
 function isPipeOrDevice(path: string): boolean {
+  if (standardStreamOf(path) !== undefined) return true;
   try {
     const stats = statSync(path);
     return !stats.isFile() && !stats.isDirectory();

@@ -1,13 +1,15 @@
 /** Tests that a result column reports its declared type as long as its values fit that type. */
 import { deepStrictEqual } from "node:assert/strict";
-import { ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
+import { ColumnFlag, ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Result } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
 const names = Object.fromEntries(Object.entries(ColumnType).map(([name, type]) => [type, name]));
 const typesOf = (response: Result): string =>
   "columns" in response
-    ? response.columns.map(({ type }) => names[type]).join(" ")
+    ? response.columns.map(({ type, flags }) => (flags & ColumnFlag.unsigned ? "+" : "") + names[type]).join(
+      " ",
+    )
     : JSON.stringify(response);
 
 Deno.test("columns report their declared types, even in empty results", async () => {
@@ -84,5 +86,65 @@ Deno.test("types are inferred for expressions and for values that do not fit the
       "SET walraft_dialect = mysql",
     );
     deepStrictEqual(typesOf(await client.query("SELECT n, j, price, at FROM t")), "text text double text");
+  });
+});
+
+Deno.test("a column's type depends on its declaration, not on its values or the form of the query", async () => {
+  await withClient(async (client) => {
+    await client.run(
+      `CREATE TABLE t (id BIGINT AUTO_INCREMENT PRIMARY KEY, u INT UNSIGNED, b BIT(9), f FLOAT, y YEAR, at TIMESTAMP,
+        v VARBINARY(4), l BLOB)`,
+      "CREATE VIEW w AS SELECT * FROM t",
+    );
+    const types = "longLong +long +bit float +year timestamp text blob";
+    deepStrictEqual(typesOf(await client.query("SELECT * FROM t")), types);
+    await client.run(
+      "INSERT INTO t VALUES (1, 4000000000, 321, 1.5, 2026, '2026-01-02 03:04:05', 'v', NULL)",
+    );
+    const row = ["1", "4000000000", "\x01A", "1.5", "2026", "2026-01-02 03:04:05", "v", null];
+    for (
+      const sql of [
+        "SELECT * FROM w",
+        "SELECT * FROM (SELECT * FROM t UNION SELECT * FROM t) x",
+        "SELECT MAX(id), MIN(u), (SELECT b FROM t), MAX(f), MAX(y), MAX(at), MAX(v), MAX(l) FROM t",
+      ]
+    ) {
+      for (const result of [await client.query(sql), await client.execute(sql, [])]) {
+        deepStrictEqual([typesOf(result), "rows" in result && result.rows], [types, [row]], sql);
+      }
+    }
+    await client.run("UPDATE t SET f = 1.23456789");
+    deepStrictEqual(
+      await client.rows("SELECT f, b + 0, CAST(b AS UNSIGNED), CAST(MAX(b) AS SIGNED) FROM t GROUP BY id"),
+      [["1.23457", "321", "321", "321"]],
+    );
+    await client.run("SET walraft_release = '0.4'");
+    deepStrictEqual(await client.rows("SELECT f, b FROM t"), [["1.23456789", "321"]]);
+    deepStrictEqual(typesOf(await client.query("SELECT id, u, l FROM t")), "longLong +long blob");
+  });
+});
+
+Deno.test("a result column is named as the query spells it, except on an upgraded cluster", async () => {
+  await withClient(async (client) => {
+    const namesOf = (result: Result): unknown =>
+      "columns" in result ? result.columns.map(({ name }) => name).join() : result;
+    await client.run("CREATE TABLE p (id INT, userName TEXT)", "CREATE VIEW v AS SELECT ID FROM p");
+    const cases = {
+      "SELECT ID, p.username, (`USERNAME`) FROM p ORDER BY id": "ID,username,USERNAME",
+      "SELECT ID FROM p UNION SELECT id FROM p": "ID",
+      "SELECT * FROM (SELECT ID FROM p) x": "ID",
+      "SELECT ID FROM (SELECT DISTINCT id FROM p) x": "ID",
+      // MySQL keeps the names of a view or a merged subquery.
+      "SELECT ID FROM (SELECT id FROM p) x": "id",
+      "SELECT id FROM v": "ID",
+    };
+    for (const [sql, expected] of Object.entries(cases)) {
+      deepStrictEqual([await client.query(sql), await client.execute(sql, [])].map(namesOf), [
+        expected,
+        expected,
+      ], sql);
+    }
+    await client.run("SET walraft_release = '0.4'");
+    deepStrictEqual(namesOf(await client.query("SELECT ID, username FROM p")), "id,userName");
   });
 });

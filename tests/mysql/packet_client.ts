@@ -238,11 +238,10 @@ export class PacketClient {
 
 const TEXT = new TextDecoder();
 const UNSIGNED_FLAG = 0x20;
-const YEAR_TYPE = 13;
 const INTEGER_BYTES: ReadonlyMap<number, number> = new Map([
   [ColumnType.tiny, 1],
   [ColumnType.short, 2],
-  [YEAR_TYPE, 2],
+  [ColumnType.year, 2],
   [ColumnType.long, 4],
   [ColumnType.middle, 4],
   [ColumnType.longLong, 8],
@@ -283,8 +282,11 @@ function readBinaryRow(reader: PayloadReader, columns: readonly Column[]): (stri
     }
     if (type === ColumnType.date) return dateTimeOf(reader);
     // A server may omit the time at midnight.
-    if (type === ColumnType.dateTime) return dateTimeOf(reader).replace(/^[\d-]+$/, "$& 00:00:00");
+    if (type === ColumnType.dateTime || type === ColumnType.timestamp) {
+      return dateTimeOf(reader).replace(/^[\d-]+$/, "$& 00:00:00");
+    }
     if (type === ColumnType.time) return timeOf(reader);
+    if (type === ColumnType.float) return String(reader.view(4).getFloat32(0, true));
     if (type === ColumnType.double) return String(reader.view(8).getFloat64(0, true));
     return TEXT.decode(reader.counted());
   });

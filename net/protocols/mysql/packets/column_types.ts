@@ -6,23 +6,20 @@ import { BINARY_CHARSET, ColumnFlag, ColumnType, TEXT_CHARSET } from "./protocol
 
 /** Bit flags for the kinds of values seen in a column so far. */
 export const Seen = {
-  /** The next five flags mark integers that need 1, 2, 3, 4 and 8 bytes, respectively. */
-  integer8: 1,
-  integer16: 2,
-  integer24: 4,
-  integer32: 8,
-  integer64: 16,
-  real: 32,
+  /** Integers within the declared range. */
+  integer: 1,
+  otherInteger: 2,
+  real: 4,
   /** Numbers that fit the declared scale. */
-  decimal: 64,
-  text: 128,
-  blob: 256,
-  date: 512,
-  dateTime: 1_024,
+  decimal: 8,
+  text: 16,
+  blob: 32,
+  date: 64,
+  dateTime: 128,
   /** Datetimes with more fractional digits than declared. */
-  fraction: 2_048,
-  time: 4_096,
-  json: 8_192,
+  fraction: 256,
+  time: 512,
+  json: 1_024,
 } as const;
 
 export interface TypeOfColumn {
@@ -42,6 +39,8 @@ export interface Declared {
   readonly holds: "datetime" | "time" | "json" | "decimal" | undefined;
   /** The number of decimal places in a DECIMAL. */
   readonly scale: number | undefined;
+  /** The range of an integer type, excluding `end`. */
+  readonly range?: readonly [start: number, end: number];
 }
 
 const DATE_FORM = /^\d{4}-\d\d-\d\d$/;
@@ -50,8 +49,8 @@ const TIME_FORM = /^-?\d{2,3}:[0-5]\d:[0-5]\d(?:\.\d{1,6})?$/;
 const TIME_BYTES_MAX = 26;
 const FRACTION_DIGITS = 6;
 /** The value that the protocol uses to indicate a variable number of decimal places. */
-const ANY_DECIMALS = 31;
-const INTEGERS = Seen.integer8 | Seen.integer16 | Seen.integer24 | Seen.integer32 | Seen.integer64;
+export const ANY_DECIMALS = 31;
+const INTEGERS = Seen.integer | Seen.otherInteger;
 
 const INTEGER: TypeOfColumn = numeric(ColumnType.longLong, 20, 0);
 const REAL: TypeOfColumn = numeric(ColumnType.double, 22, ANY_DECIMALS);
@@ -77,41 +76,110 @@ function numeric(type: number, bytesMax: number, decimals: number): TypeOfColumn
   return { type, charset: BINARY_CHARSET, bytesMax, flags: ColumnFlag.binary, decimals };
 }
 
-/** The integer types by name. `fits` combines the `Seen` flags of all integer sizes that the type can hold. */
-const INTEGER_TYPES: Readonly<Record<string, readonly [type: number, digits: number, fits: number]>> = {
-  tinyint: [ColumnType.tiny, 4, 1],
-  smallint: [ColumnType.short, 6, 3],
-  mediumint: [ColumnType.middle, 9, 7],
-  int: [ColumnType.long, 11, 15],
-  integer: [ColumnType.long, 11, 15],
-  bigint: [ColumnType.longLong, 20, 31],
+const INTEGER_TYPES: Readonly<Record<string, readonly [type: number, digits: number, bits: number]>> = {
+  tinyint: [ColumnType.tiny, 4, 8],
+  smallint: [ColumnType.short, 6, 16],
+  mediumint: [ColumnType.middle, 9, 24],
+  int: [ColumnType.long, 11, 32],
+  integer: [ColumnType.long, 11, 32],
+  bigint: [ColumnType.longLong, 20, 64],
 };
+const PLAIN = { holds: undefined, scale: undefined };
+/** The capacities of TEXT and BLOB types by name prefix. */
+const CAPACITIES: Readonly<Record<string, number>> = { tiny: 0xff, "": 0xffff, medium: 0xff_ffff };
 
-/** @param text the type as written in CREATE TABLE */
-export function declaredType(text: string | undefined): Declared | undefined {
-  const [, name = "", size, scale = "0"] =
-    /^(\w+)(?:\s*\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/.exec(text ?? "") ?? [];
+/** @param text the type as written in CREATE TABLE, or by `sql/query_tables.ts` */
+export function declaredType(text = ""): Declared | undefined {
+  const [, name = "", size, scale] = /^(\w+)(?:\s*\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/.exec(text) ?? [];
   const word = name.toLowerCase();
-  const known = INTEGER_TYPES[word];
-  const plain = { holds: undefined, scale: undefined };
-  if (known !== undefined) {
-    // Clients treat TINYINT(1) as a boolean.
-    const digits = word === "tinyint" && size === "1" ? 1 : known[1];
-    return { ...plain, type: numeric(known[0], digits, 0), fits: known[2] };
+  // In the SQLite dialect, the declared type only determines whether strings can be dates.
+  if (word === "untyped") {
+    const isDate = /^untyped (?:date|datetime|timestamp)\b/i.test(text);
+    return isDate ? { ...PLAIN, type: TEXT, fits: 0, holds: "datetime" } : undefined;
   }
+  const found = (text.endsWith(",exact") ? exactType(word, size, scale) : undefined) ??
+    generalType(word, size, scale);
+  if (found === undefined || !/\bunsigned\b/i.test(text)) return found;
+  const { type, range } = found;
+  const flags = type.flags | ColumnFlag.unsigned;
+  if (range === undefined) return { ...found, type: { ...type, flags } };
+  return {
+    ...found,
+    type: { ...type, flags, bytesMax: String(2 * range[1]).length },
+    range: [0, 2 * range[1]],
+  };
+}
+
+/** Returns the types that release 0.4 reported as more general ones, which drivers decode differently. */
+function exactType(word: string, size: string | undefined, scale: string | undefined): Declared | undefined {
+  const unsigned = (type: number, length: number, end: number): Declared => ({
+    ...PLAIN,
+    type: { ...numeric(type, length, 0), flags: ColumnFlag.unsigned },
+    fits: Seen.integer,
+    range: [0, end],
+  });
+  const string = (type: number, length: number, flags = 0): Declared =>
+    /blob|binary/.test(word)
+      ? {
+        ...PLAIN,
+        type: { ...BLOB, type, bytesMax: length, flags: flags | ColumnFlag.binary },
+        fits: Seen.blob | Seen.text,
+      }
+      : {
+        ...PLAIN,
+        type: { ...TEXT, type, bytesMax: Math.min(4 * length, TEXT.bytesMax), flags },
+        fits: Seen.text,
+      };
+  switch (word) {
+    case "bit": {
+      const bits = Math.min(Number(size ?? 1), 64);
+      return unsigned(ColumnType.bit, bits, 2 ** bits);
+    }
+    case "year":
+      return unsigned(ColumnType.year, 4, 10_000);
+    case "float":
+    case "double": {
+      const decimals = Math.min(Number(scale ?? ANY_DECIMALS), ANY_DECIMALS);
+      const type = numeric(ColumnType[word], Number(size ?? (word === "float" ? 12 : 22)), decimals);
+      return { ...PLAIN, type, fits: INTEGERS | Seen.real };
+    }
+    case "timestamp": {
+      const general = generalType(word, size)!;
+      return { ...general, type: { ...general.type, type: ColumnType.timestamp } };
+    }
+    case "char":
+    case "binary":
+      return string(ColumnType.fixedText, Number(size ?? 1));
+    case "varchar":
+    case "varbinary":
+      return size === undefined ? undefined : string(ColumnType.text, Number(size));
+    case "enum":
+    case "set":
+      return string(ColumnType.fixedText, Number(size), ColumnFlag[word]);
+  }
+  const prefix = /^(tiny|medium|long|)(?:text|blob)$/.exec(word)?.[1];
+  if (prefix === undefined) return undefined;
+  return string(ColumnType.blob, CAPACITIES[prefix] ?? TEXT.bytesMax, ColumnFlag.longText);
+}
+
+function generalType(word: string, size: string | undefined, scale = "0"): Declared | undefined {
+  if (Object.hasOwn(INTEGER_TYPES, word)) {
+    const [type, digits, bits] = INTEGER_TYPES[word]!;
+    // Clients treat TINYINT(1) as a boolean.
+    const length = word === "tinyint" && size === "1" ? 1 : digits;
+    const end = 2 ** (bits - 1);
+    return { ...PLAIN, type: numeric(type, length, 0), fits: Seen.integer, range: [-end, end] };
+  }
+  if (/blob$|binary$/.test(word)) return { ...PLAIN, type: BLOB, fits: Seen.blob };
   const decimals = Math.min(Number(size ?? 0), FRACTION_DIGITS);
   switch (word) {
-    // In the SQLite dialect, the declared type only determines whether strings can be dates.
-    case "untyped":
-      if (!/^untyped (?:date|datetime|timestamp)\b/i.test(text!)) return undefined;
-      return { ...plain, type: TEXT, fits: 0, holds: "datetime" };
     case "bool":
     case "boolean":
-      return { ...plain, type: numeric(ColumnType.tiny, 1, 0), fits: Seen.integer8 };
+      return generalType("tinyint", "1");
     case "double":
     case "float":
     case "real":
-      return { ...plain, type: REAL, fits: INTEGERS | Seen.real };
+      return { ...PLAIN, type: REAL, fits: INTEGERS | Seen.real };
     case "dec":
     case "decimal":
     case "numeric":
@@ -123,14 +191,14 @@ export function declaredType(text: string | undefined): Declared | undefined {
         scale: Number(scale),
       };
     case "date":
-      return { ...plain, type: DATE, fits: Seen.date, holds: "datetime" };
+      return { ...PLAIN, type: DATE, fits: Seen.date, holds: "datetime" };
     case "datetime":
     case "timestamp":
-      return { ...plain, type: { ...DATE_TIME, decimals }, fits: Seen.dateTime, holds: "datetime" };
+      return { ...PLAIN, type: { ...DATE_TIME, decimals }, fits: Seen.dateTime, holds: "datetime" };
     case "time":
-      return { ...plain, type: { ...TIME, decimals }, fits: Seen.time, holds: "time" };
+      return { ...PLAIN, type: { ...TIME, decimals }, fits: Seen.time, holds: "time" };
     case "json":
-      return { ...plain, type: JSON_TYPE, fits: Seen.json | INTEGERS | Seen.real, holds: "json" };
+      return { ...PLAIN, type: JSON_TYPE, fits: Seen.json | INTEGERS | Seen.real, holds: "json" };
   }
   return undefined;
 }
@@ -151,11 +219,9 @@ export function typeOf(seen: number, declared?: Declared): TypeOfColumn {
   return TEXT;
 }
 
-export function seenInteger(value: number | bigint): number {
-  if (value >= -0x80 && value < 0x80) return Seen.integer8;
-  if (value >= -0x8000 && value < 0x8000) return Seen.integer16;
-  if (value >= -0x80_0000 && value < 0x80_0000) return Seen.integer24;
-  return value >= -0x8000_0000 && value < 0x8000_0000 ? Seen.integer32 : Seen.integer64;
+export function seenInteger(value: number | bigint, declared: Declared | undefined): number {
+  const range = declared?.range;
+  return range !== undefined && value >= range[0] && value < range[1] ? Seen.integer : Seen.otherInteger;
 }
 
 /** Returns the `Seen` flags for a string in a date, time, DECIMAL or JSON column. */

@@ -52,6 +52,12 @@ export class PacketWriter extends OutputBuffer {
     this.#littleEndian(Number(BigInt.asUintN(32, value >> 32n)), 4);
   }
 
+  f32(value: number): void {
+    this.reserve(4);
+    new DataView(this.bytes.buffer).setFloat32(this.length, value, true);
+    this.length += 4;
+  }
+
   f64(value: number): void {
     this.reserve(8);
     new DataView(this.bytes.buffer).setFloat64(this.length, value, true);

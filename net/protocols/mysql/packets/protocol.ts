@@ -51,17 +51,22 @@ export const ColumnType = {
   tiny: 1,
   short: 2,
   long: 3,
+  float: 4,
   double: 5,
   null: 6,
+  timestamp: 7,
   longLong: 8,
   middle: 9,
   date: 10,
   time: 11,
   dateTime: 12,
+  year: 13,
+  bit: 16,
   json: 245,
   decimal: 246,
   blob: 252,
   text: 253,
+  fixedText: 254,
 } as const;
 
 /** Flags in a result column definition. */
@@ -69,8 +74,11 @@ export const ColumnFlag = {
   notNull: 0x1,
   primaryKey: 0x2,
   longText: 0x10,
+  unsigned: 0x20,
   binary: 0x80,
+  enum: 0x100,
   autoIncrement: 0x200,
+  set: 0x800,
 } as const;
 
 /** utf8mb4_general_ci. */

@@ -3,6 +3,7 @@ import { wellFormed } from "../../../../core/base/utf8.ts";
 import type { ResultColumn, ResultWriter } from "../../../../core/sql/results/result_writer.ts";
 import type { EncodedFields } from "../../../../core/sql/values.ts";
 import {
+  ANY_DECIMALS,
   type Declared,
   declaredType,
   Seen,
@@ -27,6 +28,8 @@ const NOTHING = new Uint8Array(0);
 const DECIMALS_MAX = 30;
 /** `toFixed` is fast, but it prints binary rounding errors once a number has more than 15 digits. */
 const FIXED_DECIMALS_MAX = 6;
+/** MySQL prints a FLOAT with this many significant digits. */
+const FLOAT_DIGITS = 6;
 /** Caches the parsed types. A cached statement passes the same column array on every run. */
 const DECLARED = new WeakMap<readonly ResultColumn[], readonly (Declared | undefined)[]>();
 
@@ -103,9 +106,11 @@ export class MysqlResultWriter implements ResultWriter {
     number = writeEof(result, number, Status.autocommit);
     const { bytes, length } = this.#rows;
     const values = new PayloadReader(bytes);
+    const isReformatted = types.some(hasOwnFormat);
     this.#starts.forEach((from, row) => {
       const packet = result.begin();
       if (this.#isPrepared) writeBinaryRow(result, values, types);
+      else if (isReformatted) writeTextRow(result, values, types);
       else result.append(values.bytes((this.#starts[row + 1] ?? length) - from));
       number = result.end(packet, number);
     });
@@ -123,8 +128,9 @@ export class MysqlResultWriter implements ResultWriter {
   }
 
   integer(value: number | bigint): void {
-    const scale = this.#declared[this.#column]?.scale;
-    if (scale === undefined) return this.#digits(String(value), seenInteger(value));
+    const declared = this.#declared[this.#column];
+    const scale = declared?.scale;
+    if (scale === undefined) return this.#digits(String(value), seenInteger(value, declared));
     this.#digits(scale === 0 ? String(value) : `${value}.${"0".repeat(scale)}`, Seen.decimal);
   }
 
@@ -231,6 +237,33 @@ export function writeEof(writer: PacketWriter, number: number, status: number): 
   return writer.end(start, number);
 }
 
+/** Whether the type's text format differs from the plain number that `MysqlResultWriter` collects. */
+function hasOwnFormat({ type, decimals }: TypeOfColumn): boolean {
+  return type === ColumnType.bit || type === ColumnType.year || type === ColumnType.float ||
+    (type === ColumnType.double && decimals !== ANY_DECIMALS);
+}
+
+function writeTextRow(writer: PacketWriter, reader: PayloadReader, types: readonly TypeOfColumn[]): void {
+  types.forEach((column) => {
+    if (reader.u8() === NULL_VALUE) return writer.byte(NULL_VALUE);
+    reader.back(1);
+    if (!hasOwnFormat(column)) return writer.counted(reader.counted());
+    const digits = ASCII.decode(reader.counted());
+    if (column.type === ColumnType.bit) return writeBits(writer, digits, column.bytesMax);
+    if (column.type === ColumnType.year) return writer.text(digits.padStart(4, "0"));
+    if (column.decimals !== ANY_DECIMALS) {
+      return writer.text(decimalOf(Number(digits)).toFixed(column.decimals));
+    }
+    writer.text(doubleText(Number(Number(digits).toPrecision(FLOAT_DIGITS))));
+  });
+}
+
+/** Writes a BIT value as big-endian bytes. */
+function writeBits(writer: PacketWriter, digits: string, bits: number): void {
+  const hex = BigInt(digits).toString(16).padStart(2 * Math.ceil((bits || 1) / 8), "0");
+  writer.counted(Uint8Array.fromHex(hex));
+}
+
 /**
  * Converts a row from the text format to the binary format of prepared statements.
  * @param reader positioned at the row's values, which are length-encoded strings
@@ -243,7 +276,7 @@ function writeBinaryRow(
   writer.byte(0);
   const nulls = writer.length;
   for (let left = (types.length + 9) >> 3; left > 0; left -= 1) writer.byte(0);
-  types.forEach(({ type }, column) => {
+  types.forEach(({ type, bytesMax }, column) => {
     if (reader.u8() === NULL_VALUE) {
       const bit = column + 2;
       writer.bytes[nulls + (bit >> 3)]! |= 1 << (bit & 7);
@@ -255,6 +288,7 @@ function writeBinaryRow(
       case ColumnType.tiny:
         return writer.byte(Number(ASCII.decode(value)) & 0xff);
       case ColumnType.short:
+      case ColumnType.year:
         return writer.u16(Number(ASCII.decode(value)) & 0xffff);
       case ColumnType.middle:
       case ColumnType.long:
@@ -263,10 +297,15 @@ function writeBinaryRow(
         return writeTime(writer, ASCII.decode(value));
       case ColumnType.longLong:
         return writer.i64(BigInt(ASCII.decode(value)));
+      case ColumnType.bit:
+        return writeBits(writer, ASCII.decode(value), bytesMax);
+      case ColumnType.float:
+        return writer.f32(Number(ASCII.decode(value)));
       case ColumnType.double:
         return writer.f64(Number(ASCII.decode(value)));
       case ColumnType.date:
       case ColumnType.dateTime:
+      case ColumnType.timestamp:
         return writeDateTime(writer, ASCII.decode(value));
       default:
         return writer.counted(value);

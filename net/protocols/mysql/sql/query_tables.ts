@@ -1,4 +1,4 @@
-import { type MysqlType, scaleOf } from "../values/types.ts";
+import { membersOf, type MysqlType, scaleOf } from "../values/types.ts";
 import { hasAnyForm } from "./expressions/date_forms.ts";
 import type { SourceColumn } from "./expressions/scope.ts";
 import type { Column } from "./table_facts.ts";
@@ -20,7 +20,7 @@ export interface QueryTables {
    * uses `*`.
    */
   readonly written: readonly (string | undefined)[];
-  /** The declared types of the computed result columns, separated by `|`. It is empty if SQLite knows all types. */
+  /** The types of the result columns, separated by `|`. An empty entry leaves the type to SQLite. */
   readonly types: string;
   /** Whether the query is a UNION or similar, whose columns belong to no table. */
   readonly isCombined: boolean;
@@ -52,21 +52,28 @@ export class QueryTablesReader implements QueryTables {
   }
 
   /**
-   * Records the result types. SQLite reports types only for table columns, but clients need a type for every
-   * column.
+   * Records the result types. SQLite reports only its own type names, and only for table columns.
+   * @param isExact whether marked tables report types such as BIT and FLOAT instead of more general ones
    */
-  resultTypes(columns: readonly SourceColumn[] = []): void {
-    const types = columns.map(({ type, column }) =>
-      column === undefined || hasAnyForm(type) ? declaredName(type) : scaledName(column)
+  resultTypes(columns: readonly SourceColumn[] | undefined, isExact: boolean): void {
+    const types = (columns ?? []).map(({ type, typedAs }) =>
+      typedAs?.type.kind !== type.kind || (hasAnyForm(type) && !typedAs.isMarked)
+        ? declaredName(type)
+        : columnTypeName(typedAs, isExact)
     );
     this.types = types.some((type) => type !== "") ? types.join("|") : "";
   }
 }
 
-/** Returns a column's type if its values are printed with a fixed scale. wa-sqlite reports no declared types. */
-function scaledName({ type }: Column): string {
-  if (type.kind === "decimal") return `decimal(${type.precision ?? 65},${type.scale})`;
-  return scaleOf(type) > 0 ? declaredName(type) : "";
+/** Returns a name such as `int,unsigned`. It has no spaces, because the comment that carries it allows none. */
+function columnTypeName({ declared, type, isMarked }: Column, isExact: boolean): string {
+  const end = isExact && isMarked ? ",exact" : "";
+  if (declared.startsWith("set(")) return `set(${membersOf(declared).join().length})${end}`;
+  if (type.kind === "text" && type.members !== undefined) {
+    return `enum(${type.members.reduce((most, { length }) => Math.max(most, length), 0)})${end}`;
+  }
+  const [name] = /^\w*(?: *\([\d ,]+\))?/.exec(declared.replace(/^fixed/, "decimal"))!;
+  return name && name.replaceAll(" ", "") + (declared.includes("unsigned") ? ",unsigned" : "") + end;
 }
 
 function declaredName(type: MysqlType): string {
@@ -77,7 +84,7 @@ function declaredName(type: MysqlType): string {
     case "time":
       return `${type.kind}(${scaleOf(type)})`;
     case "integer":
-      return "bigint";
+      return type.isUnsigned ? "bigint,unsigned" : "bigint";
     case "binary":
       return "blob";
     case "unknown":

@@ -73,7 +73,13 @@ export async function factsOf(
   ).map((column) => inView(column, recorded.get(column.name.toLowerCase())));
   const source = new Map(columns.map((column) => {
     const name = toBinary(column.name);
-    return [name.toLowerCase(), { name, type: column.type, column }];
+    return [name.toLowerCase(), {
+      name,
+      type: column.type,
+      column,
+      typedAs: column,
+      keepsName: first.type === "view",
+    }];
   }));
   const keys = isTable ? await keysOf(node, database, columns, schema) : [];
   const references = isTable && /REFERENCES/i.test(first.sql)

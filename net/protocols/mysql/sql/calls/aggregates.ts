@@ -128,7 +128,7 @@ function extreme(name: "max" | "min"): AggregateForm[2] {
         type,
       );
     }
-    return over(type, name, groupKey(context, value!));
+    return { ...over(type, name, groupKey(context, value!)), typedAs: value!.typedAs };
   };
 }
 

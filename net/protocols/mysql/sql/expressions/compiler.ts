@@ -84,8 +84,8 @@ function column(writer: SqlWriter, path: Tokens): Value {
   const sql = columnNearLateral(scope, table, name) ??
     (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   return found?.column === undefined
-    ? { sql, type: found?.type ?? UNKNOWN }
-    : { sql, type: found.type, column: found.column };
+    ? { sql, type: found?.type ?? UNKNOWN, typedAs: found?.typedAs }
+    : { sql, type: found.type, column: found.column, typedAs: found.typedAs };
 }
 
 export function columnName({ text, word }: Token): string {
@@ -224,12 +224,13 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
   const query = writer.query(tokens);
   const type = query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN;
   if (type.kind === "unknown") return { sql: `(${query.text((value) => forSqlite(writer, value))})`, type };
-  if (query.isSingleRow === true || writer.isPortable) return { sql: `(${query.text()})`, type };
+  const { typedAs } = query.columns![0]!;
+  if (query.isSingleRow === true || writer.isPortable) return { sql: `(${query.text()})`, type, typedAs };
   // SQLite would ignore every row after the first.
   const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
   // The empty first SELECT only gives the column a name.
   const rows = `SELECT NULL AS v WHERE 0 UNION ALL SELECT * FROM (${query.text()})`;
-  return { sql: `(SELECT ${checked} FROM (${rows}))`, type };
+  return { sql: `(SELECT ${checked} FROM (${rows}))`, type, typedAs };
 }
 
 /** Translates IN with a subquery. The subquery's columns are converted inside the subquery. */

@@ -10,6 +10,13 @@ export interface SourceColumn {
   readonly type: MysqlType;
   /** Set if the source is a table. */
   readonly column?: Column;
+  /** See `Value.typedAs`. */
+  readonly typedAs?: Column | undefined;
+  /**
+   * Whether a result keeps this spelling of the name, however the query spells it. MySQL does so for views, and for
+   * subqueries that it merges into the outer query.
+   */
+  readonly keepsName?: boolean;
   /** The expression that reads the column, for a LATERAL subquery and for some columns of NEW in a trigger. */
   readonly sql?: string;
 }
@@ -51,7 +58,10 @@ export class Scope {
   }
 
   /** Finds a column in this scope or an enclosing one. Returns undefined if its type cannot be determined. */
-  column(table: string | undefined, name: string): Pick<SourceColumn, "type" | "column"> | undefined {
+  column(
+    table: string | undefined,
+    name: string,
+  ): Pick<SourceColumn, "type" | "column" | "typedAs"> | undefined {
     const found = this.ownColumn(table, name) ?? (table === undefined ? this.results.get(name) : undefined);
     const mayBeHere = this.sources.some((source) =>
       table === undefined ? source.columns === undefined : source.name === table

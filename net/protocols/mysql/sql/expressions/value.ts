@@ -35,6 +35,8 @@ export interface Value {
   readonly parameter?: ClientValue;
   /** Set if the expression is a column of a table. */
   readonly column?: Column;
+  /** The column whose declared type clients receive for this value, as for `a` or `MAX(a)`. */
+  readonly typedAs?: Column | undefined;
   /** The items of a row such as `(a, b)`. */
   readonly items?: readonly Value[];
   /**

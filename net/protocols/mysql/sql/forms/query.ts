@@ -48,7 +48,7 @@ export function query(writer: SqlWriter, tokens: Tokens): void {
   const into = writer.into = variablesOf(clauses);
   const own = clauses.filter(({ name }) => name !== "INTO");
   const result = combined(writer, own, "result");
-  writer.tables.resultTypes(result.columns);
+  writer.tables.resultTypes(result.columns, writer.isAtLeast("0.5"));
   writer.add(into === undefined ? result.text() : result.text((value) => forSqlite(writer, value)));
   if (
     !clauses.some(({ name, body }) =>
@@ -193,10 +193,13 @@ function commonColumns(queries: readonly Query[]): Query["columns"] {
     throw new MysqlFailure(1222, "21000", "The used SELECT statements have a different number of columns");
   }
   if (queries.length === 1) return first;
-  return first.map(({ name }, at) => ({
-    name,
-    type: commonType(queries.map(({ columns }) => columns![at]!.type)),
-  }));
+  return first.map(({ name, typedAs }, at) => {
+    const all = queries.map(({ columns }) => columns![at]!);
+    const isShared = all.every((each) =>
+      each.type.kind === "null" || each.typedAs?.declared === typedAs?.declared
+    );
+    return { name, type: commonType(all.map(({ type }) => type)), typedAs: isShared ? typedAs : undefined };
+  });
 }
 
 /**

@@ -76,8 +76,8 @@ export function resultsOf(writer: SqlWriter, tokens: Tokens, use: QueryUse): Res
   return { columns: unknownAt < 0 ? named.map(sourceColumn) : undefined, positioned, named, text };
 }
 
-function sourceColumn({ name, value: { type, column } }: Result): SourceColumn {
-  return column === undefined ? { name, type } : { name, type, column };
+function sourceColumn({ name, value: { type, column, typedAs } }: Result): SourceColumn {
+  return column === undefined ? { name, type, typedAs } : { name, type, column, typedAs };
 }
 
 function isStar(tokens: Tokens): boolean {
@@ -115,9 +115,9 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
 }
 
 function resultsOfSource({ alias, columns }: Source): readonly Result[] {
-  return Array.from(columns!.values(), ({ name, type, column, sql: own }) => {
+  return Array.from(columns!.values(), ({ name, type, column, typedAs, sql: own }) => {
     const sql = own ?? (alias === undefined ? inBackticks(name) : `${alias}.${inBackticks(name)}`);
-    return { name, value: column === undefined ? { sql, type } : { sql, type, column } };
+    return { name, value: column === undefined ? { sql, type, typedAs } : { sql, type, column, typedAs } };
   });
 }
 
@@ -144,11 +144,16 @@ function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
   ) {
     throw unexpected(extra ?? alias);
   }
-  const value = compile(writer, expression);
+  const compiled = compile(writer, expression);
+  // A conversion such as CAST(bits AS UNSIGNED) may need no SQL, but it still changes the reported type.
+  const keepsType = compiled.typedAs === undefined || expression.kind === "column" ||
+    expression.kind === "subquery" ||
+    (expression.kind === "call" && /^(?:MIN|MAX|ANY_VALUE)$/.test(expression.name));
+  const value = keepsType ? compiled : { ...compiled, typedAs: undefined };
   const given = alias && (alias.kind === "string" ? alias.text : plainName(alias.text));
   const name = given ?? defaultName(writer, expression, tokens);
   // A column of a LATERAL subquery becomes a function call.
-  const isNamed = given !== undefined ||
+  const isNamed = given !== undefined || (use !== "subquery" && isRespelled(writer, expression)) ||
     (use !== "subquery" && (expression.kind !== "column" || value.sql.endsWith(")")) && name !== value.sql);
   const qualifier = tokens[0]!.kind === "group"
     ? ""
@@ -160,6 +165,15 @@ function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
     results: [{ name, value, isAliased: given !== undefined }],
     qualifier,
   };
+}
+
+/** Whether a column needs an alias, because SQLite would report its declared spelling instead of the query's. */
+function isRespelled(writer: SqlWriter, expression: Expression): boolean {
+  if (expression.kind !== "column") return false;
+  const [name, table] = [expression.path.at(-1)!.text, expression.path.at(-2)?.text];
+  const found = writer.scope.ownColumn(table && keyOf(table), keyOf(name));
+  return found !== undefined && found.name !== plainName(name) && found.keepsName !== true &&
+    writer.isAtLeast("0.5");
 }
 
 function defaultName(writer: SqlWriter, expression: Expression, tokens: Tokens): string {

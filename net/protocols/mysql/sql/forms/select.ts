@@ -63,8 +63,12 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
     }
     const rest = tables + (filter ? ` WHERE ${filter.sql}` : "") + (groups?.text ?? "") +
       (kept ? ` HAVING ${kept.sql}` : "") + windows;
+    const isMerged = use === "table" &&
+      !(isDual || isDistinct || scope.hasAggregate || group || having || limit);
     return {
-      columns: results.columns,
+      columns: isMerged
+        ? results.columns?.map((column) => ({ ...column, keepsName: true }))
+        : results.columns,
       isSingleRow: isDual || (scope.hasAggregate && group === undefined) || limit === " LIMIT 1",
       text: (map) => {
         const converted = new Set<Value>();

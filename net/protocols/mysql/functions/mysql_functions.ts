@@ -2,6 +2,7 @@
 import type { AddedCollation, AddedFunction, AddedFunctions } from "../../../../core/sql/engine.ts";
 import { type Functions, lenient, numberOf } from "./arguments.ts";
 import { DATE_FUNCTIONS } from "./date_functions.ts";
+import { FULL_TEXT_FUNCTIONS } from "./full_text_functions.ts";
 import { GROUP_FUNCTIONS } from "./group_functions.ts";
 import { JSON_FUNCTIONS } from "./json_functions.ts";
 import { NUMBER_FUNCTIONS } from "./number_functions.ts";
@@ -53,6 +54,7 @@ const ALL: Functions = {
   ...JSON_FUNCTIONS,
   ...GROUP_FUNCTIONS,
   ...PATTERN_FUNCTIONS,
+  ...FULL_TEXT_FUNCTIONS,
   ...SCHEMA_FUNCTIONS,
   ...SERVER_FUNCTIONS,
   ...VALUE_FUNCTIONS,

@@ -12,31 +12,6 @@ type ShouldStop = () => boolean;
 const KEPT_MAX = 50;
 const kept = new RecentMap<string, RegularExpression>(KEPT_MAX);
 
-/**
- * Matches a full-text search term: `+required`, `-excluded`, `"a phrase"` or `prefix*`. Other operators
- * affect only ranking.
- */
-const WORD = /([-+]?)[<>~(]*(?:"([^"]*)"|([^\s"()*]+))\*?\)*/g;
-
-interface Sought {
-  readonly sign: string;
-  readonly word: string;
-}
-
-/** The search terms from the previous call, cached because a query uses the same terms for every row. */
-let sought: { readonly text: string; readonly words: readonly Sought[] } = { text: "", words: [] };
-
-function searchTermsOf(text: string): readonly Sought[] {
-  if (text !== sought.text) {
-    const words = Array.from(
-      text.toLowerCase().matchAll(WORD),
-      ([, sign = "", phrase, single = ""]) => ({ sign, word: phrase ?? single }),
-    );
-    sought = { text, words };
-  }
-  return sought.words;
-}
-
 /** Rewrites each wildcard and literal of a LIKE pattern. An escape character at the very end stands for itself. */
 function rewritten(
   pattern: string,
@@ -80,18 +55,6 @@ export const PATTERN_FUNCTIONS: Functions = {
   /** Returns a string with one character per byte. NUL is replaced, because GLOB would treat it as the end. */
   byte_letters: strict(1, ([bytes]) => byteLetters(bytes!).replaceAll("\0", "\u0100")),
   fold_case: strict(1, ([text]) => foldCase(textOf(text))),
-  // `MATCH … AGAINST` returns the number of search terms found.
-  match_against: strict(3, ([text, words, isBoolean], stop) => {
-    const whole = textOf(text).toLowerCase();
-    let count = 0;
-    for (const { sign, word } of searchTermsOf(textOf(words))) {
-      if (stop()) throw new Error("Query execution was interrupted");
-      const isThere = whole.includes(word);
-      if (isBoolean === 1 && sign === (isThere ? "-" : "+")) return 0;
-      if (isThere) count += 1;
-    }
-    return count;
-  }),
   regexp_like: strict([2, 3], ([text, pattern, type], stop) => {
     return flag(expression(pattern!, text!, type).find(textOf(text), 0, stop) !== undefined);
   }),

@@ -16,6 +16,8 @@ export interface Column {
   readonly isNullable: boolean;
   /** The default as a SQLite expression, if the column has one. */
   readonly defaultSql: string | undefined;
+  /** See `Note.parser`. It is set if a FULLTEXT key contains the column. */
+  readonly parser?: string | undefined;
   readonly comment?: string | undefined;
   /** Whether the column is part of any key. */
   readonly isIndexed: boolean;

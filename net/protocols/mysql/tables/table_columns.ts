@@ -1,11 +1,12 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
+import { unquote } from "../../../../core/base/sql_tokens.ts";
 import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
-import { noteOf, type ViewColumn } from "../sql/definition/notes.ts";
+import { keyNoteOf, noteOf, type ViewColumn } from "../sql/definition/notes.ts";
 import { keyExpressionsOf } from "../sql/definition/key_expressions.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
@@ -51,6 +52,12 @@ export async function factsOf(
   const note = first.type === "view" ? noteOf(first.sql) : undefined;
   const recorded = new Map(note?.columns?.map((column) => [column.name.toLowerCase(), column]));
   const tableKeys = schema.flatMap(({ type, sql }) => type === "index" ? keyExpressionsOf(sql) : []);
+  const parsers = new Map(schema.flatMap(({ type, sql }) => {
+    const parser = type === "index" ? keyNoteOf(sql)?.parser : undefined;
+    return parser === undefined
+      ? []
+      : keyPartsOf(sql).map(({ text }) => [unquote(text).toLowerCase(), parser] as const);
+  }));
   const columns = rows.map(
     ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed], at): Column => {
       const own = text?.columns[at];
@@ -64,6 +71,7 @@ export async function factsOf(
         isGenerated: hidden !== 0,
         isNullable: isRequired === 0,
         defaultSql: fallback === null ? undefined : String(fallback),
+        parser: parsers.get(String(name).toLowerCase()),
         comment: own?.comment,
         isIndexed: isIndexed === 1,
         tableKeys,

@@ -24,7 +24,7 @@ const BASES: Readonly<Record<string, string>> = {
   ı: "i",
 };
 
-function withoutAccents(folded: string): string {
+export function withoutAccents(folded: string): string {
   // The Cyrillic й is a letter of its own, although Unicode decomposes it.
   return folded.replace(
     /[^\0-\x7fй]+/g,

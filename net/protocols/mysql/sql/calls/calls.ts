@@ -14,6 +14,7 @@ import { isAggregate, translateAggregate } from "./aggregates.ts";
 import { type CallForm, wrongCount } from "./call_form.ts";
 import { CONTROL_CALLS } from "./control.ts";
 import { DATE_CALLS } from "./dates.ts";
+import { translateMatch } from "./full_text.ts";
 import { JSON_CALLS, withArrow } from "./json.ts";
 import { NUMBER_CALLS } from "./numbers.ts";
 import { TEXT_CALLS } from "./text.ts";
@@ -45,6 +46,7 @@ function scalarCall(writer: SqlWriter, { name, values: nodes }: Call): Value {
       ? [compile(writer, node.amount), stringLiteral(writer, node.unit)]
       : [compile(writer, node)]
   );
+  if (name === "MATCH_AGAINST") return translateMatch(writer, nodes, values);
   const form = FORMS.get(name);
   if (form === undefined) {
     return builtIn(

@@ -230,7 +230,6 @@ export const TEXT_CALLS: CallForms = {
   LPAD: scalar("si?s", "first", { own: "lpad" }),
   LTRIM: trimming("ltrim"),
   MAKE_SET: selecting("make_set", [2, Infinity]),
-  MATCH_AGAINST: scalar("aai", DOUBLE, { own: "match_against" }),
   MD5: scalar("a", ASCII_TEXT, { own: "md5" }),
   OCTET_LENGTH: LENGTH,
   ORD: scalar("a", BIGINT, { own: "ord" }),

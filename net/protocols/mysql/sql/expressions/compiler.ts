@@ -151,6 +151,7 @@ export function operation(context: Context, name: string, values: readonly Value
 
 /** Converts a value that is tested for truth. */
 export function asCondition(context: Context, value: Value): Value {
+  if (value.condition !== undefined) return value.condition;
   // In a condition, MySQL treats every JSON value except the number 0 as true, even `false`.
   if (value.type.kind === "json") return compare(context, value, "<>", numberLiteral(context, "0"));
   return value.type.kind === "integer" ? value : asNumber(context, value);

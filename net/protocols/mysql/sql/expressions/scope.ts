@@ -44,6 +44,8 @@ export class Scope {
   prefersResults = false;
   hasAggregate = false;
   hasLateral = false;
+  /** The score of the first MATCH … AGAINST in WHERE. */
+  relevance: Value | undefined;
 
   constructor(readonly outer: Scope | undefined) {}
 

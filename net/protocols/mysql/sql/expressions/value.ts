@@ -44,6 +44,8 @@ export interface Value {
    * MySQL prints, and the result of a bit operator is still a signed integer.
    */
   readonly intermediate?: Value;
+  /** A cheaper form that has the same truth value. */
+  readonly condition?: Value;
   /** SQLite's own form of an extraction from JSON, which schemas and their indexes use. */
   readonly extracted?: Value;
   /** Whether the expression is a hexadecimal literal, which is a number in arithmetic. */

@@ -169,7 +169,7 @@ function combined(
 
 function memberOf(writer: SqlWriter, clauses: readonly Clause[], use: QueryUse): Query {
   const [first, extra] = clauses;
-  if (first?.name === "SELECT") return selectOf(writer, clauses, use);
+  if (first?.name === "SELECT") return selectOf(writer, clauses, use, true);
   if (first?.name === "VALUES" && extra === undefined) {
     const rows = listOf(first.body).map((row) => forSqlite(writer, writer.value(row)));
     return {

@@ -27,7 +27,13 @@ const NEEDLESS_OPTIONS: ReadonlySet<string> = new Set(
 const CLAUSE_ORDER = ["SELECT", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT"];
 const INTEGER_DIGITS = 18;
 
-export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: QueryUse): Query {
+/** @param isOperand whether the SELECT is part of a compound query, where it cannot be sorted */
+export function selectOf(
+  writer: SqlWriter,
+  clauses: readonly Clause[],
+  use: QueryUse,
+  isOperand = false,
+): Query {
   const ranks = clauses.map(({ name }) => CLAUSE_ORDER.indexOf(name));
   const misplaced = clauses.find((_, at) => ranks[at]! <= (ranks[at - 1] ?? -1));
   if (misplaced !== undefined) throw unexpected(misplaced.head[0] ?? misplaced.body[0]);
@@ -44,6 +50,7 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
     if (start < 0) throw syntaxFailure("SELECT needs at least one column");
     const isDistinct = select!.body.slice(0, start).some(({ word }) => word.startsWith("DISTINCT"));
     const results = resultsOf(writer, select!.body.slice(start), use);
+    scope.relevance = undefined;
     // In WHERE, a table column hides an alias. If some columns are unknown, only SQLite can choose.
     const hasUnknownColumns = scope.sources.some(({ columns }) => columns === undefined);
     let filter = where && hasUnknownColumns ? conditionOf(writer, where.body) : undefined;
@@ -63,6 +70,12 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
     }
     const rest = tables + (filter ? ` WHERE ${filter.sql}` : "") + (groups?.text ?? "") +
       (kept ? ` HAVING ${kept.sql}` : "") + windows;
+    // Without ORDER BY, a full-text search returns the most relevant rows first.
+    const isRanked = scope.relevance !== undefined && where?.body.every(({ word }) =>
+          word !== "OR"
+        ) === true &&
+      !(order || group || scope.hasAggregate || isOperand) && (use === "result" || limit !== "");
+    const ranking = isRanked ? ` ORDER BY ${scope.relevance!.sql} DESC` : "";
     const isMerged = use === "table" &&
       !(isDual || isDistinct || scope.hasAggregate || group || having || limit);
     return {
@@ -79,7 +92,9 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
             return isDistinct ? groupKey(writer, own) : own;
           },
         );
-        return `SELECT ${isDistinct ? "DISTINCT " : ""}${list}${rest}${ordering.after(converted)}${limit}`;
+        return `SELECT ${isDistinct ? "DISTINCT " : ""}${list}${rest}${
+          ranking || ordering.after(converted)
+        }${limit}`;
       },
     };
   });

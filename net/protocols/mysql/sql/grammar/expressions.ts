@@ -340,10 +340,9 @@ export class ExpressionParser implements Parser {
   /** Parses `MATCH (a, b) AGAINST ('words' IN BOOLEAN MODE)`. */
   #match(columns: Token, { inner }: Token): Expression {
     const mode = inner.findIndex((token) => token.word === "IN" || token.word === "WITH");
-    const isBoolean = mode >= 0 && inner.slice(mode).some((token) => token.word === "BOOLEAN");
-    const text = call("CONCAT_WS", word(" "), ...this.list(columns.inner));
+    const keywords = mode < 0 ? "" : inner.slice(-2).map((token) => token.word).join(" ");
     const terms = this.whole(mode < 0 ? inner : inner.slice(0, mode));
-    return call("MATCH_AGAINST", text, terms, { kind: "number", text: isBoolean ? "1" : "0" });
+    return call("MATCH_AGAINST", terms, word(keywords), ...this.list(columns.inner));
   }
 
   #case(): Expression {

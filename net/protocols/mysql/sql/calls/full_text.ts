@@ -1,0 +1,48 @@
+/** Translates MATCH … AGAINST. There is no full-text index, so a function examines each row. */
+import { unsupported } from "../../failure.ts";
+import { SearchFlag } from "../../values/full_text.ts";
+import { DOUBLE, TEXT } from "../../values/types.ts";
+import { matchesCase } from "../expressions/patterns.ts";
+import { added, builtIn, type Value } from "../expressions/value.ts";
+import type { Expression } from "../grammar/expression_tree.ts";
+import { inBackticks, toBinary } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import { wrongCount } from "./call_form.ts";
+
+/** The arguments are the search, the last keywords of its mode, and the columns. */
+export function translateMatch(
+  writer: SqlWriter,
+  nodes: readonly Expression[],
+  values: readonly Value[],
+): Value {
+  if (values.length < 3) throw wrongCount("MATCH");
+  const [search, { constant: mode }, ...texts] = values as readonly [Value, Value, ...Value[]];
+  if (mode === "QUERY EXPANSION" && writer.isAtLeast("0.5")) {
+    throw unsupported("WITH QUERY EXPANSION (search again for the words of the best rows)");
+  }
+  const boolean = mode === "BOOLEAN MODE" ? SearchFlag.boolean : 0;
+  if (writer.facts.hasVersion8 !== true) {
+    return added(DOUBLE, "match_against", builtIn(TEXT, "concat_ws", "' '", ...texts), search, boolean);
+  }
+  const { table, parser } = texts[0]!.column ?? {};
+  const flags = boolean | (matchesCase(texts) ? SearchFlag.caseSensitive : 0) |
+    (parser === undefined ? SearchFlag.unknownParser : parser === "ngram" ? SearchFlag.ngram : 0);
+  const unweighted = added(DOUBLE, "match_score", "NULL", search, flags, ...texts);
+  if (table === undefined || texts.some(({ column }) => column?.table !== table) || !isConstant(nodes[0]!)) {
+    return unweighted;
+  }
+  // Rare words weigh more. SQLite runs this subquery once, because it does not depend on the outer row.
+  const columns = texts.map(({ column }) => `t.${inBackticks(toBinary(column!.name))}`);
+  const terms = added(TEXT, "match_terms", search, flags, ...columns).sql;
+  const counts = "(SELECT json_group_object(term, n) FROM (SELECT j.value AS term, count(*) AS n " +
+    `FROM main.${inBackticks(toBinary(table))} t, json_each(${terms}) j GROUP BY 1))`;
+  const score = added(DOUBLE, "match_score", counts, search, flags, ...texts);
+  writer.scope.relevance ??= score;
+  return { ...score, condition: unweighted };
+}
+
+function isConstant(node: Expression): boolean {
+  if (node.kind === "call") return node.values.every(isConstant);
+  if (node.kind === "operator") return node.operands.every(isConstant);
+  return node.kind === "cast" || node.kind === "collate" ? isConstant(node.value) : "text" in node;
+}

@@ -1,7 +1,15 @@
 import type { Access } from "../../server/service/access.ts";
-import { type Grant, PERMISSIONS, type Principal, rankOf } from "../../common/principal.ts";
+import {
+  type Grant,
+  matches,
+  PERMISSIONS,
+  type Principal,
+  rankOf,
+  type Right,
+} from "../../common/principal.ts";
 import { digestOf, type KeptToken, principalOf } from "../../server/service/tokens.ts";
-import { MysqlFailure } from "./failure.ts";
+import { bySpecificity, canMatch, matchesHost, matchesHostPrefix } from "./account_hosts.ts";
+import { MysqlFailure, unsupported } from "./failure.ts";
 import { isPassword } from "./packets/handshake.ts";
 import type { AccountStatement, Privileges } from "./sql/forms/accounts.ts";
 import { quoted, quotedName } from "./sql/literals.ts";
@@ -9,8 +17,17 @@ import type { AccountName, NamedAccount } from "./sql/grammar/account.ts";
 
 /** A digest that no password matches. */
 const NO_PASSWORD = new Uint8Array(32);
-const LOCAL_HOST = /^(?:127\.|::1$|::ffff:127\.)/;
-const LOCAL_NAMES: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::1"]);
+/** Each of these would need a permission that allows far more, such as DROP DATABASE for TRIGGER. */
+const MINOR_PRIVILEGES: ReadonlySet<string> = new Set([
+  "SHOW VIEW",
+  "INDEX",
+  "REFERENCES",
+  "TRIGGER",
+  "CREATE VIEW",
+]);
+/** Every user has these privileges. */
+const UNRESTRICTED: ReadonlySet<string> = new Set(["USAGE", "LOCK TABLES"]);
+const NEW_RULES = "walraft compat --release 0.5";
 const NOTE = "user of MySQL's clients";
 const PRIVILEGES: Readonly<Record<Grant["right"], readonly string[]>> = {
   call: ["EXECUTE"],
@@ -37,6 +54,8 @@ const ADMIN_PRIVILEGES = [
   ...["CREATE USER", "SUPER", "RELOAD", "PROCESS", "SHOW DATABASES", "SHOW DB"],
 ];
 
+type Warn = (message: string) => void;
+
 /**
  * Manages MySQL user accounts, which are stored as tokens with the id `NAME@HOST`. Account passwords are
  * valid only for the MySQL protocol, because user-chosen passwords are often weak.
@@ -62,8 +81,9 @@ export class Accounts {
   /**
    * Runs an account statement. Returns the query that produces the result of SHOW GRANTS, or undefined for
    * other statements.
+   * @param warn receives each difference between the statement's effect and its effect in MySQL
    */
-  async run(statement: AccountStatement): Promise<string | undefined> {
+  async run(statement: AccountStatement, warn: Warn): Promise<string | undefined> {
     await this.#access.confirm(this.#principal);
     const isOwn = statement.kind === "show"
       ? statement.name === undefined || idOf(statement.name) === this.name
@@ -75,12 +95,17 @@ export class Accounts {
         "Access denied; you need the admin role for this operation",
       );
     }
+    for (const { ignored } of "accounts" in statement ? statement.accounts : []) {
+      if (ignored === undefined) continue;
+      if (this.#hasNewRules) throw unsupported(`The account option ${ignored} (omit it, or drop the user)`);
+      warn(`The account option ${ignored} has no effect; to block the account, drop it`);
+    }
     switch (statement.kind) {
       case "show":
         return await this.#grantsOf(statement.name);
       case "create":
       case "alter":
-        for (const each of statement.accounts) await this.#define(each, statement);
+        for (const each of statement.accounts) await this.#define(each, statement, warn);
         return undefined;
       case "drop":
         for (const name of statement.names) await this.#drop(name, statement.isConditional);
@@ -91,11 +116,14 @@ export class Accounts {
           const account = await this.#requireAccount("RENAME USER", from);
           await this.#access.tokens.keepAccount({ ...account, id: idOf(to) });
           await this.#access.tokens.revoke(account.id);
+          await this.#checkHost(to, warn);
         }
         return undefined;
       case "grant":
       case "revoke":
-        for (const each of statement.accounts) await this.#change(each, statement.privileges, statement.kind);
+        for (const each of statement.accounts) {
+          await this.#change(each, statement.privileges, statement.kind, warn);
+        }
     }
     return undefined;
   }
@@ -124,15 +152,33 @@ export class Accounts {
     });
   }
 
+  get #hasNewRules(): boolean {
+    return this.#access.compatibility.isAtLeast("0.5");
+  }
+
+  async #checkHost(name: AccountName, warn: Warn): Promise<void> {
+    if (!canMatch(name.host.toLowerCase(), !this.#hasNewRules)) {
+      warn(`No client can log in as ${quotedId(name)}; use an IP address or a pattern such as '10.0.%'`);
+    }
+    if (this.#hasNewRules) return;
+    const accounts = await this.#access.tokens.accountsOf(name.user, "linearizable");
+    if (accounts.every(({ id }) => id === idOf(name))) return;
+    warn(
+      `User ${name.user} can log in as any account whose host matches; run "${NEW_RULES}" to use the most specific one`,
+    );
+  }
+
   async #define(
     { name, password }: NamedAccount,
     { kind, isConditional }: { readonly kind: "create" | "alter"; readonly isConditional: boolean },
+    warn: Warn,
   ): Promise<void> {
     const found = await this.#find(name);
     const digest = password === undefined ? undefined : digestOf(password);
     if (kind === "create") {
       if (found !== undefined && isConditional) return;
       if (found !== undefined || name === undefined) throw failed("CREATE USER", name);
+      await this.#checkHost(name, warn);
       const account = {
         id: idOf(name),
         role: "client",
@@ -156,11 +202,12 @@ export class Accounts {
     { name, password }: NamedAccount,
     privileges: Privileges | undefined,
     kind: "grant" | "revoke",
+    warn: Warn,
   ): Promise<void> {
     // `GRANT … IDENTIFIED BY` creates the user, as it did before MySQL 8.
     if (password !== undefined) {
       const action = await this.#find(name) === undefined ? "create" : "alter";
-      await this.#define({ name, password }, { kind: action, isConditional: false });
+      await this.#define({ name, password }, { kind: action, isConditional: false }, warn);
     }
     const account = await this.#find(name);
     if (account === undefined) {
@@ -171,7 +218,12 @@ export class Accounts {
         "You are not allowed to create a user with GRANT: run CREATE USER first",
       );
     }
-    await this.#access.tokens.keepAccount({ ...account, ...changed(account, privileges, kind) });
+    const right = privileges && rightOf(privileges, kind, this.#hasNewRules);
+    const next = { ...account, ...changed(account, privileges, right, kind) };
+    await this.#access.tokens.keepAccount(next);
+    if (privileges !== undefined && next.role !== "admin") {
+      warnOfDifferences(account, next, privileges, kind, warn);
+    }
   }
 
   async #grantsOf(name: AccountName | undefined): Promise<string> {
@@ -215,33 +267,62 @@ export async function accountOf(
   // password yet.
   for (const level of ["stale", "linearizable"] as const) {
     const accounts = await access.tokens.accountsOf(user, level);
-    const found = accounts.find(({ id, digest }) =>
-      fits(splitId(id)[1], address) && isPassword(proof, digest, nonce)
-    );
+    const hostOf = ({ id }: KeptToken): string => splitId(id)[1];
+    const accepts = ({ digest }: KeptToken): boolean => isPassword(proof, digest, nonce);
+    // As in MySQL, only the account with the most specific host applies, even if its password is different.
+    let [found] = accounts.filter((each) => matchesHost(hostOf(each), address))
+      .sort((a, b) => bySpecificity(hostOf(a), hostOf(b))).slice(0, 1).filter(accepts);
+    const inRelease04 = accounts.find((each) => matchesHostPrefix(hostOf(each), address) && accepts(each));
+    if (found !== inRelease04) {
+      await access.compatibility.refresh();
+      if (!access.compatibility.isAtLeast("0.5")) found = inRelease04;
+    }
     if (found !== undefined) return principalOf(found);
   }
   return undefined;
 }
 
-/**
- * Whether `address` matches `host`, which is `localhost`, an address, or a pattern such as `10.0.%`. Host
- * names are not resolved.
- */
-function fits(host: string, address: string): boolean {
-  if (LOCAL_NAMES.has(host)) return LOCAL_HOST.test(address);
-  const [start = "", ...rest] = host.split("%");
-  if (rest.length === 0) return host === address;
-  const plain = address.replace(/^::ffff:/, "");
-  return rest.every((part) => part === "") && plain.startsWith(start);
+/** Returns the highest permission that a GRANT gives, or the lowest one that a REVOKE removes. */
+function rightOf({ names }: Privileges, kind: "grant" | "revoke", skipsMinor: boolean): Right | undefined {
+  const isNamed = (right: Right): boolean =>
+    names.entries().some(([name, own]) =>
+      own === right && !(kind === "grant" && skipsMinor && MINOR_PRIVILEGES.has(name))
+    );
+  return kind === "grant" ? PERMISSIONS.findLast(isNamed) : PERMISSIONS.find(isNamed);
+}
+
+/** Reports the privileges that a GRANT or REVOKE changed without naming them, or named without effect. */
+function warnOfDifferences(
+  before: KeptToken,
+  after: KeptToken,
+  { database, names }: Privileges,
+  kind: "grant" | "revoke",
+  warn: Warn,
+): void {
+  const [old, held] = [before, after].map(({ grants }) =>
+    new Set(grants.flatMap((grant) => matches(grant.database, database) ? PRIVILEGES[grant.right] : []))
+  ) as [Set<string>, Set<string>];
+  const named = new Set(names.keys().flatMap((name) => name.startsWith("ALL") ? PRIVILEGES.schema : [name]));
+  const report = (privileges: ReadonlySet<string>, verb: string, reason: string): void => {
+    if (privileges.size > 0) {
+      warn(`${after.id} ${verb} ${[...privileges].join(", ")} on ${database}.*: ${reason}`);
+    }
+  };
+  const levels = "the only permission levels are read, write and schema; see SHOW GRANTS";
+  const unnamed = held.symmetricDifference(old).difference(named).difference(MINOR_PRIVILEGES);
+  report(unnamed, kind === "grant" ? "also received" : "also lost", levels);
+  if (kind === "grant") report(named.difference(held).difference(UNRESTRICTED), "did not receive", levels);
+  else report(named.intersection(held), "still has", "revoke the wider grant that SHOW GRANTS lists");
 }
 
 function changed(
   { role, grants }: KeptToken,
   privileges: Privileges | undefined,
+  right: Right | undefined,
   kind: "grant" | "revoke",
 ): Pick<KeptToken, "role" | "grants"> {
   if (privileges === undefined) return { role: "client", grants: [] };
-  const { database, right, isAdmin } = privileges;
+  const { database, isAdmin } = privileges;
   const old = grants.find((grant) => grant.database === database);
   const others = grants.filter((grant) => grant !== old);
   const rank = old === undefined ? -1 : rankOf(old);

@@ -193,8 +193,12 @@ export class ClientSession implements ServerFacts {
       this.#runIn({ ...statement, ...only(sql) }, () => [], format, signal);
     switch (action.kind) {
       case "account": {
-        const shown = await this.#deps.accounts.run(action.account);
-        return shown === undefined ? DONE : await respond(shown);
+        const warnings: Warning[] = this.#warnings = [];
+        const shown = await this.#deps.accounts.run(
+          action.account,
+          (message) => warnings.push({ code: 1105, message }),
+        );
+        return shown === undefined ? { ...DONE, warnings } : await respond(shown);
       }
       case "warnings":
         return await respond(

@@ -9,11 +9,8 @@ import type { SqlWriter } from "../sql_writer.ts";
 export interface Privileges {
   /** A database name or pattern, as in `Grant`. */
   readonly database: string;
-  /**
-   * For GRANT, the highest permission given. For REVOKE, the lowest permission removed. Undefined if no
-   * walraft permission is affected.
-   */
-  readonly right: Right | undefined;
+  /** The uppercase privileges, including GRANT OPTION, each with the lowest permission that covers it, if any. */
+  readonly names: ReadonlyMap<string, Right | undefined>;
   /**
    * For GRANT, whether the statement gives the admin role: all privileges on all databases WITH GRANT OPTION.
    * For REVOKE, whether the statement removes that role by revoking GRANT OPTION or any permission on all
@@ -62,6 +59,7 @@ const PRIVILEGES: ReadonlyMap<string, Right | undefined> = new Map([
   // These privileges cover features that are either unrestricted or unavailable on this server.
   ...[
     "USAGE",
+    "GRANT OPTION",
     "CREATE TEMPORARY TABLES",
     "LOCK TABLES",
     "EXECUTE",
@@ -129,7 +127,9 @@ export function grant(writer: SqlWriter, tokens: Tokens): void {
   const [given, place] = cutAt(head, "ON");
   const options = isGrant ? names.findIndex(({ word }, at) => at > 0 && word === "WITH") : -1;
   const hasOption = isNext(names, options + 1, "GRANT", "OPTION") && options > 0;
-  const accounts = listOf(options > 0 && hasOption ? names.slice(0, options) : names).map(namedAccount);
+  const ignored = hasOption ? names[options + 3]?.text : undefined;
+  const accounts = listOf(options > 0 && hasOption ? names.slice(0, options) : names).map(namedAccount)
+    .map((account) => ({ ...account, ignored: account.ignored ?? ignored }));
   const kind = isGrant ? "grant" : "revoke";
   if (place !== undefined) {
     writer.action = {
@@ -150,16 +150,13 @@ function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: 
   });
   const database = databaseOf(place, writer.facts.database);
   const isAll = names.some((name) => name === "ALL" || name === "ALL PRIVILEGES");
-  const permissions = names.filter((name) => name !== "GRANT OPTION").map((name) => {
-    if (!PRIVILEGES.has(name)) throw unsupported(`The privilege ${name}`);
-    return PRIVILEGES.get(name);
-  }).filter((right) => right !== undefined).toSorted((a, b) =>
-    PERMISSIONS.indexOf(a) - PERMISSIONS.indexOf(b)
-  );
   const isGrant = writer.statement.tokens[0]!.word === "GRANT";
-  const right = isGrant ? permissions.at(-1) : isAll ? READ : permissions[0];
-  const isAdmin = isGrant ? isAll && hasOption : right !== undefined || names.includes("GRANT OPTION");
-  return { database, right, isAdmin: isAdmin && database === "*" };
+  const rights = new Map([...names, ...hasOption ? ["GRANT OPTION"] : []].map((name) => {
+    if (!PRIVILEGES.has(name)) throw unsupported(`The privilege ${name}`);
+    return [name, name.startsWith("ALL") && !isGrant ? READ : PRIVILEGES.get(name)];
+  }));
+  const isAdmin = isGrant ? isAll && hasOption : rights.values().some(Boolean) || rights.has("GRANT OPTION");
+  return { database, names: rights, isAdmin: isAdmin && database === "*" };
 }
 
 /** Returns the database named by `*.*`, `wp.*` or a pattern such as `wp\_%.*`. */

@@ -14,11 +14,13 @@ export interface NamedAccount {
   readonly name: AccountName | undefined;
   /** The password after IDENTIFIED BY, if any. */
   readonly password: string | undefined;
+  /** An unenforced restriction that release 0.4 accepted, if any. */
+  readonly ignored?: string | undefined;
 }
 
 const ANYWHERE = "%";
-/** Account options that can safely be ignored. */
-const HARMLESS =
+/** The account options that are parsed. Only a bare PASSWORD EXPIRE restricts access. */
+const KNOWN_OPTION =
   /^(?:REQUIRE NONE|PASSWORD EXPIRE(?: NEVER| DEFAULT)?|PASSWORD (?:HISTORY|REUSE INTERVAL) DEFAULT|ACCOUNT UNLOCK|COMMENT|ATTRIBUTE)(?= |$)/;
 const OWN = /^(?:CURRENT_USER|USER|SESSION_USER)$/;
 
@@ -48,26 +50,30 @@ export function accountAt(
 export function namedAccount(tokens: readonly Token[]): NamedAccount {
   const { name, end } = accountAt(tokens, 0);
   if (!isNext(tokens, end, "IDENTIFIED")) {
-    rejectRestrictiveOptions(tokens.slice(end));
-    return { name, password: undefined };
+    return { name, password: undefined, ignored: restrictionIn(tokens.slice(end)) };
   }
   const by = tokens.findIndex(({ word }, at) => at > end && word === "BY");
   const password = tokens[by + 1];
   if (by < 0 || password?.kind !== "string") {
     throw unsupported("A password that is not written as IDENTIFIED BY 'password'");
   }
-  rejectRestrictiveOptions(tokens.slice(by + 2));
-  return { name, password: textOf(password) };
+  const plugin = tokens[end + 1]?.word === "WITH" ? textOf(tokens[end + 2]!) : undefined;
+  const ignored = restrictionIn(tokens.slice(by + 2)) ??
+    (plugin === undefined || /_password$/i.test(plugin) ? undefined : `IDENTIFIED WITH ${plugin}`);
+  return { name, password: textOf(password), ignored };
 }
 
-/** Rejects options that would restrict access, because ignoring them would be unsafe. */
-function rejectRestrictiveOptions(tokens: readonly Token[]): void {
+/** Returns `NamedAccount.ignored`. Other options that restrict access are rejected, because ignoring them is unsafe. */
+function restrictionIn(tokens: readonly Token[]): string | undefined {
   let words = tokens.map(({ word, kind }) => kind === "string" ? "" : word).filter(Boolean).join(" ");
+  let ignored: string | undefined;
   while (words !== "") {
-    const [harmless] = HARMLESS.exec(words) ?? [];
-    if (harmless === undefined) throw unsupported(`The account option ${words}`);
-    words = words.slice(harmless.length).trimStart();
+    const [option] = KNOWN_OPTION.exec(words) ?? [];
+    if (option === undefined) throw unsupported(`The account option ${words}`);
+    if (option === "PASSWORD EXPIRE") ignored = option;
+    words = words.slice(option.length).trimStart();
   }
+  return ignored;
 }
 
 /** @throws MysqlFailure if the token is not valid UTF-8 */

@@ -32,6 +32,7 @@ Deno.test("a user created by an installer can access only its own database", asy
     const client = (await logIn(port, "wp", "geheim ü"))!;
     await client.run("USE wp", "CREATE TABLE posts (id INT)", "INSERT INTO posts VALUES (1)");
     strictEqual(await errorOf(client, "USE other"), 1044);
+    strictEqual(await client.value("SHOW TABLES FROM information_schema LIKE 'views'"), "VIEWS");
     strictEqual(await errorOf(client, "CREATE USER a"), 1227);
     strictEqual(await errorOf(client, "SHOW GRANTS FOR admin"), 1227);
     strictEqual(await client.value("SELECT CURRENT_USER()"), "wp@localhost");
@@ -154,6 +155,7 @@ for (const isNew of [true, false]) {
           await warningsOf(`CREATE USER a@'${host}' IDENTIFIED BY 'p'`) === "",
           isNew || host === "%",
         );
+        await admin.run(`GRANT SELECT ON main.* TO a@'${host}'`);
         strictEqual(await accountOf("a", "p"), `a@${isNew ? host : "%"}`);
       }
       await admin.run(

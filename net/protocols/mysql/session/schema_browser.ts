@@ -53,9 +53,15 @@ export class SchemaBrowser {
     const show = shown(text, current);
     if (show === undefined && !asksForSchema(text)) return undefined;
     const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
+    if (show !== undefined && isSystemSchema(show.database) && !databases.includes(show.database)) {
+      // A system schema has no file and no grants, so the query runs in the client's database.
+      const none = new Map(databaseTablesIn(show.text).map((table) => [table, "'[]'"]));
+      const query = await this.#complete(show.text, parameters, show.database, client, databases, none);
+      return { ...query, database: client };
+    }
     if (show !== undefined) {
       const { ifView } = show;
-      const isView = ifView !== undefined && !isSystemSchema(show.database) &&
+      const isView = ifView !== undefined &&
         (await factsOf(this.#options.node, current, ifView.table)).schema[0]?.type === "view";
       return await this.#complete(
         isView ? ifView.text : show.text,

@@ -328,7 +328,7 @@ export function databaseTablesIn(text: string): readonly string[] {
 }
 
 /** The data, other than SQLite's schema, from which the tables are built. */
-interface SchemaFacts {
+export interface SchemaFacts {
   /** The database name to report. */
   readonly database: string;
   /** Whether the database has a `sqlite_sequence` table. */

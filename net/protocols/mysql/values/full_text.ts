@@ -32,7 +32,7 @@ interface Row {
 }
 
 const WORD = /[\p{L}\p{N}\p{M}_]+/gu;
-const BOOLEAN_TOKEN = /"([^"]*)"(?:\s*@(\d+))?|[-+<>~()]|([^-+<>~()"*\s]+)(\s*\*)?/g;
+const BOOLEAN_TOKEN = /"([^"]*)"(?:\s*@(\d+))?|[-+<>~()]|([^\s+<>~()"*-]+)(\s*\*)?/g;
 const NATURAL_TOKEN = /"([^"]*)"|[^"]+/g;
 const EAST_ASIAN = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}]/u;
 const STOPWORDS: ReadonlySet<string> = new Set(

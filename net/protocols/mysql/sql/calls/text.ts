@@ -4,7 +4,6 @@ import {
   BIGINT,
   BINARY,
   Coercibility,
-  DOUBLE,
   INT,
   isNumeric,
   type MysqlType,

@@ -34,12 +34,7 @@ export function selectOf(
   use: QueryUse,
   isOperand = false,
 ): Query {
-  const ranks = clauses.map(({ name }) => CLAUSE_ORDER.indexOf(name));
-  const misplaced = clauses.find((_, at) => ranks[at]! <= (ranks[at - 1] ?? -1));
-  if (misplaced !== undefined) throw unexpected(misplaced.head[0] ?? misplaced.body[0]);
-  const [select, from, where, group, having, window, order] = CLAUSE_ORDER.map((_, rank) =>
-    clauses[ranks.indexOf(rank)]
-  );
+  const [select, from, where, group, having, window, order] = inOrder(clauses);
   return writer.inScope(() => {
     const { scope } = writer;
     const isDual = from === undefined || (from.body.length === 1 && from.body[0]!.word === "DUAL");
@@ -98,6 +93,14 @@ export function selectOf(
       },
     };
   });
+}
+
+/** Returns one entry for each name in `CLAUSE_ORDER`. */
+function inOrder(clauses: readonly Clause[]): readonly (Clause | undefined)[] {
+  const ranks = clauses.map(({ name }) => CLAUSE_ORDER.indexOf(name));
+  const misplaced = clauses.find((_, at) => ranks[at]! <= (ranks[at - 1] ?? -1));
+  if (misplaced !== undefined) throw unexpected(misplaced.head[0] ?? misplaced.body[0]);
+  return CLAUSE_ORDER.map((_, rank) => clauses[ranks.indexOf(rank)]);
 }
 
 export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {

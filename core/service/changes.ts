@@ -17,7 +17,7 @@ export interface ChangesRequest {
   readonly after?: string | undefined;
   /**
    * Reads as this named consumer, which is created if necessary. `after` then defaults to its stored position, and
-   * acknowledges everything before it.
+   * acknowledges everything before it. The stored position replaces an older `after`.
    */
   readonly consumer?: string | undefined;
   /** The index of the newer state. Defaults to the current index. */

@@ -19,7 +19,7 @@ export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<Qu
   readonly after?: string | number | undefined;
   /**
    * Reads as a named consumer, whose position the cluster stores. A batch is acknowledged when you ask for the
-   * next one, so every change is delivered at least once. `after` defaults to the stored position.
+   * next one, so every change is delivered at least once. The stored position applies unless `after` is newer.
    */
   readonly consumer?: string | undefined;
   /** Ends the feed at this log index. */

@@ -53,6 +53,8 @@ export interface Hold {
   readonly expiresMs: Milliseconds;
   /** The delivery that the consumer has not acknowledged yet, if any. */
   readonly delivery?: Delivery | undefined;
+  /** Whether the latest delivery was a reset, acknowledged or not. */
+  readonly wasReset?: boolean;
   /** See `retireConsumers`. */
   readonly isRetired?: boolean;
 }
@@ -80,6 +82,7 @@ export function toHold(row: HoldRow, clusterId: string): Hold {
     updatedMs,
     expiresMs: expiresMs ?? Infinity,
     delivery,
+    wasReset: isOwn && reset !== null,
     isRetired: cluster === "",
   };
 }
@@ -102,7 +105,7 @@ export function advanceConsumer(
       ((${count} AND database = ?1 AND NOT ${IS_RETIRED}) < ${LIMITS.consumersPerDatabaseMax}
         AND (${count}) < ${LIMITS.historyHoldsMax})
     ON CONFLICT DO UPDATE SET cluster = ?3, position = ?4, updated_ms = iif(position = ?4, updated_ms, ?5),
-      delivered = iif(${stays}, delivered, ?6), reset = iif(${stays}, reset, ?7)
+      delivered = iif(${stays}, delivered, ?6), reset = iif(${stays} OR (cluster = ?3 AND ?6 IS NULL), reset, ?7)
     WHERE iif(${IS_RETIRED}, ?8, cluster != ?3 OR position <= ?4)`;
   const next = [delivery?.index ?? null, delivery?.reset ?? null];
   return [CREATE, {

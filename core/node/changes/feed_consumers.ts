@@ -71,7 +71,8 @@ export class FeedConsumers {
   }
 
   /**
-   * Reads the feed for a consumer. The request's position acknowledges everything before it.
+   * Reads the feed for a consumer. The request's position acknowledges everything before it. A position older
+   * than the stored one is ignored, because a difference from there would omit the deletion of a delivered row.
    *
    * The end of each difference is stored before it is returned, and an unacknowledged difference is repeated with
    * the same end. Otherwise, a row that the consumer received before a crash and that was deleted since would be in
@@ -83,12 +84,19 @@ export class FeedConsumers {
     read: (request: ChangesRequest) => Promise<ChangesResponse>,
   ): Promise<ChangesResponse> {
     const deadlineMs = this.#begin("read changes", request.timeoutMs);
-    const given = request.after === undefined ? undefined : parsePosition(request.after);
-    const known = await this.#findOrCreate(request.database, name, given?.from, deadlineMs);
+    const wanted = request.after === undefined ? undefined : parsePosition(request.after);
+    const known = await this.#findOrCreate(request.database, name, wanted?.from, deadlineMs);
+    const isBehind = wanted !== undefined && wanted.from < known.position;
+    if (isBehind) {
+      // Acknowledged history can be reread. After a reset, a reader may also clear its copy and start from 0.
+      if ((request.until ?? Infinity) <= known.position) return await read(request);
+      if (wanted.from === 0 && known.wasReset) {
+        return await read(known.delivery || wanted.partial ? request : { ...request, until: known.position });
+      }
+    }
+    const given = isBehind ? undefined : wanted;
     const from = given?.from ?? known.position;
-    const after = request.after ?? String(from);
-    // A reader that is behind the stored position keeps track of its own.
-    if (from < known.position) return await read({ ...request, after });
+    const after = given === undefined ? String(from) : request.after;
     const repeat = async ({ index, reset }: Delivery): Promise<ChangesResponse> => {
       if (reset !== undefined) {
         return { ...await read({ ...request, after: undefined }), reset, isUnchanged: false };
@@ -145,8 +153,8 @@ export class FeedConsumers {
   }
 
   /**
-   * @param position the position of a new consumer. It defaults to the current index, or to a position that causes
-   * a reset if the new consumer replaces a retired one.
+   * @param position the position of a new consumer. It defaults to the current index. If the new consumer replaces a
+   * retired one, the default and 0 become a position that causes a reset.
    */
   async #findOrCreate(
     database: string,
@@ -167,7 +175,7 @@ export class FeedConsumers {
     if (others.filter(({ isRetired }) => !isRetired).length >= LIMITS.consumersPerDatabaseMax) {
       throw tooMany(name, `database ${database}`, "consumersPerDatabaseMax");
     }
-    const wanted = { database, name, position: position ?? known?.position ?? current };
+    const wanted = { database, name, position: position || (known?.position ?? position ?? current) };
     // The database may change before the new consumer is replicated.
     holds.pin(database, wanted.position);
     const created = await this.#advance(wanted, deadlineMs, true);

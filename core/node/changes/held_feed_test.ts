@@ -211,3 +211,29 @@ Deno.test("reading as a consumer needs write permission", async () => {
   });
   await cluster.close();
 });
+
+Deno.test("a consumer that restarts with an older position misses no deletion", async () => {
+  const fixture = await Fixture.start(1);
+  const first = await fixture.run("INSERT INTO t VALUES (1), (2)");
+  const { position: partial } = await fixture.read(1, { after: "0", changesMax: 1 });
+  const restart = (count = Infinity) => fixture.consume(count, { after: 0, limit: 1 });
+  deepStrictEqual(await restart(), ["insert 1", "insert 2"]);
+  for (const after of [0, first, partial]) {
+    await fixture.run("INSERT INTO t VALUES (3)");
+    deepStrictEqual(await fixture.consume(Infinity, { after }), ["insert 3"]);
+    await fixture.run("DELETE FROM t WHERE id = 3");
+    deepStrictEqual(await fixture.consume(Infinity, { after }), ["delete 3"]);
+  }
+  deepStrictEqual(await fixture.consume(Infinity, { after: 0, until: first }), ["insert 1", "insert 2"]);
+
+  // After a reset, whether acknowledged or not, position 0 returns every row.
+  await fixture.run("ALTER TABLE t ADD v");
+  deepStrictEqual([await restart(1), await restart()], [["reset schema"], ["insert 1", "insert 2"]]);
+  await fixture.run("DELETE FROM t WHERE id = 2");
+  deepStrictEqual([await restart(), await restart()], [["insert 1", "insert 2", "delete 2"], []]);
+
+  await fixture.cluster.finish(fixture.cluster.node(1).dropDatabase("main", 10_000));
+  await fixture.run("CREATE TABLE t (id INTEGER PRIMARY KEY)");
+  deepStrictEqual(await restart(), ["reset replaced"]);
+  await fixture.cluster.close();
+});

@@ -17,6 +17,8 @@ interface CallServerOptions {
    * its pending calls as lost.
    */
   readonly onOverflow: () => void;
+  /** The connection's protocol version. */
+  readonly version: number;
   readonly callsMax: number;
   readonly servedBytesMax: number;
 }
@@ -37,12 +39,12 @@ export class CallServer {
   /** @throws WireError */
   onFrame(frame: Frame): void {
     const request = decodeRequest(frame);
-    const { callsMax, servedBytesMax } = this.#options;
+    const { callsMax, servedBytesMax, version } = this.#options;
     const bytes = request.body.byteLength;
     if (this.#calls >= callsMax || (this.#calls > 0 && this.#bytes + bytes > servedBytesMax)) {
       const message =
         `Cannot serve ${request.method}: ${this.#calls} calls totaling ${this.#bytes} bytes are in progress; try again later`;
-      this.#send(encodeFailure(request.id, { code: "queue_full", message, details: {} }));
+      this.#send(encodeFailure(request.id, { code: "queue_full", message, details: {} }, version));
       return;
     }
     this.#calls += 1;
@@ -55,14 +57,15 @@ export class CallServer {
   }
 
   async #serve({ id, method, body }: CallRequest): Promise<EncodedFrame> {
+    const { version } = this.#options;
     let response: Uint8Array;
     try {
       response = await this.#options.serve(method, body);
     } catch (error) {
-      return encodeFailure(id, toErrorRecord(error));
+      return encodeFailure(id, toErrorRecord(error), version);
     }
     if (response.byteLength > CALL_BODY_BYTES_MAX) {
-      return encodeFailure(id, responseTooLarge(method, response.byteLength));
+      return encodeFailure(id, responseTooLarge(method, response.byteLength), version);
     }
     return encodeResponse(id, response);
   }

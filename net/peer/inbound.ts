@@ -115,6 +115,7 @@ export class Inbound {
       },
       send: (frame) => connection.send(frame, "bulk"),
       onOverflow: () => connection.close(),
+      version: opening.version,
       callsMax: bounds.callsMax,
       servedBytesMax: bounds.servedBytesMax,
     });

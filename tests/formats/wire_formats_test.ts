@@ -142,7 +142,7 @@ const CALLS: readonly Golden[] = [
       kind: "failure",
       error: { code: "no_quorum", message: "Cannot commit", details: {} },
     } as const,
-    ({ id, error }) => encodeFailure(id, error),
+    ({ id, error }) => encodeFailure(id, error, 1),
     decodeResponse,
   ),
   golden(
@@ -162,10 +162,21 @@ const CALLS: readonly Golden[] = [
         },
       },
     } as const,
-    ({ id, error }) => encodeFailure(id, error),
+    ({ id, error }) => encodeFailure(id, error, 7),
     decodeResponse,
   ),
 ];
+
+const DETAILED_FAILURE = golden(
+  "detailed_failure",
+  {
+    id: 300,
+    kind: "failure",
+    error: { code: "procedure_failed", message: "Sold out", details: { thrown: { code: 7 }, printed: "é" } },
+  } as const,
+  ({ id, error }) => encodeFailure(id, error, 8),
+  decodeResponse,
+);
 
 /** Since version 4, a hello includes the dialer's address. */
 const HELLO_WITH_ADDRESS = golden(
@@ -221,6 +232,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v2/wire_messages.hex": messagesOf(2),
   "v3/wire_sealed.hex": [sealedPing("dialler"), sealedPing("listener")],
   "v4/wire_opening.hex": [HELLO_WITH_ADDRESS],
+  "v8/wire_calls.hex": [DETAILED_FAILURE],
 };
 
 const urlOf = (file: string) => new URL(file, import.meta.url);

@@ -1,4 +1,5 @@
 /** Connects the TypeScript client to a `NodeCluster`. */
+import type { NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { Client } from "../../net/client/client.ts";
 import type { Fetch, Runtime } from "../../net/client/calls/runtime.ts";
@@ -80,6 +81,11 @@ export class ClientCluster {
     const extensions = [new HranaHttp(hrana, "0")];
     this.#apps.set(`${8_000 + id}`, createApp({ clock, version: "test", extensions, access }));
     return hrana;
+  }
+
+  /** Sends an HTTP request to one node. */
+  fetch(id: NodeId, path: string, init: Parameters<Fetch>[1]): ReturnType<Fetch> {
+    return fetchFrom(this.#apps.get(`${8_000 + id}`)!)(`http://127.0.0.1:${8_000 + id}${path}`, init);
   }
 
   kill({ id }: Member): void {

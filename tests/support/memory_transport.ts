@@ -15,6 +15,7 @@ import type {
   TransportHandler,
 } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
+import { decodeResponse, encodeFailure } from "../../net/peer/wire/call_codec.ts";
 import { frameBytes } from "../../net/peer/wire/frame.ts";
 import { readFrames } from "../../net/peer/wire/frame_reader.ts";
 import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
@@ -227,8 +228,10 @@ export class MemoryTransport implements Transport {
             });
           },
           (error) => {
-            const record = toErrorRecord(error);
-            this.#network.carry(to, this.#id, () => pending.reject(fromErrorRecord(record)));
+            const frame = encodeFailure(0, toErrorRecord(error), this.#network.versionBetween(to, this.#id));
+            const outcome = decodeResponse(readFrames(frameBytes(frame), LIMITS.peerFrameBytesMax)[0]!);
+            assert(outcome.kind === "failure", "A failure was decoded as a response");
+            this.#network.carry(to, this.#id, () => pending.reject(fromErrorRecord(outcome.error)));
           },
         );
       });

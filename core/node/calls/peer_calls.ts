@@ -177,7 +177,7 @@ const UNKNOWN = "which this version lacks";
 /**
  * Whether the error means that the called node is too old to support the method. Such an error has the code
  * `not_found`, and its `field` is "method". The code alone is ambiguous, because supported methods can also
- * return `not_found`. The error uses `field` because failure frames cannot carry the `unrecognized` detail.
+ * return `not_found`. The error uses `field` because older failure frames cannot carry the `unrecognized` detail.
  */
 export function isUnknownCall(error: unknown): boolean {
   if (!(error instanceof NodeError) || error.code !== "not_found") return false;

@@ -11,6 +11,8 @@ import { ControlReader, encodeControl } from "./control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, FRAME_REST_BYTES_MIN, FrameKind } from "./frame.ts";
 import { WireError } from "./wire_error.ts";
 
+/** The first protocol version whose failures carry every detail. */
+const DETAILED_SINCE = 8;
 const METHOD_LENGTH_MAX = 64;
 /** Longer failure messages are truncated. Messages can be long because SQLite errors may quote the statement. */
 const FAILURE_MESSAGE_LENGTH_MAX = 16 * 1024;
@@ -56,14 +58,17 @@ export function encodeResponse(id: number, body: Uint8Array): EncodedFrame {
   return encodeFrame(FrameKind.response, encodeControl([id, body.byteLength]), [body]);
 }
 
-export function encodeFailure(id: number, error: ErrorRecord): EncodedFrame {
+/** @param version the connection's protocol version */
+export function encodeFailure(id: number, error: ErrorRecord, version: number): EncodedFrame {
+  const head = [id, error.code, error.message.slice(0, FAILURE_MESSAGE_LENGTH_MAX)];
+  if (version >= DETAILED_SINCE) {
+    return encodeFrame(FrameKind.detailed_failure, encodeControl([...head, JSON.stringify(error.details)]));
+  }
   const { field, limit, sqlite_code, statement_index, leader } = error.details;
   return encodeFrame(
     FrameKind.failure,
     encodeControl([
-      id,
-      error.code,
-      error.message.slice(0, FAILURE_MESSAGE_LENGTH_MAX),
+      ...head,
       field?.slice(0, DETAIL_LENGTH_MAX) ?? null,
       limit?.name.slice(0, DETAIL_LENGTH_MAX) ?? null,
       unsignedOrNull(limit?.value),
@@ -83,14 +88,14 @@ export function decodeResponse(frame: Frame): CallOutcome {
     reader.end();
     return { id, kind: "response", body: frame.body };
   }
-  if (frame.kind !== FrameKind.failure) {
+  if (frame.kind !== FrameKind.failure && frame.kind !== FrameKind.detailed_failure) {
     throw new WireError(`Cannot read a response: the frame kind is ${frame.kind}`);
   }
   const reader = new ControlReader(frame.control, "failure");
   const id = reader.unsigned("id");
   const code = reader.text("code", METHOD_LENGTH_MAX);
   const message = reader.text("message", FAILURE_MESSAGE_LENGTH_MAX);
-  const details = decodeDetails(reader);
+  const details = frame.kind === FrameKind.failure ? decodeFixedDetails(reader) : decodeDetails(reader);
   reader.end();
   checkBody(frame, 0, "failure");
   if (isErrorCode(code)) return { id, kind: "failure", error: { code, message, details } };
@@ -99,6 +104,16 @@ export function decodeResponse(frame: Frame): CallOutcome {
 }
 
 function decodeDetails(reader: ControlReader): ErrorDetails {
+  const json = reader.text("details", LIMITS.peerFrameBytesMax);
+  try {
+    if (json.startsWith("{")) return JSON.parse(json);
+  } catch {
+    // Reported below.
+  }
+  throw new WireError("Cannot read failure: details must be a JSON object");
+}
+
+function decodeFixedDetails(reader: ControlReader): ErrorDetails {
   const text = (name: string) => reader.optional(() => reader.text(name, DETAIL_LENGTH_MAX));
   const unsigned = (name: string) => reader.optional(() => reader.unsigned(name));
   const field = text("field");

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { AssertionError } from "../../../core/base/assert.ts";
-import type { ErrorRecord } from "../../../core/base/errors.ts";
+import type { ErrorDetails, ErrorRecord } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import {
   CALL_BODY_BYTES_MAX,
@@ -54,18 +54,18 @@ Deno.test("decodeResponse() round-trips responses and failures", () => {
     },
   ];
   for (const error of errors) {
-    deepEqual(decodeResponse(receive(encodeFailure(9, error))), { id: 9, kind: "failure", error });
+    deepEqual(decodeResponse(receive(encodeFailure(9, error, 7))), { id: 9, kind: "failure", error });
   }
 });
 
-Deno.test("encodeFailure() truncates strings and omits invalid numbers", () => {
+Deno.test("before version 8, encodeFailure() truncates strings and omits invalid numbers", () => {
   const details = {
     limit: { name: "x".repeat(5_000), value: NaN },
     sqlite_code: -1,
     leader: "y".repeat(5_000),
   };
   const result = decodeResponse(
-    receive(encodeFailure(1, { code: "internal", message: "z".repeat(100_000), details })),
+    receive(encodeFailure(1, { code: "internal", message: "z".repeat(100_000), details }, 7)),
   );
   ok(result.kind === "failure");
   equal(result.error.message.length, 16 * 1024);
@@ -93,4 +93,32 @@ Deno.test("decodeRequest() and decodeResponse() reject inconsistent frames", () 
     () => decodeResponse({ kind: FrameKind.response, control: response, body }),
     /its body has 2 bytes, not 1/,
   );
+});
+
+Deno.test("since version 8, a failure keeps every detail and its longest message", () => {
+  const details: Required<ErrorDetails> = {
+    field: "f".repeat(2_000),
+    unrecognized: "field",
+    limit: { name: "rate", value: 0.5 },
+    sqlite_code: 19,
+    constraint: { kind: "unique", columns: ["t.a"] },
+    thrown: { code: -1, data_json: '{"__proto__":1}' },
+    printed: "\ud800\n",
+    module_code: "ab",
+    sql_offset: 2,
+    offset: 1,
+    statement_index: 0,
+    migration: 1,
+    created_index: 7,
+    leader: "host:1",
+  };
+  const error = { code: "sql_error", message: "m".repeat(LIMITS.messageLengthMax), details } as const;
+  deepEqual(decodeResponse(receive(encodeFailure(9, error, 8))), { id: 9, kind: "failure", error });
+  for (const json of ["null", "{"]) {
+    const control = encodeControl([1, "internal", "", json]);
+    throws(
+      () => decodeResponse({ kind: FrameKind.detailed_failure, control, body: new Uint8Array(0) }),
+      /JSON object/,
+    );
+  }
 });

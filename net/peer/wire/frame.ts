@@ -27,6 +27,7 @@ export const FrameKind = {
   request: 0x20,
   response: 0x21,
   failure: 0x22,
+  detailed_failure: 0x23,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

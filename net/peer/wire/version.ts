@@ -9,7 +9,7 @@
  * - 5: The node runs procedures and supports the system tables that store them.
  * - 6: The node can read rollback and branch log entries.
  * - 7: The node has the SQL functions and the collation that typed MySQL expressions use.
- * - 8: The node has the SQL functions of release 0.5.
+ * - 8: The node has the SQL functions of release 0.5. detailed_failure replaces failure.
  */
 export interface VersionRange {
   /** The oldest supported version. */

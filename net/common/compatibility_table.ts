@@ -45,6 +45,15 @@ export interface DatabaseCompatibility extends Compatibility {
   readonly database: string;
 }
 
+const CONCATENATING_MODE = "PIPES_AS_CONCAT,STRICT_TRANS_TABLES";
+
+/** The settings in which each release differs from the built-in defaults. */
+export const RELEASE_SETTINGS: Readonly<Partial<Record<KeptRelease, Partial<Compatibility>>>> = {
+  "unknown": { mysqlSqlMode: CONCATENATING_MODE },
+  "0.2": { mysqlDialect: "sqlite", libsqlUniqueCode: "SQLITE_CONSTRAINT" },
+  "0.3": { mysqlSqlMode: CONCATENATING_MODE, mysqlUnmarkedTables: "checked" },
+};
+
 /** MySQL 8's modes, without those that change how strings are quoted. */
 const SQL_MODES: ReadonlySet<string> = new Set(
   ("ALLOW_INVALID_DATES ERROR_FOR_DIVISION_BY_ZERO HIGH_NOT_PRECEDENCE IGNORE_SPACE NO_AUTO_VALUE_ON_ZERO " +

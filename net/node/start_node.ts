@@ -6,6 +6,7 @@ import type { NewMember } from "../../core/service/cluster.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { ConsoleEvents } from "../../core/host/console_events.ts";
 import { DataDirLock } from "../../core/host/data_dir_lock.ts";
+import { DenoDisk } from "../../core/host/deno_disk.ts";
 import { programVersion } from "../../core/host/program_version.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
@@ -37,6 +38,7 @@ import { adminToken, openMemberTls, openTls, tokenVerifiers } from "./credential
 import { ownMember } from "./own_member.ts";
 import { fatal, nodeOptions } from "./core_options.ts";
 import { connectionsOfEach } from "./connection_limit.ts";
+import { hasRun04, lastRelease } from "./last_release.ts";
 
 const DRAIN_MS = 5_000;
 
@@ -62,6 +64,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const archive = await openArchive(options, { clock, random, events });
   const lock = DataDirLock.take(options.dataDirectory);
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
+  const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
   const metrics = new HttpMetrics(clock.delays, new ClientMemory(bufferLimits(memorySharesOf(options))));
   let waitsFor = "";
@@ -72,11 +75,8 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls, sharing });
   const memberTls = await openMemberTls(options.raftTls, clock, events);
   if (memberTls !== undefined) metrics.certificates.push(memberTls);
-  const addresses = ownMember(
-    { ...options, http: { host: hostname, port: server.port } },
-    protocols,
-    memberTls,
-  );
+  const http = { host: hostname, port: server.port };
+  const addresses = ownMember({ ...options, http }, protocols, memberTls);
   // Bind the ports before joining, so that a failed start does not leave a dead member in the cluster.
   const listeners = protocols.map(({ host, port }) => listen(host, port, "--listen"));
   const { children, ...own } = await nodeOptions(entry, options, plan, addresses, clock, events, memberTls);
@@ -88,6 +88,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   });
   const { createDatabases, mysqlSnapshotIsolation } = options;
   const access = new Access(node, { clock, random, token: adminToken(options, clock, events), ...verifiers });
+  keepLastRelease(node, access, options, isFrom04);
   const [waits, pages] = [newWaits(clock, events), forPages(node, access, options)];
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
   const libsql = (client: Access) => [new HranaHttp(hrana, version), new ReplicaRoutes(client)];
@@ -121,6 +122,12 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       events.event("stopped", {});
     },
   };
+}
+
+/** The releases before 0.5 differ chiefly for MySQL clients, so only nodes that serve them identify the release. */
+function keepLastRelease(node: NodeService, access: Access, options: ServeOptions, isFrom04: boolean): void {
+  if (!options.listeners.some(({ protocol }) => protocol === "mysql")) return;
+  access.compatibility.keep(() => lastRelease(node, isFrom04));
 }
 
 /** Returns the owners of long polls and event streams, which would otherwise delay shutdown. */

@@ -1,7 +1,15 @@
 /** Tests MySQL and libSQL clients across upgrades from earlier releases. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { PacketClient } from "../mysql/packet_client.ts";
-import { RELEASE_0_2, RELEASE_0_3, testReleases } from "./older_program.ts";
+import {
+  PEOPLE,
+  type Program,
+  PROGRAM_0_2,
+  PROGRAM_0_3,
+  PROGRAM_0_4,
+  runProgram,
+} from "../mysql/upgrade_programs.ts";
+import { extractRelease, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, testReleases } from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -42,6 +50,38 @@ async function compat(node: NodeProcess, ...words: string[]): Promise<string> {
   return stdout;
 }
 
+async function run(node: NodeProcess, program: Program): Promise<void> {
+  using client = await connect(node);
+  await runProgram(client, program);
+}
+
+for (
+  const [commit, program, kept] of [
+    [RELEASE_0_2, PROGRAM_0_2, "unknown"],
+    [RELEASE_0_3, PROGRAM_0_3, "unknown"],
+    [RELEASE_0_4, PROGRAM_0_4, "0.4"],
+  ] as const
+) {
+  fromRelease("a program runs unchanged after an upgrade", commit, 1, async (cluster) => {
+    const [node] = cluster.nodes as [NodeProcess];
+    await run(node, [[PEOPLE], ...program]);
+    // The second start must not mistake the new table for a trace of release 0.4.
+    for (const table of ["a", "b"]) {
+      await replace(cluster, node, PRESENT_PROGRAM);
+      await run(node, [...program, ["SELECT @@walraft_release", kept], [`CREATE TABLE ${table} (n INT)`]]);
+    }
+  });
+}
+
+fromRelease("a marked table shows that a cluster also ran 0.4", RELEASE_0_3, 1, async (cluster) => {
+  const [node] = cluster.nodes as [NodeProcess];
+  await replace(cluster, node, (await extractRelease(RELEASE_0_4)).program);
+  await run(node, [[PEOPLE]]);
+  match(await compat(node, "main", "--mysql-unmarked-tables", "checked"), /^main .* checked$/m);
+  await replace(cluster, node, PRESENT_PROGRAM);
+  await run(node, [["SELECT @@walraft_release, '1' || '0'", "0.4|1"], ...PROGRAM_0_4]);
+});
+
 fromRelease("compatibility settings apply from the first statement", RELEASE_0_2, 1, async (cluster) => {
   const [node] = cluster.nodes as [NodeProcess];
   const duplicateCodes = async (): Promise<string[]> => {
@@ -75,6 +115,7 @@ fromRelease("compatibility settings apply from the first statement", RELEASE_0_2
 
   // A change reaches open connections.
   match(await compat(node, "--remove"), /^main +sqlite( +-){4}$/m);
+  await compat(node, "--release", "0.5");
   deepStrictEqual(await results(), [["2.5000", "1"]]);
   deepStrictEqual(await duplicateCodes(), before.map(() => "SQLITE_CONSTRAINT_UNIQUE"));
 });
@@ -129,6 +170,7 @@ fromRelease(
     }
     for (const node of [first, second]) await replace(cluster, node, PRESENT_PROGRAM);
     await eventually("the upgrade is complete", () => foldsUnicode(client));
+    strictEqual(await client.value("SELECT @@walraft_release"), "0.3");
     await work(first);
     deepStrictEqual(await update("Zoë"), unchanged);
     await replace(cluster, first, older);

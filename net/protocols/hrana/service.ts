@@ -18,6 +18,7 @@ import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { StreamTable } from "./stream_table.ts";
+import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 
 /** An HTTP request for one database. */
 export type HranaMessage =
@@ -311,7 +312,8 @@ export class HranaService {
     const { compatibility } = this.#access;
     return new Stream(new Session(node, database, options), client, this.memory, async () => {
       await compatibility.refresh();
-      return compatibility.get(database, "libsqlUniqueCode");
+      return compatibility.get(database, "libsqlUniqueCode") ??
+        RELEASE_SETTINGS[compatibility.release(database)]?.libsqlUniqueCode ?? undefined;
     });
   }
 }

@@ -1,4 +1,5 @@
 import { isSince05 } from "../../../core/base/cluster_lineage.ts";
+import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
@@ -8,6 +9,7 @@ import type { NodeService } from "../../../core/service/node_service.ts";
 import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
 import {
   type Compatibility,
+  type CompatibilityChange,
   compatibilityOf,
   compatibilityWrites,
   type DatabaseCompatibility,
@@ -19,6 +21,9 @@ import {
 
 /** If a node has no current copy of the settings database, it caches the settings for this long. */
 const REMOTE_KNOWN_MS = 1_000;
+/** Statements wait while the release is being stored, so an attempt is short and is seldom retried. */
+const STORE_MS_MAX = 5_000;
+const STORE_RETRY_MS = 60_000;
 
 export async function readCompatibility(
   node: Sql,
@@ -39,11 +44,15 @@ export async function readCompatibility(
   return compatibilityOf(tables.flat());
 }
 
-/** Stores the release whose behavior the cluster keeps, unless one is already stored. */
-export async function keepRelease(node: NodeService, release: KeptRelease): Promise<void> {
-  const timeoutMs = LIMITS.requestMsDefault;
+/** Stores the release whose behavior the cluster keeps, and other defaults. Existing settings are unchanged. */
+export async function keepRelease(
+  node: NodeService,
+  release: KeptRelease,
+  others?: CompatibilityChange,
+): Promise<void> {
+  const timeoutMs = STORE_MS_MAX;
   await node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
-  const statements = compatibilityWrites(ALL_DATABASES, { release }, false);
+  const statements = compatibilityWrites(ALL_DATABASES, { ...others, release }, false);
   await node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS });
 }
 
@@ -57,14 +66,24 @@ export class CompatibilitySettings {
   /** When `#rows` expires, if it was read through the leader. */
   #untilMs = -Infinity;
   #hasCaughtUp = false;
-  /** The release that applies while none is stored. */
-  #release: KeptRelease;
+  #identify: (() => Promise<CompatibilityChange>) | undefined;
+  /** The settings that apply until a release is stored. */
+  #unstored: CompatibilityChange | undefined;
+  /** When to try to store the release. */
+  #storeMs = Infinity;
   #reading: Promise<void> | undefined;
 
   constructor(node: NodeService, clock: Clock) {
     this.#node = node;
     this.#clock = clock;
-    this.#release = isSince05(node.clusterId) ? "0.5" : "unknown";
+  }
+
+  /** Makes a cluster from before 0.5 store the release that it last ran, unless it has already stored one. */
+  keep(identify: () => Promise<CompatibilityChange>): void {
+    if (isSince05(this.#node.clusterId)) return;
+    [this.#identify, this.#storeMs] = [identify, -Infinity];
+    // Start now, while other nodes may still run that release. After a failure, the next statement tries again.
+    this.refresh().catch(() => {});
   }
 
   /** Returns a setting as of the last `refresh`, or undefined if the built-in default applies. */
@@ -72,12 +91,13 @@ export class CompatibilitySettings {
     database: string,
     name: Name,
   ): NonNullable<Compatibility[Name]> | undefined {
-    return this.#rows.get(database)?.[name] ?? this.#rows.get(ALL_DATABASES)?.[name] ?? undefined;
+    return this.#rows.get(database)?.[name] ?? this.#rows.get(ALL_DATABASES)?.[name] ??
+      this.#unstored?.[name] as Compatibility[Name] ?? undefined;
   }
 
   /** Returns the release whose behavior applies, as of the last `refresh`. */
   release(database: string = ALL_DATABASES): KeptRelease {
-    return this.get(database, "release") ?? this.#release;
+    return this.get(database, "release") ?? (isSince05(this.#node.clusterId) ? "0.5" : "unknown");
   }
 
   /** Whether behavior that was introduced in `release` applies, as of the last `refresh`. */
@@ -88,20 +108,43 @@ export class CompatibilitySettings {
   /** Rereads the settings if they changed. Concurrent callers share one read. */
   async refresh(): Promise<void> {
     // A read that is already in progress may have started before the latest change.
-    if (this.#reading !== undefined) await this.#reading;
+    if (this.#reading !== undefined) await this.#reading.catch(() => {});
     const node = this.#node;
     // A spare has no databases, and the databases of a node that has just started may be outdated.
     const isLocal = (this.#hasCaughtUp ||= node.isReady()) && node.runsHere("read");
     const index = isLocal ? node.changeIndex(SETTINGS_DATABASE) : undefined;
-    if (isLocal ? index === this.#index : this.#clock.nowMs() < this.#untilMs) return;
+    const isCurrent = isLocal ? index === this.#index : this.#clock.nowMs() < this.#untilMs;
+    if (isCurrent && (this.#storeMs === Infinity || this.#clock.nowMs() < this.#storeMs)) return;
     await (this.#reading ??= this.#read(index).finally(() => this.#reading = undefined));
   }
 
   async #read(index: LogIndex | undefined): Promise<void> {
-    const level = index === undefined ? "linearizable" : "stale";
-    const rows = await readCompatibility(this.#node, level, LIMITS.requestMsDefault);
-    this.#rows = new Map(rows.map((row) => [row.database, row]));
+    const before = this.#rows.get(ALL_DATABASES)?.release;
+    await this.#load(index === undefined ? "linearizable" : "stale");
+    if (this.#identify !== undefined && !this.#rows.get(ALL_DATABASES)?.release) {
+      // Restoring an older settings database removes the release. By then, this version has left its own traces.
+      this.#unstored ??= before ? { release: before } : await this.#identify();
+      await this.#store(this.#unstored);
+    }
+    if (this.#rows.get(ALL_DATABASES)?.release) [this.#unstored, this.#storeMs] = [undefined, Infinity];
     this.#index = index;
     this.#untilMs = this.#clock.nowMs() + REMOTE_KNOWN_MS;
+  }
+
+  async #load(level: ReadLevel): Promise<void> {
+    const rows = await readCompatibility(this.#node, level, LIMITS.requestMsDefault);
+    this.#rows = new Map(rows.map((row) => [row.database, row]));
+  }
+
+  async #store(settings: CompatibilityChange): Promise<void> {
+    this.#storeMs = this.#clock.nowMs() + STORE_RETRY_MS;
+    try {
+      await keepRelease(this.#node, settings.release!, settings);
+      // Another node may have stored its result first.
+      await this.#load("linearizable");
+    } catch (error) {
+      // Queries must work even if writes fail, for example on a full disk.
+      if (!(error instanceof NodeError)) throw error;
+    }
   }
 }

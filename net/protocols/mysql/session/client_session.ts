@@ -319,9 +319,12 @@ export class ClientSession implements ServerFacts {
       await this.#locks.evaluate(each.sources, values, this.database, signal);
       const parameters = valuesOf(each.sources, values, this);
       if (each.into !== undefined) await this.#keep(statement, each, parameters, signal);
-      else {for (const setting of settingsOf(withValues(each.text, parameters))) {
-          await this.transactions.set(setting);
-        }}
+      else {
+        const isComputed = each.sources.some((source) => !Object.hasOwn(Object(source), "value"));
+        for (const setting of settingsOf(withValues(each.text, parameters))) {
+          await this.transactions.set({ ...setting, isComputed });
+        }
+      }
     }
     return DONE;
   }
@@ -505,6 +508,7 @@ export class ClientSession implements ServerFacts {
   ): Result {
     if (result instanceof Uint8Array) {
       this.#changes = -1;
+      if (warnings.length > 0) this.#warnings = warnings;
       return { bytes: result, database, tables, isOfCall: kind === "call" };
     }
     this.#warnings = warnings;

@@ -362,7 +362,7 @@ export class ClientTransactions {
     this.#hasWritten = true;
   }
 
-  async set({ name, value }: Setting): Promise<void> {
+  async set({ name, value, isComputed }: Setting): Promise<void> {
     switch (name) {
       case "names":
       case "character_set_client":
@@ -380,7 +380,7 @@ export class ClientTransactions {
         throw unsupported("SET PASSWORD");
     }
     const wasAutocommit = this.#isAutocommit;
-    this.variables.set(name, value);
+    this.variables.set(name, value, isComputed);
     this.#withSettings(this.session);
     if (!wasAutocommit && this.#isAutocommit) await this.end(COMMIT);
   }

@@ -2,11 +2,13 @@
 import {
   type Compatibility,
   KEPT_RELEASES,
+  type KeptRelease,
   MYSQL_DIALECTS,
+  RELEASE_SETTINGS,
   RELEASES,
 } from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
-import { DEFAULTS, isKnown } from "./system_variables.ts";
+import { DEFAULTS, HAS_CHOSEN_PIPES, isKnown, UNMARKED_TABLES } from "./system_variables.ts";
 import { splitList } from "./top_level.ts";
 
 export interface Setting {
@@ -16,6 +18,8 @@ export interface Setting {
    */
   readonly name: string;
   readonly value: string;
+  /** Whether the value came from a variable or an expression. */
+  readonly isComputed?: boolean;
 }
 
 const ASSIGNMENT = /^(?:(?:session|global|local|persist)\s+)?`?(\w+)`?\s*=\s*([^]*)$/i;
@@ -63,6 +67,7 @@ export class Variables {
   readonly #own = new Map<string, string | number>();
   readonly #snapshotIsolation: boolean;
   readonly #configured: Configured;
+  #hasChosenPipes = false;
 
   /** @param snapshotIsolation the listener's default for `innodb_snapshot_isolation` */
   constructor(snapshotIsolation = true, configured: Configured = () => undefined) {
@@ -77,8 +82,12 @@ export class Variables {
 
   #defaultOf(name: string): string | number | undefined {
     if (name === "walraft_release") return this.#configured("release") ?? DEFAULTS[name];
-    if (name === "walraft_dialect") return this.#configured("mysqlDialect") ?? DEFAULTS[name];
-    if (name === "sql_mode") return this.#configured("mysqlSqlMode") ?? DEFAULTS[name];
+    if (name === "walraft_dialect") return this.#kept("mysqlDialect") ?? DEFAULTS[name];
+    if (name === "sql_mode") return this.#kept("mysqlSqlMode") ?? DEFAULTS[name];
+    if (name === UNMARKED_TABLES) return this.#kept("mysqlUnmarkedTables");
+    if (name === HAS_CHOSEN_PIPES) {
+      return Number(this.#hasChosenPipes || this.#configured("mysqlSqlMode") !== undefined);
+    }
     if (name === "innodb_snapshot_isolation") return Number(this.#snapshotIsolation);
     // Transactions are serializable only if their reads are validated.
     if (name === "transaction_isolation" && this.get("innodb_snapshot_isolation") === 0) {
@@ -87,12 +96,23 @@ export class Variables {
     return Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined;
   }
 
+  /** Returns the operator's setting, or else the behavior of the kept release. */
+  #kept(name: keyof Compatibility): string | undefined {
+    return this.#configured(name) ?? RELEASE_SETTINGS[this.get("walraft_release") as KeptRelease]?.[name] ??
+      undefined;
+  }
+
   /**
    * Sets a variable. Variables for features that this server lacks are accepted and ignored.
    * @throws MysqlFailure for an unknown variable, or an invalid value for a transaction setting
    */
-  set(name: string, value: string): void {
+  set(name: string, value: string, isComputed = false): void {
     name = ALIASES.get(name) ?? name;
+    if (name === "sql_mode") {
+      // A computed mode can inherit one PIPES_AS_CONCAT from the default mode.
+      const isNamed = (value.match(/PIPES_AS_CONCAT/gi)?.length ?? 0) > Number(isComputed);
+      this.#hasChosenPipes = isNamed || (isComputed && this.#hasChosenPipes);
+    }
     if (value.toUpperCase() !== "DEFAULT") value = checked(name, value);
     // Accept DEFAULT even for an unknown variable, because scripts try to restore variables whose values they
     // could not read earlier. The SQLite dialect ignores all unknown variables.

@@ -23,6 +23,7 @@ import {
   type ParameterSource,
   ParameterSources,
 } from "./parameter_sources.ts";
+import type { Pipes } from "./pipes.ts";
 import { QueryTablesReader } from "./query_tables.ts";
 import type { NewRows, RowWrite } from "./row_write.ts";
 import { serverTable } from "./server_tables.ts";
@@ -71,7 +72,6 @@ const BEFORE_TABLES: ReadonlySet<string> = new Set(
 );
 /** The stack usage of a subquery, as a multiple of the stack usage of an operator. */
 const QUERY_DEPTH = 4;
-const PIPES_CONCATENATE = /PIPES_AS_CONCAT|ANSI(?!_)/i;
 const STRICT = /STRICT_|TRADITIONAL/i;
 
 export class SqlWriter implements Context {
@@ -79,7 +79,10 @@ export class SqlWriter implements Context {
   readonly statement: Statement;
   /** Whether the client uses the SQL dialect of version 0.2. See `sqlite_dialect/`. */
   readonly isSqliteDialect: boolean;
-  readonly parser = new ExpressionParser(() => PIPES_CONCATENATE.test(this.mode));
+  readonly parser: ExpressionParser = new ExpressionParser(() => this.pipes);
+  pipes: Pipes;
+  /** See `eitherPipes`. */
+  readonly pipeMeanings: Pipes[] = [];
   readonly tables = new QueryTablesReader();
   /** The columns of each query that WITH defines. The map key is `keyOf(name)`. */
   readonly queries = new Map<string, Source["columns"]>();
@@ -115,6 +118,7 @@ export class SqlWriter implements Context {
     this.statement = statement;
     this.facts = facts;
     this.isSqliteDialect = facts.variable("walraft_dialect") === "sqlite";
+    this.pipes = this.mode.includes("PIPES_AS_CONCAT") ? "||" : "OR";
     this.#parameterTypes = parameterTypes;
   }
 

@@ -12,6 +12,11 @@ export const EXACT_COLLATION = "utf8mb4_bin";
 /** The engine reported for all tables. Some applications look for their tables only among InnoDB tables. */
 export const ENGINE = "InnoDB";
 
+/** An internal variable that holds the setting `mysqlUnmarkedTables`. The space hides it from clients. */
+export const UNMARKED_TABLES = "unmarked tables";
+/** An internal variable that is 1 if the client or the operator chose what `||` means. */
+export const HAS_CHOSEN_PIPES = "chosen pipes";
+
 export const DEFAULTS: Readonly<Record<string, string | number>> = {
   auto_increment_increment: 1,
   auto_increment_offset: 1,

@@ -29,6 +29,7 @@ import { listOf } from "./grammar/clauses.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
 import { type Locking, lockingOf } from "./locking.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
+import { decidePipes, hasUndecidedPipes } from "./pipes.ts";
 import type { QueryTables } from "./query_tables.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
 import type { MysqlType } from "../values/types.ts";
@@ -131,6 +132,13 @@ export function translate(
   parameterTypes: readonly MysqlType[],
 ): Translated {
   const writer = new SqlWriter(statement, facts, parameterTypes);
+  if (hasUndecidedPipes(writer)) {
+    decidePipes(
+      writer,
+      new SqlWriter(statement, facts, parameterTypes),
+      (trial) => write(trial, statement.tokens),
+    );
+  }
   writer.action = sessionAction(writer, statement.tokens);
   if (writer.action === undefined) write(writer, statement.tokens);
   const command = statement.tokens[0]?.word ?? "";

@@ -31,6 +31,8 @@ export interface Destination {
   readonly name: string;
   readonly declared: string;
   readonly isMarked: boolean;
+  /** Whether the table rejects invalid values although it is unmarked, as in release 0.3. */
+  readonly isChecked?: boolean;
   readonly isCaseSensitive: boolean;
   /** Whether a value that does not fit is an error. Otherwise the closest value is stored, with a warning. */
   readonly isStrict: boolean;
@@ -82,18 +84,19 @@ export function warn(warnings: Warning[] | undefined, code: number, message: str
 export function assignerOf(to: Destination): Assign | undefined {
   const rule = ruleOf(to);
   if (rule === undefined) return undefined;
+  const isChecked = to.isMarked || to.isChecked === true;
   return (value, from, row, warnings) => {
     if (value === null || (value instanceof Uint8Array && !to.isMarked)) return value;
     const result = rule(value, from.kind === "unknown" || from.kind === "null" ? typeOfValue(value) : from);
     if (!(result instanceof Misfit)) return result;
     const message = `${result.reason} for column '${to.name}' at row ${row}`;
-    if (to.isMarked && (to.isStrict || result.closest === undefined)) {
+    if (isChecked && (to.isStrict || result.closest === undefined)) {
       throw new MysqlFailure(result.code, STATES[result.code] ?? "HY000", message);
     }
     warn(warnings, result.warningCode, message);
-    // Version 0.2 accepted every value, so tables without `TABLE_MARKER` still do. Their INTEGER and date
+    // Version 0.2 accepted every value, so unchecked tables still do. Their INTEGER and date
     // columns often hold Unix times, which must be preserved even outside strict mode.
-    const isKept = !to.isMarked &&
+    const isKept = !isChecked &&
       (to.isStrict || (typeof value !== "string" && UNIX_TIME.test(to.declared)));
     return isKept ? value : result.closest ?? value;
   };
@@ -111,6 +114,7 @@ const FLOAT_MAX = 3.4028234663852886e38;
 
 function ruleOf(to: Destination): Rule | undefined {
   const { declared, isMarked } = to;
+  if (to.isChecked === true && /^json\b/.test(declared)) return unchangedJson;
   if (!isMarked && !IN_UNMARKED.test(declared)) return undefined;
   const [, name = "", size, decimals] = DECLARED.exec(declared)!;
   const length = Number(size ?? Infinity);
@@ -361,6 +365,16 @@ function json(value: Given, from: MysqlType): Given | Misfit {
     return normalizedJson(value, from.kind !== "json");
   } catch (error) {
     if (!(error instanceof MysqlFailure) || error.number !== 3141) throw error;
+    return new Misfit(3140, "Invalid JSON text", undefined);
+  }
+}
+
+/** An unmarked table stores valid JSON as it was given. */
+function unchangedJson(value: Given): Given | Misfit {
+  try {
+    if (typeof value === "string") JSON.parse(value);
+    return value;
+  } catch {
     return new Misfit(3140, "Invalid JSON text", undefined);
   }
 }

@@ -8,6 +8,7 @@ import { columnNearLateral } from "../forms/lateral.ts";
 import type { Case, Expression } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
+import { eitherPipes } from "../pipes.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
 import { among, between, comparable, compare, domainOf, row } from "./comparisons.ts";
@@ -49,8 +50,10 @@ function compileNode(writer: SqlWriter, node: Expression): Value {
       return { sql: node.text, type: UNKNOWN };
     case "column":
       return column(writer, node.path);
-    case "operator":
-      return operation(writer, node.name, node.operands.map((each) => compile(writer, each)));
+    case "operator": {
+      const values = node.operands.map((each) => compile(writer, each));
+      return node.name === "EITHER" ? eitherPipes(writer, values) : operation(writer, node.name, values);
+    }
     case "call":
       return translateCall(writer, node);
     case "cast":

@@ -32,7 +32,7 @@ export function sourceOf(writer: SqlWriter, tokens: Tokens): string | undefined 
     return text;
   };
   const source = textOf(tokens).trim();
-  return source.includes("||") && /PIPES_AS_CONCAT|ANSI(?!_)/i.test(writer.mode) ? undefined : toText(source);
+  return source.includes("||") && writer.pipes === "||" ? undefined : toText(source);
 }
 
 /** Prepends a note with the client's text, unless the note would add nothing. */

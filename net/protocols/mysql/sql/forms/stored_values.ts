@@ -21,6 +21,7 @@ import { added, builtIn, constant, isGiven, operand, type Value } from "../expre
 import type { Token } from "../grammar/statement.ts";
 import { quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { UNMARKED_TABLES } from "../system_variables.ts";
 import type { Column } from "../table_facts.ts";
 import { storedIn } from "./definitions.ts";
 
@@ -52,13 +53,17 @@ export class ColumnValues {
     const { mode, isSqliteDialect } = writer;
     const { name, type, isId, isMarked } = column;
     const isInsert = place === "one row" || place === "rows";
-    const isStrict = isMarked ? writer.isStrictWrite || writer.isDefinition : writer.isStrictMode;
+    const isChecked = !isMarked && writer.facts.variable(UNMARKED_TABLES) === "checked";
+    const isStrict = isMarked || isChecked
+      ? writer.isStrictWrite || writer.isDefinition
+      : writer.isStrictMode;
     [this.#writer, this.#column, this.#place] = [writer, column, place];
     this.#destination = {
       name,
       // SQLite declares every AUTO_INCREMENT column as INTEGER, and its own INTEGER keys have 64 bits.
       declared: isId && column.declared === "integer" ? "bigint" : column.declared,
       isMarked,
+      ...isChecked && { isChecked },
       isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
       isStrict,
       rejectsZeroDate: /NO_ZERO_DATE|TRADITIONAL/i.test(mode),

@@ -5,6 +5,7 @@
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
 import { plainName } from "../literals.ts";
+import type { Pipes } from "../pipes.ts";
 import { callOf } from "./arguments.ts";
 import { listOf } from "./clauses.ts";
 import { call, type Expression, operator, type Ordering, type Parser, word } from "./expression_tree.ts";
@@ -70,14 +71,14 @@ interface Infix {
 
 /** A precedence-climbing parser. One instance serves a whole statement. */
 export class ExpressionParser implements Parser {
-  readonly #pipesConcatenate: () => boolean;
+  readonly #pipes: () => Pipes;
   #tokens: Tokens = [];
   #at = 0;
   #depth = 0;
 
-  /** @param pipesConcatenate whether `||` concatenates strings in the client's SQL mode; otherwise it means OR */
-  constructor(pipesConcatenate: () => boolean) {
-    this.#pipesConcatenate = pipesConcatenate;
+  /** @param pipes returns the operator that `||` stands for */
+  constructor(pipes: () => Pipes) {
+    this.#pipes = pipes;
   }
 
   leading(tokens: Tokens): readonly [expression: Expression, rest: Tokens] {
@@ -134,8 +135,8 @@ export class ExpressionParser implements Parser {
     const isNegated = first === "NOT";
     const isDoubled = first === second && "<>=".includes(first) && this.#tokens[this.#at + 1]!.gap === "";
     const written = isNegated ? second : isDoubled ? first + second : first;
-    const name = written === "||" && !this.#pipesConcatenate() ? "OR" : SYNONYMS.get(written) ?? written;
-    const level = LEVELS.get(name);
+    const name = written === "||" ? this.#pipes() : SYNONYMS.get(written) ?? written;
+    const level = written === "||" && name === "EITHER" ? Level.not : LEVELS.get(name);
     if (level === undefined || (isNegated && level !== Level.predicate)) return undefined;
     if (name === "MEMBER" && second !== "OF") return undefined;
     return { name, level, length: isNegated || isDoubled || name === "MEMBER" ? 2 : 1, isNegated };
@@ -144,6 +145,7 @@ export class ExpressionParser implements Parser {
   #operation(left: Expression, { name, level }: Infix): Expression {
     switch (name) {
       case "AND":
+      case "EITHER":
       case "OR": {
         // Keep a chain flat, because generated queries can have thousands of terms.
         const operands = [left, this.#expression(level + 1)];

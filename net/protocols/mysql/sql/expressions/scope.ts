@@ -33,6 +33,8 @@ export interface Source {
   readonly isQualified?: boolean;
   /** The keys of the columns that USING or NATURAL merges into an earlier source. */
   readonly merged?: ReadonlySet<string> | undefined;
+  /** The position of the first source in the same join. A comma starts a new join. */
+  readonly first?: number;
 }
 
 /** The names that one SELECT, or one write, can refer to. Names are looked up by their `keyOf`. */

@@ -28,12 +28,31 @@ export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false):
 
 export function joinedText(writer: SqlWriter, items: readonly TableItem[], isResponse = false): string {
   // Add all tables to the scope first, because SQLite lets a join condition refer to a later table.
-  const tables = items.map((item) => tableText(writer, item, isResponse));
-  return items.map(({ join, rest }, at) => {
-    const words = join.map(({ word }) => word === "," ? word : ` ${word === "STRAIGHT_JOIN" ? "JOIN" : word}`)
-      .join("");
-    return `${words}${at === 0 ? "" : " "}${tables[at]}${joinCondition(writer, rest)}`;
-  }).join("");
+  const { sources } = writer.scope;
+  const starts = items.flatMap(({ join }, at) => at === 0 || join[0]?.word === "," ? [at] : []);
+  const groups = starts.map((start, at) => {
+    const [own, first] = [items.slice(start, starts[at + 1]), sources.length];
+    const tables = own.map((item) => tableText(writer, item, isResponse, first));
+    return { own, tables, isEnclosed: at > 0 && !writer.isSqliteDialect && reachesBack(own, sources, first) };
+  });
+  return groups.map(({ own, tables, isEnclosed }) => {
+    const text = own.map(({ join, rest }, at) => {
+      const words = join.map(({ word }) => word === "STRAIGHT_JOIN" ? "JOIN" : word).join(" ");
+      return `${at === 0 ? "" : ` ${words} `}${tables[at]}${joinCondition(writer, rest)}`;
+    }).join("");
+    return isEnclosed ? `(${text})` : text;
+  }).join(", ");
+}
+
+/**
+ * Whether the joins after a comma need parentheses. In MySQL, a comma binds more loosely than JOIN, but SQLite
+ * would include the earlier tables in the left operand.
+ * @param first the position in `sources` of the table after the comma
+ */
+function reachesBack(items: readonly TableItem[], sources: readonly Source[], first: number): boolean {
+  return items.some(({ join }) => join.some(({ word }) => word === "RIGHT" || word === "NATURAL")) ||
+    sources.slice(first).flatMap(({ merged }) => [...merged ?? []])
+      .some((key) => sources.slice(0, first).some(({ columns }) => columns?.has(key)));
 }
 
 function joinCondition(writer: SqlWriter, rest: Tokens): string {
@@ -48,7 +67,8 @@ function joinCondition(writer: SqlWriter, rest: Tokens): string {
   return on < 0 ? text : `${text} ON ${conditionOf(writer, rest.slice(on + 1)).sql}`;
 }
 
-function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): string {
+/** @param first see `Source.first` */
+function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, first: number): string {
   const { database, table, values, alias } = item;
   if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
   let text: string;
@@ -83,8 +103,8 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): str
   }
   const named = alias ?? (table.kind === "group" ? undefined : table);
   const name = named && inBackticks(named.kind === "string" ? named.text : plainName(named.text));
-  const merged = mergedColumns(writer, item, columns);
-  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged });
+  const merged = mergedColumns(writer.scope.sources.slice(first), item, columns);
+  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged, first });
   if (merged !== undefined) checkMergedColumns(writer, item, merged);
   return alias === undefined || item.isLateral === true
     ? text
@@ -101,7 +121,7 @@ function nested(writer: SqlWriter, tokens: Tokens): string {
 }
 
 function mergedColumns(
-  writer: SqlWriter,
+  left: readonly Source[],
   { join, rest }: TableItem,
   columns: Source["columns"],
 ): ReadonlySet<string> | undefined {
@@ -110,6 +130,6 @@ function mergedColumns(
   }
   if (!join.some(({ word }) => word === "NATURAL")) return undefined;
   return new Set(
-    [...columns?.keys() ?? []].filter((key) => writer.scope.ownColumn(undefined, key) !== undefined),
+    [...columns?.keys() ?? []].filter((key) => left.some((source) => source.columns?.has(key))),
   );
 }

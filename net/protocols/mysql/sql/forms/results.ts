@@ -100,7 +100,7 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
     return { text, results: undefined, isStar: true };
   }
   if (isLateral) {
-    const results = table === undefined ? sources.reduce(withMerged, []) : sources.flatMap(resultsOfSource);
+    const results = table === undefined ? mergedResults(sources) : sources.flatMap(resultsOfSource);
     return {
       text: results.map(({ name, value }) => aliased(value.sql, name)).join(", "),
       results,
@@ -110,8 +110,12 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
   if (table !== undefined || sources.every(({ merged }) => merged === undefined)) {
     return { text, results: sources.flatMap(resultsOfSource), isStar: true };
   }
-  const results = sources.reduce(withMerged, []);
-  return { text: results.map(({ value }) => value.sql).join(", "), results, isStar: true };
+  const results = mergedResults(sources);
+  return {
+    text: results.map(({ name, value }) => aliased(value.sql, name)).join(", "),
+    results,
+    isStar: true,
+  };
 }
 
 function resultsOfSource({ alias, columns }: Source): readonly Result[] {
@@ -121,15 +125,29 @@ function resultsOfSource({ alias, columns }: Source): readonly Result[] {
   });
 }
 
-/** Appends the columns of a joined source. Unlike SQLite, MySQL moves the columns of USING or NATURAL to the front. */
-function withMerged(before: readonly Result[], source: Source): readonly Result[] {
-  const isMerged = ({ name }: Result): boolean => source.merged?.has(name.toLowerCase()) === true;
-  // Without a table name, SQLite reads a merged column from whichever side of an outer join has a row.
-  const merged = before.filter(isMerged).map(({ name, value }) => ({
-    name,
-    value: { ...value, sql: inBackticks(name) },
-  }));
-  return [...merged, ...[...before, ...resultsOfSource(source)].filter((result) => !isMerged(result))];
+/** Lists the columns of joined sources. Unlike SQLite, MySQL moves the columns of USING or NATURAL to the front of their join. */
+function mergedResults(sources: readonly Source[]): readonly Result[] {
+  const results: Result[] = [];
+  const starts: number[] = [];
+  for (const source of sources) {
+    starts.push(results.length);
+    const [left, right] = [results.splice(starts[source.first ?? 0]!), resultsOfSource(source)];
+    const isMerged = ({ name }: Result): boolean => source.merged?.has(name.toLowerCase()) === true;
+    const merged = left.filter(isMerged).map(({ name, value }) => {
+      const key = name.toLowerCase();
+      const isAmbiguous = sources.filter(({ columns, merged }) =>
+        columns?.has(key) && !merged?.has(key)
+      ).length > 1;
+      const other = right.find((result) => result.name.toLowerCase() === key)?.value ?? value;
+      // Without a table name, SQLite reads a merged column from whichever side of an outer join has a row.
+      return {
+        name,
+        value: { ...value, sql: isAmbiguous ? `coalesce(${value.sql}, ${other.sql})` : inBackticks(name) },
+      };
+    });
+    results.push(...merged, ...[...left, ...right].filter((result) => !isMerged(result)));
+  }
+  return results;
 }
 
 /** MySQL names a column after the expression as the client wrote it, so a rewritten expression gets an alias. */

@@ -112,3 +112,28 @@ Deno.test("valid MySQL syntax that is not supported fails with 1235", async () =
     for (const sql of statements) deepStrictEqual(printed(await client.query(sql)), "error 1235", sql);
   });
 });
+
+Deno.test("a parameter takes the type of the values next to it", async () => {
+  await withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE t (at DATETIME, day DATE, clock TIME, n INT)",
+      "INSERT INTO t VALUES ('2018-01-01', '2018-01-01', '9:05', 10)",
+    );
+    const cases: Record<string, Record<string, string>> = {
+      "SELECT COALESCE(at, ?) = '2018-01-01' FROM t": { "2018-01-01": "1", "never": "1" },
+      "SELECT CASE WHEN n THEN clock ELSE ? END = '9:05' FROM t": { "1:00": "1" },
+      "SELECT IFNULL(?, day) FROM t": { "2020-1-2": "2020-01-02", "2020-1-2 3:04": "2020-01-02 03:04:00" },
+      "SELECT GREATEST(n, ?) = 10 FROM t": { "9": "1", "10.2": "0" },
+      "SELECT IF(n, ?, n) < '10' FROM t": { "9": "1" },
+      "SELECT n FROM t WHERE day <= ?": { "2018-02-31": "10", "2018-13-01": "no rows" },
+      "SELECT at BETWEEN ? AND NOW() FROM t": { "never": "NULL" },
+      "UPDATE t SET at = COALESCE(?, at)": { "2020-01-02": "ok", "never": "error 1292" },
+    };
+    for (const [sql, results] of Object.entries(cases)) {
+      const run = await client.prepare(sql);
+      for (const [value, expected] of Object.entries(results)) {
+        deepStrictEqual(printed(await run(value)), expected, `${sql} with ${value}`);
+      }
+    }
+  });
+});

@@ -159,7 +159,7 @@ function timeDifference(a: Given, b: Given): string | null {
     const [end, start] = [timeOf(a), timeOf(b)];
     return end === undefined || start === undefined ? null : lengthText(end - start);
   }
-  const [end, start] = [realDateTime(a), realDateTime(b)];
+  const [end, start] = [dateTimeOf(a), dateTimeOf(b)];
   return end === undefined || start?.hasTime !== end.hasTime ? null : lengthText(microsBetween(start, end));
 }
 

@@ -1,6 +1,7 @@
 /** MySQL functions that cannot be expressed in SQLite SQL. */
 import type { AddedCollation, AddedFunction, AddedFunctions } from "../../../../core/sql/engine.ts";
 import { type Functions, lenient, numberOf } from "./arguments.ts";
+import { DATE_CHECKS } from "./date_checks.ts";
 import { DATE_FUNCTIONS } from "./date_functions.ts";
 import { FULL_TEXT_FUNCTIONS } from "./full_text_functions.ts";
 import { GROUP_FUNCTIONS } from "./group_functions.ts";
@@ -50,6 +51,7 @@ const SERVER_FUNCTIONS: Functions = {
 const ALL: Functions = {
   ...TEXT_FUNCTIONS,
   ...NUMBER_FUNCTIONS,
+  ...DATE_CHECKS,
   ...DATE_FUNCTIONS,
   ...JSON_FUNCTIONS,
   ...GROUP_FUNCTIONS,

@@ -104,9 +104,10 @@ export const TEXT_FUNCTIONS: Functions = {
     const isValid = clean.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(clean);
     return isValid ? Buffer.from(clean, "base64") : null;
   }),
-  insert: onStrings(4, ([given, start, length, added]) => {
+  insert: onStrings(4, ([given, start, length, added], isBinary) => {
     const [text, from, count] = [textOf(given), wholeOf(start) - 1, wholeOf(length)];
-    if (from < 0 || from >= lengthOf(text)) return text;
+    // MySQL compares the position with the length in bytes.
+    if (from < 0 || from > lengthOf(text) || from >= (isBinary ? text : bytesOf(text)).length) return text;
     return sliced(text, 0, from) + textOf(added) + (count < 0 ? "" : sliced(text, from + count, Infinity));
   }),
   left: onStrings(2, ([text, count]) => sliced(textOf(text), 0, wholeOf(count))),

@@ -1,4 +1,5 @@
 /** Internal functions that implement conversions and operators. They have no MySQL names. */
+import { isUtf8 } from "node:buffer";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, nullRejected } from "../failure.ts";
@@ -116,6 +117,8 @@ export const VALUE_FUNCTIONS: Functions = {
     const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
     return digitsOf(sum, scaleArgument(scale));
   }),
+  /** Returns null for bytes that are not valid UTF-8. */
+  valid_text: strict(1, ([value]) => value instanceof Uint8Array && !isUtf8(value) ? null : textOf(value)),
   reject_null: strict(1, ([column]) => {
     throw nullRejected(textOf(column));
   }),

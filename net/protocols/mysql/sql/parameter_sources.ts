@@ -91,7 +91,7 @@ export function valuesOf(
   });
 }
 
-function plainValue(value: SqlParameter): SqlValue {
+export function plainValue(value: SqlParameter): SqlValue {
   if (typeof value === "boolean") return Number(value);
   return typeof value === "object" && value !== null && "real" in value ? value.real : value;
 }

@@ -1,9 +1,13 @@
-import type { SqlParameter } from "../../../../core/sql/values.ts";
+import type { SqlParameter, SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { type MysqlType, typeOfValue } from "../values/types.ts";
 import { type ClientStatement, toStatement } from "./client_statement.ts";
+import { plainValue } from "./parameter_sources.ts";
 import { Script } from "./script.ts";
 import type { ServerFacts } from "./sql_writer.ts";
+
+/** Tests whether a translation is still valid. */
+type Check = (values: readonly SqlParameter[]) => boolean;
 
 /**
  * A statement with `?` placeholders. Its translation depends on the types of the parameters, on table definitions
@@ -15,7 +19,7 @@ export class PreparedStatement {
   /** The statement stays bound to the database in which it was prepared. */
   readonly #database: string;
   readonly #facts: ServerFacts;
-  #last: { readonly statement: ClientStatement; readonly checks: readonly (() => boolean)[] } | undefined;
+  #last: { readonly statement: ClientStatement; readonly checks: readonly Check[] } | undefined;
   #types: readonly MysqlType[] = [];
 
   constructor(text: string, facts: ServerFacts) {
@@ -34,10 +38,15 @@ export class PreparedStatement {
       value === null && this.#types[at] ? this.#types[at] : typeOfValue(value)
     );
     const isSame = types.every((type, at) => type === this.#types[at]) &&
-      this.#last?.checks.every((check) => check());
+      this.#last?.checks.every((check) => check(values));
     if (isSame) return this.#last!.statement;
-    const checks: (() => boolean)[] = [];
-    const script = new Script(this.text, this.#recording(checks), types);
+    const checks: Check[] = [];
+    const inspect = <T>(index: number, classify: (value: SqlValue) => T): T => {
+      const found = classify(plainValue(values[index] ?? null));
+      checks.push(hasClass(index, classify, found));
+      return found;
+    };
+    const script = new Script(this.text, { ...this.#recording(checks), inspect }, types);
     const translated = script.next();
     if (translated === undefined) throw new MysqlFailure(1065, "42000", "Query was empty");
     if (script.hasNext) throw syntaxFailure("Only one statement can be prepared");
@@ -47,7 +56,7 @@ export class PreparedStatement {
   }
 
   /** Wraps the server facts so that each read during translation adds a check to `checks`. */
-  #recording(checks: (() => boolean)[]): ServerFacts {
+  #recording(checks: Check[]): ServerFacts {
     const facts = this.#facts;
     const seen = new Set<string>();
     const record = <T>(key: string, read: () => T): T => {
@@ -68,4 +77,9 @@ export class PreparedStatement {
       table: (database, name) => record(`${database}/${name}`, () => facts.table(database, name)),
     };
   }
+}
+
+/** This is not a closure in `translate`, which would keep the parameter values in memory. */
+function hasClass<T>(index: number, classify: (value: SqlValue) => T, found: T): Check {
+  return (values) => classify(plainValue(values[index] ?? null)) === found;
 }

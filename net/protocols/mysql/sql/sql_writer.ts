@@ -1,6 +1,6 @@
 /** Collects the SQLite statements for one MySQL statement, and holds the state that its translation needs. */
 import { LIMITS } from "../../../../core/base/limits.ts";
-import type { SqlParameter } from "../../../../core/sql/values.ts";
+import type { SqlParameter, SqlValue } from "../../../../core/sql/values.ts";
 import { isAtLeast, type KeptRelease, type Release } from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure, tooLong, unsupported } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
@@ -18,6 +18,7 @@ import type { Statement, Token } from "./grammar/statement.ts";
 import { isName, type TableName, tableNameAt } from "./grammar/tables.ts";
 import { asName, keyOf, ownVariable, plainName, toText } from "./literals.ts";
 import {
+  type ClientValue,
   type KnownKind,
   type LockCall,
   type ParameterSource,
@@ -46,6 +47,8 @@ export interface ServerFacts {
   fact(name: string): string | number | bigint | undefined;
   /** Returns the value of the user variable `@name`, or null if it is unset. */
   own(name: string): SqlParameter;
+  /** Classifies a parameter's current value. The statement is translated again when the result changes. */
+  inspect?<T>(index: number, classify: (value: SqlValue) => T): T;
   /** Returns the result of a lock function in the current statement. */
   lock(call: LockCall): SqlParameter;
   /** Returns a table's definition, or undefined if it is not loaded yet. See `TableNeeded`. */
@@ -108,6 +111,7 @@ export class SqlWriter implements Context {
   readonly emptied: string[] = [];
   readonly warnings: Warning[] = [];
   isDefinition = false;
+  isFilter = false;
   /** Whether the statement is an INSERT, UPDATE or DELETE without IGNORE. */
   failsOnWarnings = false;
   /** Whether ON DUPLICATE KEY UPDATE is being written, where `VALUES(a)` refers to the new row. */
@@ -296,6 +300,10 @@ export class SqlWriter implements Context {
 
   placeholder(source: ParameterSource): string {
     return this.#sources.add(source);
+  }
+
+  inspect<T>({ value }: ClientValue, classify: (value: SqlValue) => T): T | undefined {
+    return this.facts.inspect?.(value, classify);
   }
 
   /** @param index the zero-based index of the client's parameter */

@@ -36,6 +36,8 @@ export interface Destination {
   readonly isCaseSensitive: boolean;
   /** Whether a value that does not fit is an error. Otherwise the closest value is stored, with a warning. */
   readonly isStrict: boolean;
+  /** Whether a text column cuts off invalid UTF-8 outside strict mode. Releases before 0.5 kept the bytes. */
+  readonly truncatesBytes?: boolean;
   readonly rejectsZeroDate: boolean;
   readonly rejectsZeroInDate: boolean;
 }
@@ -141,7 +143,7 @@ function ruleOf(to: Destination): Rule | undefined {
       );
     }
     case "text":
-      return text(name.endsWith("text") ? Infinity : length, name === "char" && isMarked, isMarked);
+      return text(name.endsWith("text") ? Infinity : length, name === "char" && isMarked, to);
     case "binary":
       return name === "binary"
         ? binary(Math.min(length, BINARY_LENGTH_MAX), true)
@@ -159,7 +161,7 @@ function ruleOf(to: Destination): Rule | undefined {
 
 /** Returns the value that MySQL stores in a NOT NULL column in place of NULL, outside strict mode. */
 export function implicitDefault(declared: string, type: MysqlType): Given {
-  if (type.kind === "text") return type.members?.[0] ?? "";
+  if (type.kind === "text") return "";
   if (type.kind === "binary") return new Uint8Array(Number(/^binary\((\d+)/.exec(declared)?.[1] ?? 0));
   return isTemporal(type) ? ZEROS[type.kind] : type.kind === "json" ? "null" : 0;
 }
@@ -281,14 +283,14 @@ function bits(count: number): Rule {
 }
 
 /** Excess trailing spaces are removed without an error, and CHAR removes all trailing spaces. */
-function text(length: number, isTrimmed: boolean, isMarked: boolean): Rule {
+function text(length: number, isTrimmed: boolean, { isMarked, truncatesBytes }: Destination): Rule {
   const rule: Rule = (value, from) => {
     if (value instanceof Uint8Array) {
       try {
         return rule(BYTES.decode(value), TEXT);
       } catch {
-        // Outside strict mode, keep the bytes. MySQL would drop everything after the first invalid one.
-        return new Misfit(1366, `Incorrect string value: 0x${value.subarray(0, 16).toHex()}`, value);
+        const valid = truncatesBytes ? closestOf(rule(validPrefix(value), TEXT)) : value;
+        return new Misfit(1366, `Incorrect string value: 0x${value.subarray(0, 16).toHex()}`, valid);
       }
     }
     const given = isMarked ? convertValue(value, from, TEXT) as string : textOf(value);
@@ -300,6 +302,15 @@ function text(length: number, isTrimmed: boolean, isMarked: boolean): Rule {
     return tooLong(isTrimmed ? withoutPadding(kept) : kept);
   };
   return rule;
+}
+
+/** Returns the characters before the first byte that is not valid UTF-8. */
+function validPrefix(bytes: Uint8Array): string {
+  const repaired = bytesOf(textOf(bytes));
+  let end = repaired.findIndex((byte, at) => byte !== bytes[at]);
+  // The invalid bytes may begin like the replacement character.
+  while ((repaired[end]! & 0xc0) === 0x80) end -= 1;
+  return textOf(bytes.subarray(0, end));
 }
 
 function withoutPadding(text: string): string {

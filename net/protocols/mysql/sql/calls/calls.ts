@@ -13,6 +13,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { isAggregate, translateAggregate } from "./aggregates.ts";
 import { type CallForm, wrongCount } from "./call_form.ts";
 import { CONTROL_CALLS } from "./control.ts";
+import { checkedArguments, checkedResult } from "./date_checks.ts";
 import { DATE_CALLS } from "./dates.ts";
 import { translateMatch } from "./full_text.ts";
 import { JSON_CALLS, withArrow } from "./json.ts";
@@ -56,7 +57,7 @@ function scalarCall(writer: SqlWriter, { name, values: nodes }: Call): Value {
     );
   }
   if (values.length < form.count[0] || values.length > form.count[1]) throw wrongCount(name);
-  return form.translate(writer, values);
+  return checkedResult(writer, name, values, form.translate(writer, checkedArguments(writer, name, values)));
 }
 
 /** Lowercases ASCII letters only, because the name is a binary string. */

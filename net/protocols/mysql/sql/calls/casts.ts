@@ -15,12 +15,14 @@ import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
 import { added, builtIn, type Context, isGiven, Level, type Value } from "../expressions/value.ts";
+import type { SqlWriter } from "../sql_writer.ts";
 import { castToTemporal, precision, temporal, timeScale } from "./date_arguments.ts";
+import { checkedArguments } from "./date_checks.ts";
 
 const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
 
 /** @param target the uppercase type, such as `DECIMAL(10,2)` */
-export function translateCast(context: Context, given: Value, target: string): Value {
+export function translateCast(context: SqlWriter, given: Value, target: string): Value {
   const [, name = "", size, scale = "0"] = TYPE.exec(target) ?? [];
   const value = unrounded(given);
   switch (name) {
@@ -51,7 +53,8 @@ export function translateCast(context: Context, given: Value, target: string): V
       const isLiteral = target.endsWith(" LITERAL");
       const digits = isLiteral ? timeScale(value) : precision(Number(size ?? 0));
       const type = name === "DATE" ? DATE : temporal(name === "TIME" ? "time" : "datetime", digits);
-      const converted = castToTemporal(context, value, type);
+      const [own] = isLiteral ? [value] : checkedArguments(context, name === "TIME" ? name : "DATE", [value]);
+      const converted = castToTemporal(context, own!, type);
       if (!isLiteral || converted.constant !== null) return converted;
       const shown = String(value.constant).slice(0, 128);
       throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);
@@ -76,12 +79,14 @@ function toDecimal(context: Context, value: Value, precision: number, scale: num
   return added(digits.type, "decimal_clamp", digits, precision, scale, context.isStrictWrite ? 1 : 0);
 }
 
-function toString(context: Context, given: Value, isBinary: boolean, size: string | undefined): Value {
+function toString(context: SqlWriter, given: Value, isBinary: boolean, size: string | undefined): Value {
   const string = asString(context, given);
   const isAscii = string.type.kind === "text" && string.type.isAscii === true;
   const type = isBinary ? BINARY : { ...TEXT, coercibility: Coercibility.column, isAscii };
   const { sql, level = Level.atom, constant } = isBinary && !isGiven(string)
     ? cast(string, "BLOB", type)
+    : !isBinary && string.type.kind === "binary" && !context.isPortable && context.facts.hasVersion8
+    ? added(type, "valid_text", string)
     : convert(context, string, type);
   const whole = { sql, type, level, ...constant === undefined ? {} : { constant } };
   if (size === undefined) return whole;

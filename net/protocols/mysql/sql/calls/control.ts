@@ -1,6 +1,7 @@
 /** Translates functions that return one of their arguments, and functions that are equivalent to operators. */
 import { BOOLEAN, DOUBLE, INT, isDigits, isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
-import { calculate } from "../expressions/arithmetic.ts";
+import { oneOf, withTypedParameters } from "../expressions/alternatives.ts";
+import { calculate, unrounded } from "../expressions/arithmetic.ts";
 import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
 import { asChoice } from "../expressions/compiler.ts";
 import {
@@ -15,29 +16,45 @@ import { builtIn, type Context, infix, Level, operand, type Value } from "../exp
 import { type CallForm, type CallForms, form, typesOf } from "./call_form.ts";
 
 function coalesce(context: Context, given: readonly Value[]): Value {
-  const [type, values] = unify(context, given);
-  return values.length === 1 ? values[0]! : builtIn(type, "coalesce", ...values);
+  return oneOf(
+    context,
+    given,
+    false,
+    (type, values) =>
+      values.length === 1 ? values[0]! : { ...builtIn(type, "coalesce", ...values), isLenient: true },
+  );
 }
 
 /** Defines GREATEST or LEAST. */
 function extreme(name: "max" | "min"): CallForm {
   return form([2, Infinity], (context, all) => {
-    const given = all.map((value) =>
+    const given = withTypedParameters(context, all).map((value) =>
       value.type.kind === "json" && !context.isPortable ? asString(context, value) : value
     );
     const common = commonType(typesOf(given));
     const temporal = typesOf(given).filter(isTemporal);
     if (isNumeric(common)) {
-      const type: MysqlType = isDigits(common) ? { kind: "decimal", scale: common.scale } : common;
-      return builtIn(type, name, ...given.map((value) => asSqliteNumber(context, value)));
+      const of = (values: readonly Value[]): Value => {
+        const own = commonType(typesOf(values));
+        const type: MysqlType = isDigits(own) ? { kind: "decimal", scale: own.scale } : own;
+        return builtIn(type, name, ...values.map((value) => asSqliteNumber(context, value)));
+      };
+      const hasQuotient = common.kind === "decimal" && !context.isPortable &&
+        given.some((value) => unrounded(value) !== value);
+      return hasQuotient ? { ...of(given), intermediate: of(given.map(unrounded)) } : of(given);
     }
     if (temporal.length > 0 && temporal.every(({ kind }) => kind !== "time")) {
       const type = commonType(temporal);
       return builtIn(type, name, ...given.map((value) => convert(context, value, type)));
     }
-    const [type, values] = unify(context, given);
+    // Among equal strings, SQLite and MySQL choose from opposite ends.
+    const [type, values] = unify(
+      context,
+      common.kind === "text" && !context.isDefinition ? given.toReversed() : given,
+    );
     // SQLite compares all arguments with the collation of the first.
-    return builtIn(type, name, groupKey(context, { sql: operand(values[0]!), type }), ...values.slice(1));
+    const first = groupKey(context, { sql: operand(values[0]!), type });
+    return { ...builtIn(type, name, first, ...values.slice(1)), isLenient: true };
   });
 }
 
@@ -57,15 +74,16 @@ export const CONTROL_CALLS: CallForms = {
     };
   }),
   GREATEST: extreme("max"),
-  IF: form(3, (context, [test, ...results]) => {
-    const [type, values] = unify(context, results);
-    return builtIn(
-      type,
-      "iif",
-      asChoice(context, test!),
-      ...values,
-    );
-  }),
+  IF: form(
+    3,
+    (context, [test, ...results]) =>
+      oneOf(
+        context,
+        results,
+        true,
+        (type, values) => builtIn(type, "iif", asChoice(context, test!), ...values),
+      ),
+  ),
   IFNULL: form(2, coalesce),
   ISNULL: form(
     1,

@@ -18,6 +18,7 @@ import {
   temporal,
   timeScale,
 } from "./date_arguments.ts";
+import { computed } from "./scalar.ts";
 
 /** To do arithmetic on a time, the SQL attaches the time to this arbitrary day and subtracts the day afterward. */
 const ANY_DAY = "'2000-01-01 00:00:00'";
@@ -89,7 +90,9 @@ function timeSum(name: string): CallForms[string] {
   return form(2, (context, [start, length]) => {
     const [own, scale] = [start!.type, timeScale(start!, length!)];
     const type = isTemporal(own) ? temporal(hasDate(own) ? "datetime" : "time", scale) : ASCII_TEXT;
-    return called(context, type, name, asString(context, start!), asString(context, length!));
+    const values = [asString(context, start!), asString(context, length!)];
+    return (type === ASCII_TEXT && computed(context, type, name, values)) ||
+      called(context, type, name, ...values);
   });
 }
 

@@ -2,6 +2,7 @@
 import { syntaxFailure } from "../../failure.ts";
 import { UNIX_SECONDS_END } from "../../functions/date_functions.ts";
 import { kindOfFormat } from "../../functions/date_time_formats.ts";
+import { dateTimeOf } from "../../functions/date_times.ts";
 import {
   ASCII_TEXT,
   BIGINT,
@@ -12,6 +13,7 @@ import {
   isTemporal,
   type MysqlType,
   scaleOf,
+  TEMPORAL_SCALE_MAX,
   TIME,
 } from "../../values/types.ts";
 import {
@@ -261,7 +263,8 @@ function parsed(context: Context, text: Value, format: Value): Value {
 }
 
 function unixTime(context: Context, given: Value): Value {
-  const [type, scale] = [{ ...BIGINT, bits: 35 }, timeScale(given)];
+  const isMalformed = typeof given.constant === "string" && dateTimeOf(given.constant) === undefined;
+  const [type, scale] = [{ ...BIGINT, bits: 35 }, isMalformed ? TEMPORAL_SCALE_MAX : timeScale(given)];
   const value = given.type.kind === "text" ? given : asDateTime(context, given);
   if (isSqliteDate(value) && !isTemporal(value.type)) return builtIn(type, "unixepoch", value);
   if (!context.isPortable && (scale > 0 || !isTemporal(value.type))) {

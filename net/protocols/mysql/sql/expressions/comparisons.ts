@@ -5,7 +5,6 @@
 import { COLLATION } from "../../functions/mysql_functions.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { textOf } from "../../functions/arguments.ts";
-import { dateTimeOf } from "../../functions/date_times.ts";
 import { convertValue } from "../../values/convert.ts";
 import { NUMERIC_PREFIX } from "../../values/decimals.ts";
 import {
@@ -26,6 +25,7 @@ import {
   UNKNOWN,
 } from "../../values/types.ts";
 import { unrounded } from "./arithmetic.ts";
+import { comparedDate } from "./compared_dates.ts";
 import { asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
 import { canonicalTime, dateKey, hasAnyForm, withDateIndex } from "./date_forms.ts";
 import {
@@ -55,7 +55,11 @@ type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["
 const LOOKUPS_MAX = 100;
 
 /** Translates `=`, `<=>`, `<>`, `<`, `<=`, `>` or `>=`. */
-export function compare(context: Context, left: Value, sign: string, right: Value): Value {
+export function compare(context: Context, first: Value, sign: string, second: Value): Value {
+  const [left, right] = [
+    comparedDate(context, first, sign, second),
+    comparedDate(context, second, sign, first),
+  ];
   const [subject, other] = [left, right].map((value) => value.type);
   if (
     (isDigits(subject!) || isDigits(other!)) && !context.isPortable && sign !== "<=>" &&
@@ -68,11 +72,7 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   }
   if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
   const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
-  const [a, b] = comparable(
-    context,
-    [checkedDate(context, left, right), checkedDate(context, right, left)],
-    isOrdered,
-  );
+  const [a, b] = comparable(context, [left, right], isOrdered);
   const reversed = isOrdered ? (sign.startsWith("<") ? ">" : "<") : sign;
   const test = withDateIndex(context, condition(a!, sign === "<=>" ? "IS" : sign, b!), left, sign, [right]);
   const exact = withDateIndex(context, test, right, reversed, [left]);
@@ -88,25 +88,11 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   return withRange(context, exact, left, isAbove ? right : undefined, isAbove ? undefined : right);
 }
 
-/**
- * Handles a string that is compared with a date but is not a valid date. A literal causes an error, and a
- * parameter becomes NULL. Tables without `TABLE_MARKER` are exempt, because they may hold any string.
- * @param isBound whether the value is a bound of BETWEEN; MySQL replaces an invalid bound with the zero date
- */
-function checkedDate(context: Context, value: Value, { type }: Value, isBound = false): Value {
-  if (value.type.kind !== "text" || !isTemporal(type) || type.kind === "time") return value;
-  if (hasAnyForm(type) || context.isDefinition) return value;
-  return precomputed(context, value, value.type, (given) => {
-    if (given === null || dateTimeOf(given) !== undefined) return given;
-    if (isBound) return "0000-00-00";
-    if (value.parameter !== undefined) return null;
-    const shown = textOf(given).slice(0, 128);
-    throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);
-  }) ?? value;
-}
-
 export function between(context: Context, value: Value, low: Value, high: Value): Value {
-  const bounds = [low, high].map((bound) => checkedDate(context, bound, value, true));
+  // MySQL turns a range with identical bounds into an equality.
+  const bounds = [low, high].map((bound) =>
+    comparedDate(context, bound, low.sql === high.sql ? "=" : "BETWEEN", value)
+  );
   const [subject, from, to] = comparable(context, withoutJson(context, [value, ...bounds]), true).map((
     each,
   ) => operand(each, Level.bitwise));
@@ -114,14 +100,15 @@ export function between(context: Context, value: Value, low: Value, high: Value)
   const bounded = withDateIndex(context, withDateIndex(context, exact, value, "<=", [high]), value, ">=", [
     low,
   ]);
-  return withRange(context, bounded, value, low, high);
+  return withRange(context, bounded, value, bounds[0], bounds[1]);
 }
 
 /**
  * Translates IN with a list. MySQL chooses a comparison for each item, so each kind of item is tested
  * separately.
  */
-export function among(context: Context, value: Value, list: readonly Value[]): Value {
+export function among(context: Context, value: Value, given: readonly Value[]): Value {
+  const list = given.map((item) => comparedDate(context, item, "IN", value));
   const groups = Map.groupBy(list, (item) => isString(value) ? domainOf([value, item]) : "unknown");
   if (list.length === 0) groups.set("unknown", []);
   const tests = [...groups].map(([domain, items]) => {

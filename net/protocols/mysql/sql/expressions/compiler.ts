@@ -10,9 +10,10 @@ import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
 import { eitherPipes } from "../pipes.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
+import { oneOf } from "./alternatives.ts";
+import { calculate, combineBits, divideWhole, invertBits, negate, unrounded } from "./arithmetic.ts";
 import { among, between, comparable, compare, domainOf, row } from "./comparisons.ts";
-import { asNumber, asString, convert, forSqlite, stringTypeOf, unify } from "./conversions.ts";
+import { asNumber, asString, convert, forSqlite, stringTypeOf } from "./conversions.ts";
 import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
@@ -212,16 +213,18 @@ function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Valu
     ? given.map((test) => asChoice(writer, test))
     : pairs.map(([left, right]) => compare(writer, left!, "=", right!));
   const last = otherwise === undefined ? { sql: "NULL", type: NULL } : compile(writer, otherwise);
-  const [type, results] = unify(writer, [...branches.map(([, result]) => compile(writer, result)), last]);
+  const alternatives = [...branches.map(([, result]) => compile(writer, result)), last];
   // The subject may be a call such as RAND(). Repeat it only if it is a column or needs several conversions.
   const isRepeated = tested === undefined || subject!.kind === "column" ||
     new Set(pairs.map(domainOf)).size > 1;
   const [head, ...whens] = isRepeated
     ? [undefined, ...conditions.map((condition) => writer.counted(condition))]
     : comparable(writer, withoutJson(writer, [tested, ...given]), false);
-  const body = whens.map((when, at) => ` WHEN ${when!.sql} THEN ${results[at]!.sql}`).join("");
-  const end = otherwise === undefined ? " END" : ` ELSE ${results.at(-1)!.sql} END`;
-  return { sql: `CASE${head === undefined ? "" : ` ${head.sql}`}${body}${end}`, type };
+  return oneOf(writer, alternatives, true, (type, results) => {
+    const body = whens.map((when, at) => ` WHEN ${when!.sql} THEN ${results[at]!.sql}`).join("");
+    const end = otherwise === undefined ? " END" : ` ELSE ${results.at(-1)!.sql} END`;
+    return { sql: `CASE${head === undefined ? "" : ` ${head.sql}`}${body}${end}`, type };
+  });
 }
 
 function subquery(writer: SqlWriter, tokens: Tokens): Value {
@@ -229,7 +232,13 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
   const type = query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN;
   if (type.kind === "unknown") return { sql: `(${query.text((value) => forSqlite(writer, value))})`, type };
   const { typedAs } = query.columns![0]!;
-  if (query.isSingleRow === true || writer.isPortable) return { sql: `(${query.text()})`, type, typedAs };
+  if (query.isSingleRow === true || writer.isPortable) {
+    const value = { sql: `(${query.text()})`, type, typedAs };
+    if (type.kind !== "decimal" || writer.isPortable) return value;
+    let exact: Value = value;
+    const text = query.text((result) => exact = unrounded(result));
+    return exact.type === type ? value : { ...value, intermediate: { sql: `(${text})`, type: exact.type } };
+  }
   // SQLite would ignore every row after the first.
   const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
   // The empty first SELECT only gives the column a name.

@@ -48,7 +48,7 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
     return convert(context, today, to);
   }
   // MySQL never reports that a TEXT or BLOB column does not hold a number.
-  const isStrict = context.isStrictWrite && isNumeric(to) &&
+  const isStrict = context.isStrictWrite && isNumeric(to) && value.isLenient !== true &&
     (from.kind === "text" || from.kind === "binary") &&
     !/^\w*(?:text|blob)\b/.test(value.column?.declared ?? "");
   const known = precomputed(context, value, to, (each) => convertValue(each, from, to, isStrict));
@@ -209,10 +209,13 @@ function withoutLabel(context: Context, value: Value): Value {
   return { sql: `CASE ${subject}${cases.join("")} WHEN '' THEN 0 END`, type: INT };
 }
 
-/** Converts an operand of arithmetic. Strings become doubles, and dates become their digits. */
+/** Converts an operand of arithmetic. Strings and ENUM positions become doubles, and dates become their digits. */
 export function asNumber(context: Context, given: Value): Value {
   const value = withoutLabel(context, given);
   const { type } = value;
+  if (given.type.kind === "text" && type.kind === "integer" && !context.isDefinition) {
+    return cast(value, "REAL", DOUBLE);
+  }
   if (isNumeric(type) || type.kind === "unknown" || type.kind === "null") return value;
   if (!isTemporal(type)) return convert(context, value, DOUBLE);
   return convert(context, value, type.scale === 0 ? { ...BIGINT, bits: 47 } : digitsType(type.scale));
@@ -282,7 +285,12 @@ export function commonType(all: readonly MysqlType[]): MysqlType {
     };
   }
   if (types.every(isNumeric)) {
-    return has("double") ? DOUBLE : types.some(isDigits) ? digitsType(scale) : { kind: "decimal", scale };
+    // SQLite holds an unsigned value beyond 63 bits as a string.
+    return has("double")
+      ? DOUBLE
+      : types.some(isDigits) || types.includes(UNSIGNED)
+      ? digitsType(scale)
+      : { kind: "decimal", scale };
   }
   if (types.every(isTemporal)) {
     return { ...types.every(({ kind }) => kind === first.kind) ? first as TemporalType : DATETIME, scale };

@@ -1,5 +1,6 @@
 /** Translated expressions, and the helpers that build them. */
 import type { SqlValue } from "../../../../../core/sql/values.ts";
+import type { Release } from "../../../../common/compatibility_table.ts";
 import { unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
 import { Coercibility, isAscii, type MysqlType } from "../../values/types.ts";
@@ -52,6 +53,8 @@ export interface Value {
   readonly isHex?: boolean;
   /** Whether the expression is `BINARY text`. SQLite holds a string, but string functions must count its bytes. */
   readonly isBinary?: boolean;
+  /** Whether MySQL reads this string as a number without an error, even in a strict write. */
+  readonly isLenient?: boolean;
 }
 
 /** The circumstances in which an expression is translated. */
@@ -66,8 +69,15 @@ export interface Context {
   readonly isPortable: boolean;
   /** Whether the statement writes in strict mode, where a string that is not a number is an error in arithmetic. */
   readonly isStrictWrite: boolean;
+  /** Whether the expression is part of WHERE, ON or HAVING. */
+  readonly isFilter: boolean;
+  /** The client's `sql_mode`. */
+  readonly mode: string;
+  isAtLeast(release: Release): boolean;
   /** Adds a SQLite parameter and returns its placeholder. */
   placeholder(source: ParameterSource): string;
+  /** See `ServerFacts.inspect`. Returns undefined if the value is not known. */
+  inspect<T>(parameter: ClientValue, classify: (value: SqlValue) => T): T | undefined;
 }
 
 /** Returns the value's SQL. Adds parentheses if the outermost operator has lower precedence than `levelMin`. */

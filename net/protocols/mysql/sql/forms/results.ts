@@ -145,7 +145,9 @@ function mergedResults(sources: readonly Source[]): readonly Result[] {
         value: { ...value, sql: isAmbiguous ? `coalesce(${value.sql}, ${other.sql})` : inBackticks(name) },
       };
     });
-    results.push(...merged, ...[...left, ...right].filter((result) => !isMerged(result)));
+    for (const result of [...merged, ...[...left, ...right].filter((each) => !isMerged(each))]) {
+      results.push(result);
+    }
   }
   return results;
 }

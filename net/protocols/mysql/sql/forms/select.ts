@@ -104,9 +104,12 @@ function inOrder(clauses: readonly Clause[]): readonly (Clause | undefined)[] {
 }
 
 export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {
-  return writer.isSqliteDialect
-    ? writer.value(tokens)
-    : indexedCondition(writer, writer.parser.whole(tokens));
+  if (writer.isSqliteDialect) return writer.value(tokens);
+  const { isFilter } = writer;
+  writer.isFilter = true;
+  const condition = indexedCondition(writer, writer.parser.whole(tokens));
+  writer.isFilter = isFilter;
+  return condition;
 }
 
 /** Returns the GROUP BY clause, and the lookup keys of the column names that it lists. */

@@ -66,6 +66,7 @@ export class ColumnValues {
       ...isChecked && { isChecked },
       isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
       isStrict,
+      ...!isStrict && { truncatesBytes: writer.isAtLeast("0.5") },
       rejectsZeroDate: /NO_ZERO_DATE|TRADITIONAL/i.test(mode),
       rejectsZeroInDate: /NO_ZERO_IN_DATE|TRADITIONAL/i.test(mode),
     };
@@ -121,7 +122,14 @@ export class ColumnValues {
     }
     const own = this.#computed(value, row);
     if (this.#conversion.replacesZero && isMarked) return builtIn(type, "nullif", own, 0);
-    if (this.#conversion.replacesNull) return builtIn(type, "coalesce", own, this.implicitDefault());
+    if (this.#conversion.replacesNull) {
+      return builtIn(
+        type,
+        "coalesce",
+        own,
+        constant(writer, implicitDefault(this.#column.declared, type), type),
+      );
+    }
     if (!this.#conversion.rejectsNull) return own;
     return builtIn(
       own.type,
@@ -131,9 +139,10 @@ export class ColumnValues {
     );
   }
 
+  /** Returns the value of an omitted column that has no default. */
   implicitDefault(): Value {
     const { declared, type, isMarked } = this.#column;
-    const value = implicitDefault(declared, type);
+    const value = (type.kind === "text" ? type.members?.[0] : undefined) ?? implicitDefault(declared, type);
     return constant(this.#writer, value instanceof Uint8Array && !isMarked ? "" : value, type);
   }
 

@@ -1,0 +1,72 @@
+/** Makes date functions fail in a strict write, where they would otherwise store NULL or a clamped time. */
+import { isValidAs, type Validity } from "../../functions/date_checks.ts";
+import { dateTimeOf } from "../../functions/date_times.ts";
+import { isTemporal } from "../../values/types.ts";
+import { isAllowedDate } from "../expressions/compared_dates.ts";
+import { added, constant, type Value } from "../expressions/value.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import { isSqliteDate } from "./date_arguments.ts";
+
+/** The requirement for each argument of each function. */
+const ARGUMENTS: ReadonlyMap<string, readonly (Validity | undefined)[]> = new Map(
+  ([
+    ["YEAR MONTH DAY DAYOFMONTH QUARTER MONTHNAME DATE_FORMAT LAST_DAY DATE", "date"],
+    ["TIMESTAMP", "date", "time"],
+    ["DAYOFWEEK DAYOFYEAR WEEKDAY WEEKOFYEAR DAYNAME WEEK YEARWEEK TO_DAYS TO_SECONDS", "real date"],
+    ["ADDDATE SUBDATE DATE_ADD DATE_SUB CONVERT_TZ UNIX_TIMESTAMP", "real date"],
+    ["DATEDIFF", "real date", "real date"],
+    ["TIMESTAMPADD", undefined, undefined, "real date"],
+    ["TIMESTAMPDIFF", undefined, "real date", "real date"],
+    ["HOUR MINUTE SECOND MICROSECOND TIME TIME_TO_SEC TIME_FORMAT", "time"],
+    ["ADDTIME SUBTIME TIMEDIFF", "time", "time"],
+  ] as const).flatMap(([names, ...rest]) => names.split(" ").map((name) => [name, rest] as const)),
+);
+
+const isChecked = (writer: SqlWriter): boolean =>
+  writer.isStrictWrite && !writer.isPortable && writer.facts.hasVersion8 === true;
+
+/** Checks the strings that a function reads as dates or times. */
+export function checkedArguments(
+  writer: SqlWriter,
+  name: string,
+  values: readonly Value[],
+): readonly Value[] {
+  const wanted: readonly (Validity | undefined)[] | undefined = name === "EXTRACT"
+    ? [undefined, /HOUR|MINUTE|SECOND/.test(String(values[0]!.constant)) ? "time" : "date"]
+    : ARGUMENTS.get(name);
+  if (wanted === undefined) return values;
+  return values.map((value, at) => {
+    const validity = wanted[at];
+    if (validity === undefined || value.type.kind !== "text" || isSqliteDate(value)) return value;
+    // Only a cast obeys NO_ZERO_IN_DATE.
+    const isBanned = validity === "date" && typeof value.constant === "string" &&
+      !isAllowedDate(writer, value.constant) &&
+      dateTimeOf(value.constant) !== undefined &&
+      (/^(?:DATE|TIMESTAMP)$/.test(name) || !/[1-9]/.test(value.constant));
+    if (!isChecked(writer)) return isBanned ? constant(writer, null, value.type) : value;
+    const own = isBanned ? "real date" : validity;
+    const isValid = value.constant === null ||
+      (value.constant !== undefined && isValidAs(own, value.constant));
+    return isValid ? value : added(value.type, "valid_temporal", value, `'${own}'`);
+  });
+}
+
+/** Checks that the result of date or time arithmetic is in range. */
+export function checkedResult(
+  writer: SqlWriter,
+  name: string,
+  values: readonly Value[],
+  result: Value,
+): Value {
+  if (!isChecked(writer) || !isTemporal(result.type) || values.some(isSqliteDate)) return result;
+  const isInterval = /^(?:ADDDATE|SUBDATE|DATE_ADD|DATE_SUB|TIMESTAMPADD)$/.test(name);
+  if (!isInterval && !/^(?:ADDTIME|SUBTIME|TIMESTAMP|TIMEDIFF|SEC_TO_TIME)$/.test(name)) return result;
+  // The usual `NOW() - INTERVAL 30 DAY` stays built-in SQL, which can run inline.
+  if (/^CURRENT_\w+$/.test(values[0]!.sql) && Math.abs(Number(values[1]?.constant)) < 1_000) return result;
+  return result.type.kind === "time"
+    ? added(result.type, "time_in_range", result, isInterval ? 1441 : 1292, ...values)
+    : {
+      sql: `coalesce(${result.sql}, ${added(result.type, "date_overflow", ...values).sql})`,
+      type: result.type,
+    };
+}

@@ -1,0 +1,115 @@
+/** Types the expressions that return one of several values, such as COALESCE and CASE. */
+import type { SqlValue } from "../../../../../core/sql/values.ts";
+import { textOf } from "../../functions/arguments.ts";
+import { dateTimeOf, timeOf } from "../../functions/date_times.ts";
+import { decimalOf, NUMERIC_PREFIX } from "../../values/decimals.ts";
+import {
+  BIGINT,
+  DATE,
+  DECIMAL_SCALE_MAX,
+  digitsType,
+  isNumeric,
+  isTemporal,
+  type MysqlType,
+  TEMPORAL_SCALE_MAX,
+  type TemporalType,
+} from "../../values/types.ts";
+import { unrounded } from "./arithmetic.ts";
+import { commonType, convert, unify } from "./conversions.ts";
+import { hasAnyForm } from "./date_forms.ts";
+import type { Context, Value } from "./value.ts";
+
+/**
+ * Converts alternatives to their common type, and passes them to `choose`.
+ * @param isBranch see `withTypedParameters`
+ */
+export function oneOf(
+  context: Context,
+  given: readonly Value[],
+  isBranch: boolean,
+  choose: (type: MysqlType, values: readonly Value[]) => Value,
+): Value {
+  const values = withTypedParameters(context, given, isBranch);
+  const result = choose(...unify(context, values));
+  const hasQuotient = !context.isPortable && values.some((value) => unrounded(value) !== value);
+  if (!hasQuotient || !isNumeric(result.type)) return result;
+  const intermediate = choose(...unify(context, values.map(unrounded)));
+  return result.type.kind === "decimal" ? { ...result, intermediate } : intermediate;
+}
+
+/**
+ * Gives each parameter the type of the other alternatives. Drivers send dates and decimals as strings, which
+ * would otherwise turn the whole expression into a string.
+ * @param isBranch whether the values are results of IF or CASE, which do not pad decimals or replace other strings with 0
+ */
+export function withTypedParameters(
+  context: Context,
+  values: readonly Value[],
+  isBranch = false,
+): readonly Value[] {
+  const isBare = ({ parameter }: Value): boolean =>
+    parameter !== undefined && parameter.convert === undefined;
+  const others = values.filter((value) => !isBare(value));
+  const model = commonType(others.map(({ type }) => type));
+  // A write must reject an invalid value instead of converting it, and an unmarked table may hold any string.
+  const keepsInvalid = context.isStrictWrite || others.some(({ column }) => column?.isMarked === false);
+  return values.map((value) => {
+    if (!isBare(value) || value.type.kind === "unknown" || context.isPortable) return value;
+    const type = isTemporal(model)
+      ? temporalType(context, value, model, keepsInvalid)
+      : isNumeric(model)
+      ? numericType(context, value, model, keepsInvalid, isBranch)
+      : undefined;
+    return type === undefined ? value : { ...hasAnyForm(type) ? value : convert(context, value, type), type };
+  });
+}
+
+function temporalType(
+  context: Context,
+  value: Value,
+  model: TemporalType,
+  keepsInvalid: boolean,
+): MysqlType | undefined {
+  const form = context.inspect<string>(value.parameter!, model.kind === "time" ? timeForm : dateForm);
+  if (form === "invalid" && keepsInvalid) return undefined;
+  if (hasAnyForm(model)) return value.type.kind === "text" ? model : undefined;
+  if (model.kind === "date" && form !== "datetime") return DATE;
+  return { kind: model.kind === "time" ? "time" : "datetime", scale: TEMPORAL_SCALE_MAX };
+}
+
+function numericType(
+  context: Context,
+  value: Value,
+  model: MysqlType,
+  keepsInvalid: boolean,
+  isBranch: boolean,
+): MysqlType | undefined {
+  if (value.type.kind === "double") return undefined;
+  const scale = context.inspect(value.parameter!, decimalPlaces);
+  if (scale === undefined && (keepsInvalid || isBranch)) return undefined;
+  if (model.kind === "double") return model;
+  if (model.kind === "integer" && !scale) {
+    return value.type.kind === "text" && context.inspect(value.parameter!, isHuge) ? digitsType(0) : BIGINT;
+  }
+  return digitsType(isBranch ? scale! : DECIMAL_SCALE_MAX);
+}
+
+function dateForm(value: SqlValue): "date" | "datetime" | "invalid" {
+  const found = dateTimeOf(value);
+  return found === undefined && value !== null ? "invalid" : found?.hasTime ? "datetime" : "date";
+}
+
+function timeForm(value: SqlValue): "time" | "invalid" {
+  return timeOf(value) === undefined && value !== null ? "invalid" : "time";
+}
+
+/** Returns the number of digits after the point, or undefined if the value is not a number. */
+function decimalPlaces(value: SqlValue): number | undefined {
+  const text = textOf(value ?? 0).trim();
+  if (NUMERIC_PREFIX.exec(text)?.[0] !== text) return undefined;
+  return /e/i.test(text) ? DECIMAL_SCALE_MAX : text.split(".")[1]?.length ?? 0;
+}
+
+function isHuge(value: SqlValue): boolean {
+  return decimalOf(value ?? 0).abs().toNumber() >= 2 ** 63;
+}

@@ -1,0 +1,51 @@
+/** Prepares a literal or parameter that is compared with a date or time. MySQL treats invalid ones in several ways. */
+import type { SqlValue } from "../../../../../core/sql/values.ts";
+import { MysqlFailure } from "../../failure.ts";
+import { textOf } from "../../functions/arguments.ts";
+import { dateTimeOf, timeOf } from "../../functions/date_times.ts";
+import { convertValue } from "../../values/convert.ts";
+import { isTemporal } from "../../values/types.ts";
+import { hasAnyForm } from "./date_forms.ts";
+import { type Context, precomputed, type Value } from "./value.ts";
+
+/** Matches the dates that are valid except that their month may be too short. */
+const MONTH_END = /^\d{4}-(?:0[1-9]|1[0-2])-(?:29|30|31)(?: \d\d:\d\d:\d\d)?$/;
+
+/**
+ * Tables without `TABLE_MARKER` are exempt, because they may hold any string.
+ * @param sign a comparison operator, IN or BETWEEN
+ */
+export function comparedDate(context: Context, value: Value, sign: string, { type, column }: Value): Value {
+  if (value.type.kind !== "text" || !isTemporal(type)) return value;
+  if (hasAnyForm(type) || column?.isMarked === false || context.isDefinition) return value;
+  const { isStrictWrite, isFilter } = context;
+  const [isLiteral, isTime] = [value.parameter === undefined, type.kind === "time"];
+  const isListed = sign === "IN" || sign === "BETWEEN";
+  const isBanned = isLiteral && !isTime && !isAllowedDate(context, value.constant ?? null);
+  return precomputed(context, value, value.type, (given) => {
+    if (given === null) return null;
+    if (!isBanned && (isTime ? timeOf : dateTimeOf)(given) !== undefined) {
+      // A literal is rounded to the precision of a TIME column.
+      return isTime && isLiteral && column !== undefined ? convertValue(given, value.type, type) : given;
+    }
+    // Applications use day 31 for the end of any month, which MySQL accepts only here.
+    if (!isLiteral && !isListed && isFilter && column !== undefined && MONTH_END.test(textOf(given))) {
+      return given;
+    }
+    const message = `Incorrect ${type.kind.toUpperCase()} value: '${textOf(given).slice(0, 128)}'`;
+    if (isStrictWrite) throw new MysqlFailure(1292, "22007", message);
+    if (!isLiteral) return sign === "<=>" ? given : null;
+    if (isTime) return given;
+    if (isListed) return "0000-00-00";
+    throw new MysqlFailure(1525, "HY000", message);
+  }) ?? value;
+}
+
+/** Whether a string is a date that the SQL mode allows. Releases before 0.5 checked the mode only in assignments. */
+export function isAllowedDate(context: Context, text: SqlValue): boolean {
+  const found = dateTimeOf(text);
+  if (found === undefined) return false;
+  if ((found.month > 0 && found.day > 0) || !context.isAtLeast("0.5")) return true;
+  const isZero = found.year + found.month + found.day === 0;
+  return !(isZero ? /NO_ZERO_DATE|TRADITIONAL/i : /NO_ZERO_IN_DATE|TRADITIONAL/i).test(context.mode);
+}

@@ -217,7 +217,8 @@ export class DirectoryStore implements ObjectStore {
     try {
       return await action();
     } catch (error) {
-      const isSystemError = error instanceof Error && !(error instanceof NodeError) && "code" in error;
+      const isSystemError = error instanceof Error && !(error instanceof NodeError) &&
+        ("code" in error || error instanceof Deno.errors.NotCapable);
       throw isSystemError ? archiveFailed(`${what} ${this.name}`, error.message, error) : error;
     }
   }

@@ -135,3 +135,12 @@ Deno.test("DirectoryStore uses plain names for all spellings on a case-sensitive
     assert.deepEqual(directoriesIn(directory), SPELLINGS);
     await expectDatabases(store, SPELLINGS);
   }));
+
+Deno.test(
+  "DirectoryStore explains a path that Deno cannot open",
+  { permissions: { read: true } },
+  async () => {
+    const store = new DirectoryStore("/dev/shm/walraft", { wallMs: () => 0 });
+    await assert.rejects(store.get("a"), { code: "archive_failed", message: /use a path outside \/dev/ });
+  },
+);

@@ -109,3 +109,8 @@ export function presentAsView(page: Uint8Array, index: number, pageCount: number
 export function schemaCookieOf(header: Uint8Array): number {
   return new DataView(header.buffer, header.byteOffset).getUint32(SCHEMA_COOKIE_OFFSET);
 }
+
+/** Returns the number by which a connection with a rollback journal detects other connections' changes. */
+export function changeCounterOf(header: Uint8Array): number {
+  return new DataView(header.buffer, header.byteOffset).getUint32(CHANGE_COUNTER_OFFSET);
+}

@@ -2,6 +2,7 @@
  * Selects the statements of a migration that must run. Scripts written for other migration tools often have
  * their own BEGIN and COMMIT, and a "down" section that undoes the migration.
  */
+import { LineEndings } from "../common/line_endings.ts";
 import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../common/sql_text.ts";
 import type { SqlStatement } from "./values/row_types.ts";
 
@@ -85,7 +86,7 @@ function forwardSection(script: string): string[] {
     else if (ambiguousLine === undefined) statements.push(text);
     else throw ambiguousHeading(ambiguousLine);
   };
-  for (const [i, wholeLine] of script.split("\n").entries()) {
+  for (const [i, wholeLine] of new LineEndings().convert(script, true).split("\n").entries()) {
     const [code, line] = splitTrailingMarker(wholeLine);
     for (const { text } of scanner.push(code)) keep(text);
     const comment = commentOf(line, scanner.open);

@@ -37,8 +37,11 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/server/": "core/ net/common/",
   "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",
   "net/client/": "net/common/ core/sql/procedures/built_in/ type:core/sql/values.ts",
+  "net/client/native/":
+    "net/common/ core/sql/engine.ts core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
   "net/console/": "net/common/ net/client/",
-  "net/cli/": "core/ net/common/ net/client/ net/server/*.ts net/node/start_node.ts deno.json package.json",
+  "net/cli/":
+    "core/ net/common/ net/client/ net/server/*.ts net/node/start_node.ts net/node/sql_additions.ts deno.json package.json",
   "net/embedded/": "net/client/ net/server/ net/node/start_node.ts net/cli/node/",
   "main.ts": "core/host/ net/",
 };

@@ -99,6 +99,12 @@ function formatElement(value: number): string {
   return `${digits}e${exponent < 0 ? "-" : "+"}${String(Math.abs(exponent)).padStart(2, "0")}`;
 }
 
+/** The error of a distance function whose operands have these sizes. */
+export function differentLengths(aBytes: number, bBytes: number): VectorError {
+  const lengths = `${aBytes / ELEMENT_BYTES} != ${bBytes / ELEMENT_BYTES}`;
+  return new VectorError(`vector_distance: vectors must have the same length: ${lengths}`);
+}
+
 function invalid(reason: string): VectorError {
   return new VectorError(`vector: ${reason}`);
 }

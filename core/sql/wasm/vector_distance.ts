@@ -1,5 +1,6 @@
 import { StorageClass } from "../engine.ts";
 import {
+  differentLengths,
   ELEMENT_BYTES,
   toVector,
   VECTOR_BYTES_MAX,
@@ -67,10 +68,7 @@ export function vectorDistance(instance: ModuleSource, name: string, metric: Vec
     if (!a.locate(module, context, values) || !b.locate(module, context, values)) {
       return module._sqlite3_result_error_nomem(context);
     }
-    if (a.bytes !== b.bytes) {
-      const lengths = `${a.bytes / ELEMENT_BYTES} != ${b.bytes / ELEMENT_BYTES}`;
-      throw new VectorError(`vector_distance: vectors must have the same length: ${lengths}`);
-    }
+    if (a.bytes !== b.bytes) throw differentLengths(a.bytes, b.bytes);
     // The cosine distance from a zero vector is NaN, which SQLite turns into NULL.
     module._sqlite3_result_double(context, kernelFor(module.memory)[metric](a.address, b.address, a.bytes));
   };

@@ -46,10 +46,12 @@ export async function buildNativeFile(
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
   const count = await eachStatement(reader, context.signal, (statement) => {
     rejectOtherFiles(statement);
-    db.run({ sql: statement.text }, statement.keyword);
+    return db.runAny({ sql: statement.text }, statement.keyword);
   });
   try {
-    db.finish();
+    const warnings = db.finish();
+    bar.end();
+    for (const warning of warnings) context.output.stderr(`Warning: ${warning}\n`);
   } catch (cause) {
     throw reader.failure(undefined, messageOf(cause), cause);
   }

@@ -1,5 +1,5 @@
 import { messageOf } from "../../../core/base/thrown.ts";
-import { decodeScript } from "../scripts/decode_script.ts";
+import { decodeText } from "../scripts/decode_script.ts";
 import { openStream, statOf } from "../backup/file_stream.ts";
 
 /** The words that common migration tools use in file names. */
@@ -51,7 +51,7 @@ export async function readMigrationFiles(
 async function readScript(path: string): Promise<string> {
   // Normalize line endings. Git may change them on checkout, and the file must still count as the same
   // migration.
-  const text = (await Array.fromAsync(decodeScript(openStream(path)))).join("").replaceAll("\r\n", "\n");
+  const text = (await Array.fromAsync(decodeText(openStream(path)))).join("").replaceAll("\r\n", "\n");
   // SQLite ends a `--` comment only at \n. In a file with \r line endings, the first comment would extend to
   // the end of the file.
   return !text.includes("\n") && text.includes("--") ? text.replaceAll("\r", "\n") : text;

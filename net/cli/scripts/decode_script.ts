@@ -1,5 +1,6 @@
 /** Decodes a SQL script, detecting its encoding. */
 
+import { LineEndings } from "../../common/line_endings.ts";
 import { otherFormat } from "../backup/other_formats.ts";
 import { HEADER_BYTES, isSqliteFile } from "../backup/sqlite_file.ts";
 import { adviceFor, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";
@@ -16,12 +17,19 @@ const UTF8: Encoding = { label: "utf-8", name: "UTF-8" };
 const UTF16_LE: Encoding = { label: "utf-16le", name: "UTF-16 (little-endian)" };
 const UTF16_BE: Encoding = { label: "utf-16be", name: "UTF-16 (big-endian)" };
 
+/** Like `decodeText`, but also converts CR line endings. */
+export async function* decodeScript(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const endings = new LineEndings();
+  for await (const text of decodeText(bytes)) yield endings.convert(text);
+  yield endings.convert("", true);
+}
+
 /**
  * Decodes UTF-8 and UTF-16, with or without a byte order mark. Invalid characters are never replaced.
  *
  * @throws an error that names the likely format and how to convert it
  */
-export async function* decodeScript(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+export async function* decodeText(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let first: Uint8Array | undefined = new Uint8Array(0);
   let decoder: ScriptDecoder | undefined;
   for await (const chunk of bytes) {

@@ -1,12 +1,29 @@
-import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
+import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite";
+import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { parseColumnChange } from "../../../core/sql/column_change.ts";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { keywordOf } from "../../common/sql_text.ts";
+import { visible } from "../../common/table_format.ts";
+import { NativeConnection } from "./native_connection.ts";
+import { PrivateForeignKeys } from "./private_foreign_keys.ts";
+import { PrivateTransactions, TRANSACTION_CONTROL } from "./private_transactions.ts";
 import { PythonDump } from "./python_dump.ts";
 import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 
 /** The statements that can safely run inside an implicit transaction. */
-const GROUPED: ReadonlySet<string> = new Set(["INSERT", "UPDATE", "DELETE", "REPLACE", "CREATE", "WITH"]);
+const GROUPED: ReadonlySet<string> = new Set([
+  "INSERT",
+  "UPDATE",
+  "DELETE",
+  "REPLACE",
+  "WITH",
+  "CREATE",
+  "ALTER",
+  "DROP",
+]);
+/** Nodes accept only UTF-8, and `runAsNode` needs a rollback journal and no exclusive lock. */
+const SKIPPED_PRAGMA = /^PRAGMA\b[^=(]*\b(?:encoding|journal_mode|locking_mode)\b/i;
 
 /** `insert` binds about this many values per statement, because each call into the driver has a fixed cost. */
 const INSERT_VALUES = 350;
@@ -16,26 +33,35 @@ const INSERT_VALUES = 350;
  * failure, so it needs neither an on-disk journal nor fsync.
  */
 export class PrivateDatabase implements Disposable {
+  readonly #path: string;
+  readonly #connection: NativeConnection;
   readonly #db: DatabaseSync;
-  /**
-   * Whether an implicit transaction is open. Grouping autocommit statements into one transaction makes a
-   * script of inserts four times faster.
-   */
-  #isGrouping = false;
+  readonly #transactions: PrivateTransactions;
+  readonly #foreignKeys: PrivateForeignKeys;
   readonly #pythonDump = new PythonDump();
   /** The prepared statements of `insert`, by table and row count. */
   readonly #inserts = new Map<string, StatementSync>();
 
   constructor(path: string) {
-    // Use the same settings as the sqlite3 shell. A dump may write to the schema table, insert child rows
-    // before their parents, and use double-quoted strings, as in CHECK (a <> "").
-    const options = {
-      defensive: false,
-      enableForeignKeyConstraints: false,
-      enableDoubleQuotedStringLiterals: true,
-    };
-    this.#db = new DatabaseSync(path, options);
+    this.#path = path;
+    this.#connection = new NativeConnection(path, "read_write");
+    this.#db = this.#connection.db;
+    this.#transactions = new PrivateTransactions(this.#db);
+    this.#foreignKeys = new PrivateForeignKeys(this.#db, this.#transactions);
     this.#db.exec("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF");
+  }
+
+  /** Like `run`, but also accepts CALL and libSQL's ALTER COLUMN, which only a node's writer implements. */
+  async runAny(statement: SqlStatement, keyword: string = keywordOf(statement.sql)): Promise<void> {
+    if (keyword !== "CALL" && parseColumnChange(statement.sql) === undefined) {
+      return this.run(statement, keyword);
+    }
+    const { runAsNode } = await import("./node_statement.ts");
+    this.#foreignKeys.write(statement.sql, keyword, () => this.#createFirstPage());
+    using _suspended = this.#transactions.suspend(
+      "that contains CALL or ALTER COLUMN; remove the transaction",
+    );
+    await runAsNode(this.#path, statement.sql, this.#foreignKeys.areOn);
   }
 
   /** Runs a statement and discards any rows that it returns. */
@@ -51,9 +77,8 @@ export class PrivateDatabase implements Disposable {
   }
 
   #run({ sql, params }: SqlStatement, keyword: string): void {
-    // Skip VACUUM: it would not shrink a new file, and Deno forbids the ATTACH that it uses. Skip PRAGMA
-    // encoding, because nodes accept only UTF-8.
-    if (keyword === "VACUUM" || /^PRAGMA\s+(?:main\s*\.\s*)?encoding\b/i.test(sql)) return;
+    // Skip VACUUM: it would not shrink a new file, and Deno forbids the ATTACH that it uses.
+    if (keyword === "VACUUM" || SKIPPED_PRAGMA.test(sql)) return;
     if (CREATES_STATISTICS.test(sql)) return;
     // sqlite_sequence cannot be created directly. Creating and dropping an AUTOINCREMENT table makes SQLite
     // create it.
@@ -63,10 +88,22 @@ export class PrivateDatabase implements Disposable {
       );
       return;
     }
-    if (GROUPED.has(keyword)) this.#beginGroup();
-    else this.#endGroup();
-    if (params === undefined) this.#db.exec(sql);
-    else this.#db.prepare(sql).run(...(params as readonly SqlParameter[]).map(toNative));
+    const run = (): void =>
+      this.#connection.additions.run(sql, (text) => {
+        if (params === undefined) this.#db.exec(text);
+        else this.#db.prepare(text).run(...(params as readonly SqlParameter[]).map(toNative));
+      });
+    if (GROUPED.has(keyword)) return this.#foreignKeys.write(sql, keyword, run);
+    if (TRANSACTION_CONTROL.has(keyword)) {
+      if (!this.#transactions.isExplicit) this.#foreignKeys.beforeTransaction();
+      return this.#transactions.control(sql, keyword);
+    }
+    this.#transactions.endGroup();
+    const foreignKeys = foreignKeysSwitch(sql);
+    if (foreignKeys !== undefined) return this.#foreignKeys.set(foreignKeys);
+    // A statement such as PRAGMA user_version also writes.
+    if (this.#transactions.isExplicit) this.#transactions.beginWrite();
+    run();
   }
 
   /**
@@ -74,7 +111,7 @@ export class PrivateDatabase implements Disposable {
    * @param values the values of all rows, `width` per row
    */
   insert(table: string, width: number, values: readonly (string | null)[]): void {
-    this.#beginGroup();
+    this.#transactions.beginWrite();
     const step = Math.ceil(INSERT_VALUES / width) * width;
     for (let at = 0; at < values.length; at += step) {
       const part = values.slice(at, at + step);
@@ -89,24 +126,16 @@ export class PrivateDatabase implements Disposable {
     }
   }
 
-  #beginGroup(): void {
-    if (this.#db.isTransaction) return;
-    this.#db.exec("BEGIN");
-    this.#isGrouping = true;
+  /** Completes the file and returns warnings about its data. Throws if the script left a transaction open. */
+  finish(): string[] {
+    if (this.#transactions.isExplicit) throw new Error("its last transaction has no COMMIT");
+    this.#transactions.endGroup();
+    this.#createFirstPage();
+    return this.#foreignKeys.warnings().map((warning) => visible(warning));
   }
 
-  #endGroup(): void {
-    if (this.#isGrouping) this.#db.exec("COMMIT");
-    this.#isGrouping = false;
-  }
-
-  /** Completes the file. Throws if the script left a transaction open. */
-  finish(): void {
-    this.#endGroup();
-    if (this.#db.isTransaction) throw new Error("its last transaction has no COMMIT");
-    // Make sure that no WAL or journal remains, whichever journal mode the script chose.
-    this.#db.exec("PRAGMA journal_mode = DELETE");
-    // A script without tables leaves an empty file. Rewriting user_version creates the first page.
+  /** A file without tables is empty. Rewriting user_version creates its first page. */
+  #createFirstPage(): void {
     const { user_version: version } = this.#db.prepare("PRAGMA user_version").get() as {
       user_version: number;
     };
@@ -114,7 +143,7 @@ export class PrivateDatabase implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#db.close();
+    this.#connection[Symbol.dispose]();
   }
 }
 

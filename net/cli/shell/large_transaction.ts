@@ -13,19 +13,27 @@ export class LargeTransaction implements Disposable {
   readonly #db = new PrivateDatabase(this.#path);
   count = 0;
 
-  add(statement: SqlStatement): void {
-    this.#db.run(statement);
+  /** @param foreignKeys the shell's setting when the transaction began */
+  constructor(foreignKeys: "on" | "off") {
+    if (foreignKeys === "off") this.#db.run({ sql: "PRAGMA foreign_keys = OFF" });
+    this.#db.run({ sql: "BEGIN" });
+  }
+
+  async add(statement: SqlStatement): Promise<void> {
+    await this.#db.runAny(statement);
     this.count++;
   }
 
   async commit(
     database: Database,
     options: { readonly signal: AbortSignal; readonly ifUnchangedSince: number },
-  ): Promise<{ index: number }> {
-    this.#db.finish();
-    return await database.restore(() => openStream(this.#path), options).catch((error) => {
+  ): Promise<{ index: number; warnings: readonly string[] }> {
+    this.#db.run({ sql: "COMMIT" });
+    const warnings = this.#db.finish();
+    const { index } = await database.restore(() => openStream(this.#path), options).catch((error) => {
       throw explainUnknownOutcome(error, database.name);
     });
+    return { index, warnings };
   }
 
   [Symbol.dispose](): void {

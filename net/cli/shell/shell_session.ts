@@ -238,6 +238,7 @@ export class ShellSession implements Disposable {
       results.write(formatRows(outcome.columns, rows, style));
     }
     if (this.isInteractive && outcome.note !== undefined) this.output.stdout(`${outcome.note}\n`);
+    for (const warning of outcome.warnings ?? []) this.output.stderr(`Warning: ${warning}\n`);
     if (this.changes && outcome.changes !== undefined) {
       this.#totalChanges += outcome.changes;
       results.write(`changes: ${outcome.changes}   total_changes: ${this.#totalChanges}\n`);

@@ -14,7 +14,7 @@ import { checkStillEmpty, findContent } from "../backup/upload.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import type { StatementText } from "../../common/sql_text.ts";
-import { LargeTransaction } from "./large_transaction.ts";
+import type { LargeTransaction } from "./large_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
 
 export interface StatementOutcome {
@@ -23,6 +23,7 @@ export interface StatementOutcome {
   /** The log index in the response, or undefined if nothing was sent. */
   readonly index: number | undefined;
   readonly nodeMs: number | undefined;
+  readonly warnings?: readonly string[];
   /** The number of changed rows, or undefined if nothing was sent. */
   readonly changes?: number;
   /** A status message for interactive sessions. */
@@ -182,7 +183,7 @@ export class StatementRunner implements Disposable {
       this.#transactionBytes > TRANSACTION_BYTES_MAX;
     if (isLarge && this.#large === undefined) await this.#becomeLarge(transaction, signal);
     if (this.#large === undefined) transaction.push(statement);
-    else this.#large.add(statement);
+    else await this.#large.add(statement);
     return noted(`${this.#large?.count ?? transaction.length} buffered.`);
   }
 
@@ -199,8 +200,9 @@ export class StatementRunner implements Disposable {
           `in one transaction, because ${name} has tables; the transaction was rolled back. Use walraft load for large scripts`,
       );
     }
-    this.#large = new LargeTransaction();
-    for (const statement of transaction.splice(0)) this.#large.add(statement);
+    const { LargeTransaction } = await import("./large_transaction.ts");
+    this.#large = new LargeTransaction(this.#transactionForeignKeys);
+    for (const statement of transaction.splice(0)) await this.#large.add(statement);
   }
 
   /** Discards any uncommitted transaction. */
@@ -232,8 +234,8 @@ export class StatementRunner implements Disposable {
   async #upload(large: LargeTransaction, signal: AbortSignal): Promise<StatementOutcome> {
     try {
       const ifUnchangedSince = await checkStillEmpty(this.#client, this.#database.name, { signal });
-      const { index } = await large.commit(this.#database, { signal, ifUnchangedSince });
-      return { ...noted(`${countStatements(large.count)} committed.`), index };
+      const { index, warnings } = await large.commit(this.#database, { signal, ifUnchangedSince });
+      return { ...noted(`${countStatements(large.count)} committed.`), index, warnings };
     } finally {
       this[Symbol.dispose]();
     }

@@ -1,9 +1,9 @@
 /** A local snapshot of a database, which native SQLite can read without a time limit. */
-import { DatabaseSync } from "node:sqlite";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { BackupOptions, Database, SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { statementsOf } from "../../common/sql_text.ts";
 import { writeChunks } from "../backup/file_stream.ts";
+import { NativeConnection } from "../scripts/native_connection.ts";
 import { CHUNK_BYTES, type ChunkedResult } from "./result_chunks.ts";
 
 /** Copies the database to a temporary file, calls `use`, and always removes the file. */
@@ -31,16 +31,17 @@ const queryFailed = (cause: unknown): Error =>
   new Error(`Cannot run the query: ${messageOf(cause)}`, { cause });
 
 export class CopiedDatabase implements Disposable {
-  readonly #db: DatabaseSync;
+  readonly #connection: NativeConnection;
 
   constructor(path: string) {
-    this.#db = new DatabaseSync(path, { readOnly: true });
+    this.#connection = new NativeConnection(path, "read_only");
   }
 
   /** Returns a query's rows in chunks, with INTEGER values as bigints. Throws with SQLite's message on failure. */
   query(sql: string, params: readonly string[] = []): ChunkedResult {
     try {
-      const statement = this.#db.prepare(sql);
+      const { db, additions } = this.#connection;
+      const statement = additions.run(sql, (text) => db.prepare(text));
       statement.setReadBigInts(true);
       // This method is missing from Deno's type definitions.
       (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
@@ -69,8 +70,9 @@ export class CopiedDatabase implements Disposable {
     if (!COMPOUND.test(source)) {
       // OFFSET prevents SQLite from flattening the subquery, which would evaluate each expression several times.
       const subquery = `SELECT * FROM (${source}) LIMIT -1 OFFSET 0`;
-      const { rows } = this.query(
+      const rows = this.#allRows(
         `WITH sqlite_exported (${names}) AS (${subquery}) ${select} FROM sqlite_exported`,
+        names.length,
       );
       return { columns: plain.columns, rows: unescaped(rows) };
     }
@@ -79,13 +81,31 @@ export class CopiedDatabase implements Disposable {
     this.#run(`INSERT INTO temp.walraft_exported ${source}`);
     return {
       columns: plain.columns,
-      rows: unescaped(this.query(`${select} FROM temp.walraft_exported`).rows),
+      rows: unescaped(this.#allRows(`${select} FROM temp.walraft_exported`, names.length)),
     };
+  }
+
+  /**
+   * Deno's driver ends an iteration without an error if the query fails on a row. To detect that, this method
+   * appends a row of U+0001, which `escaped` never returns.
+   */
+  *#allRows(sql: string, width: number): Generator<SqlRowArray[]> {
+    for (const rows of this.query(`${sql} UNION ALL SELECT ${Array(width).fill("char(1)")}`).rows) {
+      if (rows.at(-1)![0] !== "\x01") yield rows;
+      else {
+        if (rows.length > 1) yield rows.slice(0, -1);
+        return;
+      }
+    }
+    // Run the query again to get SQLite's message.
+    this.#run(`CREATE TEMP TABLE walraft_failed AS ${sql}`);
+    throw queryFailed("it ended early; check the free space in the temporary directory");
   }
 
   #run(sql: string): void {
     try {
-      this.#db.prepare(sql).run();
+      const { db, additions } = this.#connection;
+      additions.run(sql, (text) => db.exec(text));
     } catch (cause) {
       throw queryFailed(cause);
     }
@@ -96,7 +116,7 @@ export class CopiedDatabase implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#db.close();
+    this.#connection[Symbol.dispose]();
   }
 }
 

@@ -3,7 +3,7 @@
  * each function is overridden by one that substitutes the time for `'now'` and calls the original on a second
  * connection. Overrides also apply to `CURRENT_TIMESTAMP`, column defaults, views and triggers.
  */
-import type { Sqlite, SqliteValue } from "./sqlite.ts";
+import { rowsOf, type Sqlite, type SqliteValue } from "../../native/native_sqlite.ts";
 
 /** The positions of each function's time values. */
 const TIME_VALUES: Readonly<Record<string, readonly number[]>> = {
@@ -21,10 +21,7 @@ const KEYWORDS = { current_date: "date", current_time: "time", current_timestamp
 export function overrideSqlClock(db: Sqlite, originals: Sqlite, nowMs: () => number): void {
   const call = (name: string, given: readonly SqliteValue[]): SqliteValue => {
     const values = withTime(name, given, new Date(nowMs()).toISOString());
-    const statement = originals.prepare(`SELECT ${name}(${values.map(() => "?").join(", ")})`);
-    statement.setReadBigInts(true);
-    statement.setReturnArrays(true);
-    return (statement.all(...values) as [[SqliteValue]])[0][0];
+    return rowsOf(originals, `SELECT ${name}(${values.map(() => "?").join(", ")})`, values)[0]![0]!;
   };
   // Indexes and generated columns accept only deterministic functions.
   const options = { varargs: true, deterministic: true, useBigIntArguments: true };

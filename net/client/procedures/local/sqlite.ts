@@ -1,32 +1,9 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
+import { NativeAdditions } from "../../native/native_additions.ts";
+import { rowsOf, type Sqlite, type SqliteValue } from "../../native/native_sqlite.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
 import { overrideSqlClock } from "./sql_clock.ts";
-
-/**
- * The part of `node:sqlite` that this file uses. Declaring it here keeps the package's types independent of
- * that module.
- */
-export interface Sqlite {
-  exec(sql: string): void;
-  prepare(sql: string): SqliteStatement;
-  function(name: string, options: object, body: (...values: SqliteValue[]) => SqliteValue): void;
-  close(): void;
-  readonly isTransaction: boolean;
-}
-
-export type SqliteValue = null | number | bigint | string | Uint8Array;
-
-interface SqliteStatement {
-  all(...values: readonly unknown[]): unknown[];
-  run(...values: readonly unknown[]): {
-    readonly changes: number | bigint;
-    readonly lastInsertRowid: number | bigint;
-  };
-  columns(): readonly { readonly name: string; readonly type: string | null }[];
-  setReadBigInts(on: boolean): void;
-  setReturnArrays(on: boolean): void;
-}
 
 /** A statement whose parameters use the API's JSON encoding. */
 export interface LocalStatement {
@@ -51,6 +28,7 @@ export function rowObjects({ rows, columns }: LocalResult): { [column: string]: 
 /** An in-process SQLite database that uses the same value encoding and errors as a node. */
 export class LocalSqlite {
   readonly #db: Sqlite;
+  readonly #additions: NativeAdditions;
   readonly #openEmpty: () => Sqlite;
   /** The connection that evaluates date and time functions once `follow` has been called. */
   #originals: Sqlite | undefined;
@@ -72,6 +50,7 @@ export class LocalSqlite {
     }
     // Turn off defensive mode, which would prevent creating system tables with the reserved `sqlite_` prefix.
     this.#db = new module.DatabaseSync(path, { defensive: false });
+    this.#additions = new NativeAdditions(this.#db);
     this.#openEmpty = () => new module.DatabaseSync(":memory:", {});
   }
 
@@ -100,28 +79,32 @@ export class LocalSqlite {
   run({ sql, params = [] }: LocalStatement): LocalResult {
     this.#statementMs = undefined;
     try {
-      const statement = this.#db.prepare(sql);
-      statement.setReadBigInts(true);
-      statement.setReturnArrays(true);
-      const columns = statement.columns();
-      const values = Array.isArray(params) ? params.map(toSqlite) : [
-        Object.fromEntries(
-          Object.entries(params as object).map(([name, value]) => [name, toSqlite(value)]),
-        ),
-      ];
-      const before = this.#totalChanges();
-      const done = columns.length === 0 ? statement.run(...values) : undefined;
-      const rows = done === undefined ? statement.all(...values) as SqliteValue[][] : [];
-      return {
-        columns: columns.map(({ name }) => name),
-        types: columns.map(({ type }) => type),
-        rows: rows.map((row) => row.map(toJson)),
-        changes: done === undefined ? Number(this.#totalChanges() - before) : Number(done.changes),
-        last_insert_rowid: toJson(BigInt(done?.lastInsertRowid ?? this.#lastRowid())),
-      };
+      return this.#additions.run(sql, (text) => this.#run(text, params));
     } catch (error) {
       throw toNodeError(error);
     }
+  }
+
+  #run(sql: string, params: unknown): LocalResult {
+    const statement = this.#db.prepare(sql);
+    statement.setReadBigInts(true);
+    statement.setReturnArrays(true);
+    const columns = statement.columns();
+    const values = Array.isArray(params) ? params.map(toSqlite) : [
+      Object.fromEntries(
+        Object.entries(params as object).map(([name, value]) => [name, toSqlite(value)]),
+      ),
+    ];
+    const before = this.#totalChanges();
+    const done = columns.length === 0 ? statement.run(...values) : undefined;
+    const rows = done === undefined ? statement.all(...values) as SqliteValue[][] : [];
+    return {
+      columns: columns.map(({ name }) => name),
+      types: columns.map(({ type }) => type),
+      rows: rows.map((row) => row.map(toJson)),
+      changes: done === undefined ? Number(this.#totalChanges() - before) : Number(done.changes),
+      last_insert_rowid: toJson(BigInt(done?.lastInsertRowid ?? this.#lastRowid())),
+    };
   }
 
   /** Runs `work` atomically, using a savepoint if a transaction is already open. */
@@ -172,10 +155,7 @@ export class LocalSqlite {
   }
 
   #ask(sql: string): bigint {
-    const statement = this.#db.prepare(sql);
-    statement.setReadBigInts(true);
-    statement.setReturnArrays(true);
-    return (statement.all() as [[bigint]])[0][0];
+    return rowsOf(this.#db, sql)[0]![0] as bigint;
   }
 }
 

@@ -1,0 +1,152 @@
+import { messageOf } from "../../../core/base/thrown.ts";
+import {
+  type AddedFunction,
+  type AddedFunctions,
+  ResultCode,
+  SqliteError,
+} from "../../../core/sql/engine.ts";
+import type { SchemaReader } from "../../../core/sql/schema_reader.ts";
+import { VECTOR_FUNCTIONS } from "../../../core/sql/vectors/vector_functions.ts";
+import { rejectStoredVectorCall, translateVectorSql } from "../../../core/sql/vectors/vector_sql.ts";
+import {
+  differentLengths,
+  toVector,
+  VECTOR_BYTES_MAX,
+  type VectorMetric,
+} from "../../../core/sql/vectors/vector_values.ts";
+import { kernelFor } from "../../../core/sql/wasm/vector_kernel.ts";
+import { keywordOf } from "../../common/sql_text.ts";
+import { MATH_FUNCTIONS, percentile, PERCENTILE_FUNCTIONS, type PercentileRow } from "./math_functions.ts";
+import { rowsOf, type Sqlite, type SqliteValue } from "./native_sqlite.ts";
+
+const PURE = { deterministic: true, useBigIntArguments: true };
+/** Matches the start of SQLite's message, to which Deno appends the statement. */
+const MISSING = /^no such (?:function|table): [\w.]+/;
+
+/** Gives a `node:sqlite` connection the SQL functions and vector indexes that a node has. */
+export class NativeAdditions {
+  readonly #db: Sqlite;
+  /** The error of the added function that made the current statement fail. */
+  #failure: unknown;
+
+  /** @param functions the functions that a node's protocols add */
+  constructor(db: Sqlite, functions: AddedFunctions = new Map()) {
+    this.#db = db;
+    const builtIn = new Set(rowsOf(db, "PRAGMA function_list").map(([name]) => name));
+    for (const [name, compute] of MATH_FUNCTIONS) if (!builtIn.has(name)) db.function(name, PURE, compute);
+    for (const name of PERCENTILE_FUNCTIONS) if (!builtIn.has(name)) this.#addPercentile(name);
+    for (const [name, added] of [...VECTOR_FUNCTIONS, ...functions]) {
+      if ("metric" in added) this.#addDistance(name, added.metric);
+      // The driver supports neither collations nor the state that a row counter needs.
+      else if ("run" in added && !added.countsRows) this.#addFunction(name, added);
+    }
+  }
+
+  /**
+   * Passes a statement to `work`, which compiles or runs it. If the statement creates or searches a vector
+   * index, `work` is called again with a translation.
+   */
+  run<T>(sql: string, work: (sql: string) => T): T {
+    const rejection = keywordOf(sql) === "ALTER" ? rejectStoredVectorCall(sql) : undefined;
+    if (rejection !== undefined) throw new Error(rejection);
+    try {
+      return this.#attempt(sql, work);
+    } catch (error) {
+      const [missing = ""] = MISSING.exec(messageOf(error)) ?? [];
+      const translated = translateVectorSql(
+        this.#schema,
+        sql,
+        new SqliteError(ResultCode.error, missing, undefined),
+      );
+      if (translated === undefined) throw error;
+      return this.#attempt(translated, work);
+    }
+  }
+
+  #attempt<T>(sql: string, work: (sql: string) => T): T {
+    this.#failure = undefined;
+    try {
+      return work(sql);
+    } catch (error) {
+      throw this.#failure ?? error;
+    }
+  }
+
+  /**
+   * Deno's driver loops forever if a SQL function throws. To make the statement fail, this method instead returns
+   * a value that SQLite cannot store.
+   */
+  #guard(compute: () => SqliteValue): unknown {
+    try {
+      return compute();
+    } catch (error) {
+      this.#failure = error;
+      return {};
+    }
+  }
+
+  #addFunction(name: string, { isDeterministic, argumentCount, run }: AddedFunction): void {
+    const body = (...values: SqliteValue[]): unknown =>
+      this.#guard(() => {
+        const result = run(values.map(toNodeValue), () => false);
+        return Number.isSafeInteger(result) ? BigInt(result as number) : result;
+      });
+    const options = {
+      ...PURE,
+      deterministic: isDeterministic,
+      directOnly: true,
+      varargs: argumentCount === undefined,
+    };
+    this.#db.function(name, options, Object.defineProperty(body, "length", { value: argumentCount ?? 0 }));
+  }
+
+  #addDistance(name: string, metric: VectorMetric): void {
+    this.#db.function(
+      name,
+      { ...PURE, directOnly: true },
+      (a, b) => this.#guard(() => distance(metric, toVector(a), toVector(b))),
+    );
+  }
+
+  #addPercentile(name: string): void {
+    const step = (rows: PercentileRow[], ...row: PercentileRow): PercentileRow[] => {
+      rows.push(row);
+      return rows;
+    };
+    this.#db.aggregate(name, {
+      ...PURE,
+      start: () => [],
+      step: Object.defineProperty(step, "length", { value: name === "median" ? 2 : 3 }),
+      inverse: (rows: PercentileRow[]) => rows.slice(1),
+      result: (rows: PercentileRow[]) => this.#guard(() => percentile(name, rows)),
+    });
+  }
+
+  readonly #schema: SchemaReader = {
+    examine: (sql, parameters, read) =>
+      rowsOf(this.#db, sql, parameters).map((row) =>
+        read({
+          columnText: (at) => new TextEncoder().encode(String(row[at] ?? "")),
+          columnInteger: (at) => Number(row[at]),
+        })
+      ),
+  };
+}
+
+/** A node passes an integer as a bigint only if a number cannot hold it. */
+function toNodeValue(value: SqliteValue): SqliteValue {
+  return typeof value === "bigint" && Number.isSafeInteger(Number(value)) ? Number(value) : value;
+}
+
+const WASM_PAGE_BYTES = 65_536;
+let operands: WebAssembly.Memory | undefined;
+
+/** Uses a node's kernel, so that every digit of the result is the same. */
+function distance(metric: VectorMetric, a: Uint8Array, b: Uint8Array): number {
+  if (a.length !== b.length) throw differentLengths(a.length, b.length);
+  operands ??= new WebAssembly.Memory({ initial: 2 * VECTOR_BYTES_MAX / WASM_PAGE_BYTES });
+  const bytes = new Uint8Array(operands.buffer);
+  bytes.set(a);
+  bytes.set(b, a.length);
+  return kernelFor(operands)[metric](0, a.length, a.length);
+}

@@ -84,12 +84,12 @@ function numericType(
   keepsInvalid: boolean,
   isBranch: boolean,
 ): MysqlType | undefined {
-  if (value.type.kind === "double") return undefined;
+  if (isNumeric(value.type)) return undefined;
   const scale = context.inspect(value.parameter!, decimalPlaces);
   if (scale === undefined && (keepsInvalid || isBranch)) return undefined;
   if (model.kind === "double") return model;
   if (model.kind === "integer" && !scale) {
-    return value.type.kind === "text" && context.inspect(value.parameter!, isHuge) ? digitsType(0) : BIGINT;
+    return context.inspect(value.parameter!, isHuge) ? digitsType(0) : BIGINT;
   }
   return digitsType(isBranch ? scale! : DECIMAL_SCALE_MAX);
 }

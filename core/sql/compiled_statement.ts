@@ -3,6 +3,7 @@ import type { ResultColumn } from "./results/result_writer.ts";
 import type { ColumnChange } from "./column_change.ts";
 import type { ColumnOrigin, EngineStatement } from "./engine.ts";
 import type { StatementFacts } from "./policy/statement_policy.ts";
+import type { TriggerPlan } from "./policy/trigger_rules.ts";
 
 /**
  * Matches a leading SQL comment such as `SELECT /*datetime||date*\/ …`. A protocol uses this comment to
@@ -39,6 +40,8 @@ export class CompiledStatement {
    * caller.
    */
   isTaken = true;
+  /** The plan must also be in effect while the statement runs, because SQLite may recompile it. */
+  triggerPlan: TriggerPlan | undefined;
   #columns: readonly ResultColumn[] | undefined;
   #recompilations = 0;
 

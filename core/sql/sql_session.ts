@@ -2,6 +2,7 @@ import { assert, assertDefined } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
+import { MYSQL_RULES } from "../base/mysql_triggers.ts";
 import type { Clock, Random } from "../base/ports.ts";
 import { withoutBlank } from "../base/blank_text.ts";
 import { parseColumnChange } from "./column_change.ts";
@@ -26,6 +27,7 @@ import type { SessionLimits } from "./session_limits.ts";
 import { isQuotedTextOfSchema, missingFunction, rejected, toSqlError } from "./sql_errors.ts";
 import { StatementCache } from "./statement_cache.ts";
 import { StatementPolicy } from "./policy/statement_policy.ts";
+import { isSamePlan, type TriggerPlan, TriggerRules } from "./policy/trigger_rules.ts";
 import type { TemporarySpace } from "./temporary_file.ts";
 import type { SqlParameters } from "./values.ts";
 import { VECTOR_FUNCTIONS } from "./vectors/vector_functions.ts";
@@ -34,6 +36,10 @@ import { rejectStoredVectorCall, translateVectorSql } from "./vectors/vector_sql
 /** An estimate of a session's JavaScript objects and page buffers, with a few cached statements. */
 const SESSION_OBJECT_BYTES = 32 * 1024;
 const COPIES_QUERY = /^CREATE TABLE (?:IF NOT EXISTS )?(?:main\.)?(?:`[^`]*`|\w+) AS /;
+const TRIGGERS = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger'";
+/** Opening a virtual table, and turning on recursive triggers, can each change a statement's trigger plan once. */
+const PLAN_CHANGES_MAX = 3;
+const UTF8 = new TextDecoder();
 
 export interface CancelFlag {
   /**
@@ -72,6 +78,8 @@ export class SqlSession {
   readonly #addedNames = new Set<string>();
   #deadlineMs: Milliseconds = Infinity;
   #stopped: "timeout" | "cancelled" | undefined;
+  #triggerRules: TriggerRules | undefined;
+  #hasForeignKeys = true;
   #isDead = false;
   #acceptsQuotedTexts = false;
   /** Overrides the time that `datetime('now')` returns. Defaults to the wall clock. */
@@ -199,7 +207,21 @@ export class SqlSession {
     if (volatileFunction !== undefined) this.volatileInput = `${volatileFunction}()`;
     this.hasReadRawPages ||= readsRawPages;
     if (compiled.needsQuotedTexts) this.#acceptQuotedTexts(true);
-    return finishing(() => work(compiled), () => this.#release(sql, compiled));
+    const plan = compiled.triggerPlan;
+    const run = (): T => plan === undefined ? work(compiled) : this.#withPlan(plan, () => work(compiled));
+    return finishing(run, () => this.#release(sql, compiled));
+  }
+
+  #withPlan<T>(plan: TriggerPlan | undefined, work: () => T): T {
+    const setRecursive = (on: boolean): void => {
+      if (plan?.isRecursive === true) this.internal(`PRAGMA recursive_triggers = ${on}`);
+    };
+    setRecursive(true);
+    this.policy.skippedTriggers = plan?.skipped;
+    return finishing(work, () => {
+      this.policy.skippedTriggers = undefined;
+      setRecursive(false);
+    });
   }
 
   #compile(sql: string): CompiledStatement {
@@ -207,6 +229,42 @@ export class SqlSession {
     this.policy.begin();
     if (known !== undefined) return known;
     this.#checkText(sql);
+    return sql.startsWith(MYSQL_RULES) ? this.#compileForMysql(sql) : this.#compileText(sql);
+  }
+
+  /** Only compiling a statement reveals its triggers, so it is compiled again if it needs a plan. */
+  #compileForMysql(sql: string): CompiledStatement {
+    let plan: TriggerPlan | undefined;
+    for (let changes = 0;; changes++) {
+      this.policy.begin();
+      const compiled = this.#withPlan(plan, () => this.#compileText(sql));
+      compiled.triggerPlan = plan;
+      // The triggers of REPLACE and of disabled foreign keys are not compiled yet.
+      const mayFire = compiled.facts.hasInner || !this.#hasForeignKeys || sql.includes("REPLACE INTO");
+      if (!mayFire || changes === PLAN_CHANGES_MAX) return compiled;
+      try {
+        plan = this.#loadTriggerRules().planOf(sql, compiled.facts.writes);
+      } catch (error) {
+        if (isOrdinary(error)) compiled.engine.finalize();
+        throw error;
+      }
+      if (isSamePlan(plan, compiled.triggerPlan)) return compiled;
+      compiled.engine.finalize();
+    }
+  }
+
+  #loadTriggerRules(): TriggerRules {
+    const read = (row: EngineStatement) => {
+      const text = (column: number): string => UTF8.decode(row.columnText(column));
+      const triggers = [];
+      do triggers.push({ name: text(0), table: text(1), sql: text(2) }); while (row.step());
+      return triggers;
+    };
+    // Like loading the schema, this scan must not count against the budget of an inline statement.
+    return this.#triggerRules ??= new TriggerRules(this.internal(TRIGGERS, [], read) ?? []);
+  }
+
+  #compileText(sql: string): CompiledStatement {
     const columnChange = parseColumnChange(sql);
     const { statement, rest, isCacheable } = this.#prepareWithVectors(
       columnChange?.standIn ?? settledPragma(sql) ?? sql,
@@ -357,6 +415,14 @@ export class SqlSession {
   /** Discards cached statements, because their recorded `StatementFacts` may be stale after a schema change. */
   forgetStatements(): void {
     this.#cache.clear();
+    this.#triggerRules = undefined;
+  }
+
+  setForeignKeys(on: boolean): void {
+    this.connection.setOption(EngineOption.foreignKeys, on);
+    this.#hasForeignKeys = on;
+    // A trigger plan that was made with foreign keys off does not cover their actions.
+    if (on && this.#triggerRules?.isNeeded === true) this.#cache.clear();
   }
 
   /** Runs `work` with a deadline on the session's clock. */

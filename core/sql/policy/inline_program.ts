@@ -1,3 +1,4 @@
+import { MYSQL_RULES } from "../../base/mysql_triggers.ts";
 import type { SqlSession } from "../sql_session.ts";
 
 /**
@@ -69,7 +70,9 @@ export function canRunInline(session: SqlSession, sql: string): boolean {
 }
 
 function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
-  return session.use(`EXPLAIN ${sql}`, ({ engine }) => {
+  // MySQL's rules can add triggers to the program.
+  const rules = sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : "";
+  return session.use(`${rules}EXPLAIN ${sql}`, ({ engine }) => {
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
       if (

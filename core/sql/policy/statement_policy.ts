@@ -136,6 +136,12 @@ export interface StatementFacts {
   readonly readsRawPages: boolean;
 }
 
+/**
+ * The triggers that must have no effect, by name. The value is the part of the trigger that is compiled as NULL:
+ * its `GUARD`, or every column that it reads, so that its UPDATE matches no row.
+ */
+export type SkippedTriggers = ReadonlyMap<string, "guard" | "columns">;
+
 type Mode = "user" | "transaction" | "internal" | "vacuum";
 
 /**
@@ -163,6 +169,7 @@ export class StatementPolicy {
    * each time it runs. `data_version` does not count, because FTS5 uses it internally.
    */
   pragmaCount = 0;
+  skippedTriggers: SkippedTriggers | undefined;
 
   /** @param isVolatile identifies the added functions that are not deterministic */
   constructor(isVolatile: (name: string) => boolean = () => false) {
@@ -191,10 +198,16 @@ export class StatementPolicy {
     this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
     const rejection = this.#reject(action, first, second, database);
-    if (rejection === undefined) return "allow";
+    if (rejection === undefined) return this.#isSkipped(action, second, inner) ? "ignore" : "allow";
     this.#rejection ??= rejection;
     return "deny";
   };
+
+  #isSkipped(action: number, name: string, trigger: string): boolean {
+    const part = this.skippedTriggers?.get(trigger);
+    if (part === "columns") return action === Action.read;
+    return part === "guard" && action === Action.function && name === "last_insert_rowid";
+  }
 
   #reject(action: number, first: string, second: string, database: string): string | undefined {
     if (this.#mode === "vacuum") return rejectInVacuum(action, first);

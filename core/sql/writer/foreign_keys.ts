@@ -1,5 +1,4 @@
 import { type ForeignKeyMode, foreignKeysSwitch, modeStatement } from "../../base/foreign_keys_switch.ts";
-import { EngineOption } from "../engine.ts";
 import type { StatementFacts } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
@@ -84,7 +83,7 @@ export class ForeignKeys {
   }
 
   enforce(on: boolean): void {
-    if (on !== this.#areOn) this.#session.connection.setOption(EngineOption.foreignKeys, on);
+    if (on !== this.#areOn) this.#session.setForeignKeys(on);
     this.#areOn = on;
   }
 

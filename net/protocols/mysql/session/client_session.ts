@@ -16,6 +16,7 @@ import {
   toStatement,
   UNDO,
   withoutTypes,
+  withTriggerRules,
   withTypes,
 } from "../sql/client_statement.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
@@ -399,7 +400,7 @@ export class ClientSession implements ServerFacts {
   /** Returns the remaining SQLite statements if the client's statement translates to more than one. */
   async #following(statement: ClientStatement): Promise<readonly SqliteStatement[]> {
     const { command, more, database = this.database } = statement;
-    return command !== "TRUNCATE" || await hasCounters(this.#deps.node, database) ? more : [];
+    return command !== "TRUNCATE" || await hasCounters(this.#deps.node, database) ? more : more.slice(0, -1);
   }
 
   /** Runs several SQLite statements atomically. */
@@ -457,12 +458,20 @@ export class ClientSession implements ServerFacts {
     }
     const run: WritePlace["run"] = async (text, values) =>
       await session.run(
-        { ...statement, text: statement.isSqliteDialect ? withoutTypes(text) : text },
+        {
+          ...statement,
+          text: statement.isSqliteDialect ? withoutTypes(text) : withTriggerRules(statement, text),
+        },
         values,
         signal,
       );
     const rows: WritePlace["rows"] = (text, values) =>
-      this.#rowsOf({ ...statement, ...only(text) }, values, signal, session);
+      this.#rowsOf(
+        { ...statement, ...only(text), text: withTriggerRules(statement, text) },
+        values,
+        signal,
+        session,
+      );
     try {
       const place = { node: this.#deps.node, database: database ?? this.database, bind, run, rows };
       const result = kind === "write" || kind === "call"

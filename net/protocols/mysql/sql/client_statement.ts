@@ -1,4 +1,5 @@
 /** Translated client statements, and the internal statements that a connection runs. */
+import { MYSQL_RULES } from "../../../../core/base/mysql_triggers.ts";
 import { statementsOf, type StatementText } from "../../../common/sql_text.ts";
 import type { Translated } from "./translate.ts";
 
@@ -29,6 +30,11 @@ export function withTypes({ text, tables: { types } }: ClientStatement): string 
 /** Requests result columns whose types depend only on their values. Older nodes ignore the comment. */
 export function withoutTypes(text: string): string {
   return /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)\b/i.test(text) ? `/*untyped*/${text}` : text;
+}
+
+/** Requests MySQL's trigger rules for the SQL of a write. */
+export function withTriggerRules({ write, command, isSqliteDialect }: ClientStatement, text: string): string {
+  return isSqliteDialect || (write === undefined && command !== "TRUNCATE") ? text : MYSQL_RULES + text;
 }
 
 export function toStatement({ text, ...facts }: Translated): ClientStatement {

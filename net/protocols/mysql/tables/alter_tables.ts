@@ -12,7 +12,8 @@ import { failureOf } from "../failure_codes.ts";
 import { type PlannedStatement, planOf, type TableState } from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
 import { definitionTokens } from "../sql/definition/definition_tokens.ts";
-import { GUARD, guardedTimestamps } from "../sql/definition/trigger_guards.ts";
+import { eventOf, GUARD } from "../../../../core/base/mysql_triggers.ts";
+import { guardedTimestamps } from "../sql/definition/trigger_guards.ts";
 import { quotedName } from "../sql/literals.ts";
 import { noteOf } from "../sql/definition/notes.ts";
 import { cannotDrop } from "../sql/definition/table_draft.ts";
@@ -114,7 +115,11 @@ async function restoreGuards(run: Run, table: string): Promise<void> {
     name: String(name),
     sql: String(sql),
   }));
-  if (!triggers.some(({ sql }) => sql.includes(GUARD) || noteOf(sql)?.assigns?.length)) return;
+  if (
+    !triggers.some(({ sql }) =>
+      (eventOf(sql) === "UPDATE" && sql.includes(GUARD)) || noteOf(sql)?.assigns?.length
+    )
+  ) return;
   for (const sql of guardedTimestamps(triggers)) await run(sql);
 }
 

@@ -31,7 +31,8 @@ export function nowFor(declared: string, isMarked: boolean): string {
 }
 
 /**
- * Returns the trigger that implements `ON UPDATE CURRENT_TIMESTAMP`.
+ * Returns the trigger that implements `ON UPDATE CURRENT_TIMESTAMP`. It stops firing itself once the column
+ * has the current time, which matters because REPLACE can turn on recursive triggers.
  * @param now the result of `nowFor`
  * @param condition `IF NOT EXISTS ` or an empty string
  */
@@ -39,7 +40,7 @@ export function timestampTrigger(table: string, column: string, now: string, con
   const [own, changed] = [inBackticks(table), inBackticks(column)];
   return `CREATE TRIGGER ${condition}${
     inBackticks(ownName(table, column))
-  } AFTER UPDATE ON ${own} WHEN new.${changed} IS old.${changed}
+  } AFTER UPDATE ON ${own} WHEN new.${changed} IS old.${changed} AND new.${changed} IS NOT ${now}
     BEGIN UPDATE ${own} SET ${changed} = ${now} WHERE rowid = new.rowid; END`;
 }
 

@@ -3,22 +3,15 @@
  * second write must not fire the table's update triggers. The writing trigger therefore sets `last_insert_rowid()` to
  * a sentinel, which the other triggers check. SQLite restores the value when the writing trigger ends.
  */
+import { eventOf, GUARD, SENTINEL, type StoredTrigger } from "../../../../../core/base/mysql_triggers.ts";
 import { inBackticks } from "../literals.ts";
 import { definitionTokens } from "./definition_tokens.ts";
 import { HIDDEN } from "./marker.ts";
 import { noteOf } from "./notes.ts";
 
-export interface StoredTrigger {
-  readonly name: string;
-  readonly sql: string;
-}
-
 /** Triggers keep their working state in this table. It is empty between statements. */
 export const SCRATCH = inBackticks(`${HIDDEN}triggers`);
 export const CREATE_SCRATCH = `CREATE TABLE IF NOT EXISTS ${SCRATCH} (name TEXT, branch INTEGER)`;
-
-const SENTINEL = "-9223372036854775807";
-export const GUARD = `last_insert_rowid() <> ${SENTINEL}`;
 
 const lastRowid = (value: string): string =>
   `INSERT INTO ${SCRATCH} (rowid) VALUES (${value}); DELETE FROM ${SCRATCH} WHERE rowid = ${value}`;
@@ -30,9 +23,9 @@ export function isTimestampTrigger({ name, sql }: StoredTrigger): boolean {
   return name.includes(".") && sql.endsWith(" WHERE rowid = new.rowid; END") && noteOf(sql) === undefined;
 }
 
-/** Returns INSERT, UPDATE or DELETE. */
-export function eventOf(sql: string): string {
-  return definitionTokens(sql).find(({ word }) => /^(?:INSERT|UPDATE|DELETE)$/.test(word))?.word ?? "";
+/** Whether a delete trigger follows MySQL's rules. Those of release 0.4 and of other protocols follow SQLite's. */
+export function isMysqlDeleteTrigger({ sql }: StoredTrigger): boolean {
+  return eventOf(sql) === "DELETE" && sql.includes(`WHEN ${GUARD}`);
 }
 
 /**

@@ -3,8 +3,10 @@
  * assigns simultaneously.
  */
 import { LIMITS } from "../../../../../core/base/limits.ts";
+import { eventOf, timestampOf } from "../../../../../core/base/mysql_triggers.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
-import { eventOf, isTimestampTrigger } from "../definition/trigger_guards.ts";
+import { noteOf } from "../definition/notes.ts";
+import { isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
 import { isGiven, operand, type Value } from "../expressions/value.ts";
@@ -205,6 +207,11 @@ export function setText(
 ): { readonly list: string; readonly differs: string | undefined } {
   const isCompared = isCounted && !writer.isDefinition && !writer.isSqliteDialect &&
     !changes.some(({ isVolatile, keepsId }) => isVolatile || keepsId);
+  // The stored trigger is enough if unchanged rows are skipped and no other trigger reads the new time.
+  const timestamps = isCompared && !hasTrigger(target.facts, "UPDATE")
+    ? []
+    : timestampsOf(writer, target, changes);
+  const isRepeated = isCompared || timestamps.length > 0;
   const keys = writer.isDefinition || writer.isSqliteDialect
     ? []
     : keysWithDates(target.facts).filter(({ parts }) =>
@@ -218,16 +225,18 @@ export function setText(
     const isLong = typeof literal === "string" || literal instanceof Uint8Array;
     return [
       name,
-      isCompared && isLong && sql.length > REPEATED_LENGTH_MAX ? writer.placeholder(literal) : sql,
+      isRepeated && isLong && sql.length > REPEATED_LENGTH_MAX ? writer.placeholder(literal) : sql,
     ];
   });
   // The unary plus removes the value's affinity, so the value is compared as the column would store it.
   const tests = pairs.map(([name, sql]) => `${target.name}.${name} COLLATE BINARY IS NOT +(${sql})`).join(
     " OR ",
   );
+  for (const [name, now] of timestamps) pairs.push([name, `iif(${tests}, ${now}, ${target.name}.${name})`]);
   // If the row now duplicates another row's key, even its unassigned dates must use that row's format.
   for (const column of new Set(keys.flatMap(({ parts }) => parts.map((part) => part.column)))) {
-    const isAssigned = changes.some((change) => change.column === column);
+    const isAssigned = changes.some((change) => change.column === column) ||
+      timestamps.some(([name]) => name === sqlName(column.name));
     if (!isAssigned && /^date/.test(column.type.kind)) pairs.push([sqlName(column.name), stored(column)]);
   }
   // Use a correlated subquery, which SQLite evaluates after the other conditions. Otherwise, an error in a
@@ -237,6 +246,26 @@ export function setText(
     list: pairs.map(([name, sql]) => `${name} = ${sql}`).join(", "),
     differs: isCompared ? differs : undefined,
   };
+}
+
+/**
+ * Returns the unassigned columns with ON UPDATE CURRENT_TIMESTAMP, and the SQL for their time. The list is empty if
+ * the assignments alone cannot show whether a row changes.
+ */
+function timestampsOf(
+  writer: SqlWriter,
+  { facts }: Target,
+  changes: readonly Change[],
+): readonly (readonly [name: string, now: string])[] {
+  const triggers = facts.schema.filter(({ type }) => type === "trigger");
+  const isUnknown = changes.some(({ isVolatile }) => isVolatile) ||
+    triggers.some(({ sql }) => noteOf(sql)?.assigns?.length && eventOf(sql) === "UPDATE");
+  if (isUnknown || writer.isDefinition || writer.isSqliteDialect) return [];
+  return triggers.flatMap((trigger) => timestampOf(trigger) ?? [])
+    .filter(({ column }) =>
+      !changes.some((change) => change.column?.name.toLowerCase() === column.toLowerCase())
+    )
+    .map(({ column, now }) => [sqlName(column), now]);
 }
 
 /** Whether the table has a trigger for an event, other than one that implements ON UPDATE CURRENT_TIMESTAMP. */

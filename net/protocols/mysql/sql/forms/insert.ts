@@ -14,7 +14,14 @@ import {
   setText,
   type Target,
 } from "./assignments.ts";
-import { type Insertion, insertQuery, insertValues, type Slot, type Upsert } from "./inserted_rows.ts";
+import {
+  DO_NOTHING,
+  type Insertion,
+  insertQuery,
+  insertValues,
+  type Slot,
+  type Upsert,
+} from "./inserted_rows.ts";
 import { NewRow, type RowName } from "./new_row.ts";
 import { returningText } from "./joined_rows.ts";
 import { sqlName } from "./key_lookups.ts";
@@ -221,9 +228,13 @@ function withWhere(query: Tokens): Tokens {
 /** Translates the ON DUPLICATE KEY UPDATE, ON CONFLICT and RETURNING clauses. */
 function restOf(
   writer: SqlWriter,
-  { rest, row, rows, columns = [], name, query }: Insert,
+  { verb, rest, row, rows, columns = [], name, query }: Insert,
   target: Target,
 ): readonly [text: string, upsert: Upsert | undefined] {
+  // In a trigger, SQLite replaces OR IGNORE with the conflict handling of the statement that fired the trigger.
+  const mustIgnore = writer.isDefinition && verb === "INSERT OR IGNORE" && rest.length === 0 &&
+    rows?.some((values) => values.every(isDefault)) !== true && target.facts.keys.length > 0;
+  if (mustIgnore) return [DO_NOTHING, undefined];
   let text = "";
   let upsert: Upsert | undefined;
   const hasReturning = rest.some(({ name }) => name === "RETURNING");

@@ -9,6 +9,7 @@ import type { Returned } from "../row_write.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, ForeignKey, TableFacts } from "../table_facts.ts";
 import { type Change, hasTrigger, plainValue } from "./assignments.ts";
+import { withConsecutiveIds } from "./consecutive_ids.ts";
 import {
   hasParent,
   inStoredForm,
@@ -53,7 +54,7 @@ export interface Slot {
 }
 
 /** Translated rows. */
-interface Rows {
+export interface Rows {
   readonly slots: readonly Slot[];
   /** The VALUES clause or query. */
   readonly sql: string;
@@ -64,6 +65,7 @@ interface Rows {
   readonly ids: readonly (boolean | ClientValue)[] | undefined;
 }
 
+export const DO_NOTHING = " ON CONFLICT DO NOTHING";
 const NEW = "walraft_new";
 const ROWS = "walraft_rows";
 /**
@@ -151,7 +153,9 @@ export function insertQuery(
   }) AS (${text}) SELECT ${list} FROM walraft_source WHERE true`;
   const isPlain = implied.length === 0 && values.every((sql, at) => sql === names[at]);
   const ids = given.some(({ column }) => column?.isId) ? [false] : undefined;
-  add(writer, insertion, { slots, sql: isPlain ? text : numbered, numbered, count: undefined, ids });
+  // Without WHERE, SQLite would read ON as a join condition.
+  const plain = insertion.end === DO_NOTHING ? `SELECT * FROM (${text}) WHERE true` : text;
+  add(writer, insertion, { slots, sql: isPlain ? plain : numbered, numbered, count: undefined, ids });
 }
 
 /** Adds the omitted NOT NULL columns for which MySQL supplies an implicit default, and returns their values. */
@@ -179,7 +183,8 @@ function withImplied(
   ];
 }
 
-function add(writer: SqlWriter, insertion: Insertion, rows: Rows): void {
+function add(writer: SqlWriter, insertion: Insertion, given: Rows): void {
+  const rows = withConsecutiveIds(writer, insertion, given);
   const { facts, start, end, upsert, hasReturning } = insertion;
   const { slots, count } = rows;
   const names = slots.map((_, at) => `column${at + 1}`);

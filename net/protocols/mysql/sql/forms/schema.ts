@@ -4,14 +4,15 @@ import { isNext, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { keyColumnsOf } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
 import { isName, tableNameAt } from "../grammar/tables.ts";
-import { plainName, quoted, toText } from "../literals.ts";
+import { inBackticks, plainName, quoted, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { ViewColumn } from "../definition/notes.ts";
+import { isMysqlDeleteTrigger } from "../definition/trigger_guards.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { groupKey } from "../expressions/comparisons.ts";
 import { declaredOf, noted } from "./definitions.ts";
 import { conditionOf } from "./select.ts";
-import { createTrigger } from "./trigger.ts";
+import { createTrigger, triggersOf } from "./trigger.ts";
 import { enterTable, nameText, newKey } from "./alter_table.ts";
 import { createTable } from "./create_table.ts";
 import { deallocate } from "./prepared.ts";
@@ -164,10 +165,15 @@ export function renameTables(writer: SqlWriter, tokens: Tokens): void {
   }
 }
 
-/** Unlike DELETE, TRUNCATE also resets the AUTO_INCREMENT counter. */
+/** Unlike DELETE, TRUNCATE fires no triggers. Its last statement resets the AUTO_INCREMENT counter. */
 export function truncate(writer: SqlWriter, tokens: Tokens): void {
   const { database, table } = tableNameAt(tokens, tokens[1]?.word === "TABLE" ? 2 : 1);
+  const triggers = writer.isSqliteDialect
+    ? []
+    : triggersOf(writer.tableFacts({ database, table })).filter(isMysqlDeleteTrigger);
+  for (const { name } of triggers) writer.add(`DROP TRIGGER ${inBackticks(name)}`);
   writer.add(`DELETE FROM ${writer.table(database, table).trim()}`);
+  for (const { sql } of triggers) writer.add(sql);
   writer.emptied.push(nameText(table));
   writer.add(`DELETE FROM sqlite_sequence WHERE name = ${quoted(plainName(table.text))} COLLATE NOCASE`);
 }

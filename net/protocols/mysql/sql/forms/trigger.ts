@@ -1,15 +1,13 @@
 /** Translates CREATE TRIGGER. The result is plain SQLite, so the trigger fires for every protocol. */
+import { eventOf, GUARD, type StoredTrigger } from "../../../../../core/base/mysql_triggers.ts";
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { noteOf, noteText } from "../definition/notes.ts";
 import {
   CREATE_SCRATCH,
-  eventOf,
-  GUARD,
   guardedTimestamps,
   isTimestampTrigger,
   RESUME,
   SCRATCH,
-  type StoredTrigger,
   SUSPEND,
 } from "../definition/trigger_guards.ts";
 import { operand } from "../expressions/value.ts";
@@ -74,7 +72,7 @@ export function createTrigger(writer: SqlWriter, tokens: Tokens, translate: Tran
   const statements = trigger.statements.length === 0 ? ["SELECT NULL"] : trigger.statements;
   const sql = `CREATE TRIGGER ${isConditional ? "IF NOT EXISTS " : ""}${asName(name.table.text)} ${
     assigns.length > 0 ? "AFTER" : timing
-  } ${event} ON ${table} FOR EACH ROW ${event === "UPDATE" ? `WHEN ${GUARD} ` : ""}BEGIN ${note} ${
+  } ${event} ON ${table} FOR EACH ROW ${event === "INSERT" ? "" : `WHEN ${GUARD} `}BEGIN ${note} ${
     statements.join("; ")
   }; END`;
   requireIndependent([...others.filter((other) => !isTimestampTrigger(other)), { name: own, sql }]);
@@ -86,7 +84,7 @@ export function createTrigger(writer: SqlWriter, tokens: Tokens, translate: Tran
 }
 
 /** Returns the table's triggers as binary strings. */
-function triggersOf({ schema }: TableFacts): readonly StoredTrigger[] {
+export function triggersOf({ schema }: TableFacts): readonly StoredTrigger[] {
   return schema.filter(({ type }) => type === "trigger")
     .map(({ name, sql }) => ({ name: toBinary(name), sql: toBinary(sql) }));
 }

@@ -1,0 +1,48 @@
+/** Tests the triggers, timestamps and ids that a write causes. */
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
+import { PacketClient } from "./packet_client.ts";
+import { withClient } from "./with_server.ts";
+
+const SCRIPT = Deno.readTextFileSync(new URL("side_effects.sql", import.meta.url));
+
+for (const [engine, capability] of [["sqlite-wasm", Capability.foundRows], ["wa-sqlite", 0]] as const) {
+  Deno.test(`writes have MySQL's side effects (${engine}, capability ${capability})`, () =>
+    withClient(async (_, port) => {
+      const client = await PacketClient.connect(port);
+      await client.logIn("anyone", "", undefined, undefined, capability);
+      for (const line of SCRIPT.split("\n").filter((each) => /^\w/.test(each))) {
+        const [sql, expected = ""] = line.split(" -- ");
+        const result = await client.query(sql!);
+        const actual = "rows" in result
+          ? result.rows.join(" ")
+          : "error" in result
+          ? String(result.error)
+          : "";
+        strictEqual(actual, expected, `${line}: ${Deno.inspect(result)}`);
+      }
+      client.close();
+    }, engine));
+}
+
+Deno.test("SQLite's triggers keep SQLite's rules, and older timestamp triggers follow MySQL's", () =>
+  withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE total (n INT, at DATETIME)",
+      "CREATE TABLE p (id INT PRIMARY KEY)",
+      "CREATE TABLE k (p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE)",
+      "SET walraft_dialect = sqlite",
+      "CREATE TRIGGER `total.at` AFTER UPDATE ON total WHEN new.at IS old.at " +
+        "BEGIN UPDATE total SET at = CURRENT_TIMESTAMP WHERE rowid = new.rowid; END",
+      "CREATE TRIGGER counted AFTER DELETE ON k BEGIN UPDATE total SET n = n + 1, at = at; END",
+      "SET walraft_dialect = mysql",
+      "INSERT INTO total VALUES (0, NULL)",
+      "INSERT INTO p VALUES (1), (2)",
+      "INSERT INTO k VALUES (1), (2)",
+      "DELETE FROM p WHERE id = 1",
+      "TRUNCATE k",
+    );
+    deepStrictEqual(await client.rows("SELECT * FROM total"), [["2", null]]);
+    await client.run("CREATE TRIGGER removed AFTER DELETE ON p FOR EACH ROW UPDATE total SET n = 0");
+    await rejects(client.run("REPLACE INTO p VALUES (2)"), /total\.at would then fire itself/);
+  }));

@@ -108,7 +108,7 @@ export class Transaction {
       );
     }
     const encoded = statements.map((statement, i) => {
-      // SQLite silently ignores this PRAGMA inside a transaction.
+      // This PRAGMA cannot turn foreign keys off inside a transaction.
       if (foreignKeysSwitch(statement.sql) === "off") {
         throw invalidArgument(
           "Cannot switch foreign keys off in a transaction: to rebuild a referenced table, send this PRAGMA and the " +

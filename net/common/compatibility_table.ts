@@ -45,13 +45,16 @@ export interface DatabaseCompatibility extends Compatibility {
   readonly database: string;
 }
 
-const CONCATENATING_MODE = "PIPES_AS_CONCAT,STRICT_TRANS_TABLES";
+const AS_IN_0_3 = {
+  mysqlSqlMode: "PIPES_AS_CONCAT,STRICT_TRANS_TABLES",
+  mysqlUnmarkedTables: "checked",
+} as const;
 
 /** The settings in which each release differs from the built-in defaults. */
 export const RELEASE_SETTINGS: Readonly<Partial<Record<KeptRelease, Partial<Compatibility>>>> = {
-  "unknown": { mysqlSqlMode: CONCATENATING_MODE },
+  "unknown": AS_IN_0_3,
   "0.2": { mysqlDialect: "sqlite", libsqlUniqueCode: "SQLITE_CONSTRAINT" },
-  "0.3": { mysqlSqlMode: CONCATENATING_MODE, mysqlUnmarkedTables: "checked" },
+  "0.3": AS_IN_0_3,
 };
 
 /** MySQL 8's modes, without those that change how strings are quoted. */

@@ -45,7 +45,7 @@ export async function lastRelease(node: NodeService, isFrom04: boolean): Promise
   const trace = isFrom04 ? "0.4" : await newestTrace(node);
   if (trace === "0.4") return { release: trace };
   // A later release may have run without leaving a trace.
-  return { release: "unknown", mysqlUnmarkedTables: trace === "0.2" ? "unchecked" : "checked" };
+  return { release: "unknown", mysqlUnmarkedTables: trace === "0.2" ? "unchecked" : undefined };
 }
 
 async function newestTrace(node: NodeService): Promise<string> {

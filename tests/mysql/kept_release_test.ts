@@ -5,10 +5,13 @@ import { withClient } from "./with_server.ts";
 Deno.test("a kept release runs the programs that were written for it", async () => {
   await withClient(async (client) => {
     await client.run("SET walraft_release = '0.2'", PEOPLE);
-    const programs = [["0.2", PROGRAM_0_2], ["0.3", PROGRAM_0_3], ["0.4", PROGRAM_0_4], [
-      "unknown",
-      PROGRAM_0_2,
-    ], ["unknown", PROGRAM_0_4]] as const;
+    const programs = [
+      ["0.2", PROGRAM_0_2],
+      ["0.3", PROGRAM_0_3],
+      ["0.4", PROGRAM_0_4],
+      ["unknown", PROGRAM_0_3],
+      ["unknown", PROGRAM_0_4],
+    ] as const;
     for (const [release, program] of programs) {
       await client.run(`SET walraft_release = '${release}', sql_mode = DEFAULT`);
       await runProgram(client, program);

@@ -126,7 +126,9 @@ export class Commands {
   }
 
   #open(): ClientSession {
-    return new ClientSession(this.#deps);
+    const session = new ClientSession(this.#deps);
+    session.transactions.variables.set("collation_connection", this.#deps.login.collation ?? "DEFAULT");
+    return session;
   }
 
   /** Resets the session to its state after login, keeping the user and the database. */

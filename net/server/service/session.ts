@@ -95,6 +95,8 @@ const FRESH: Pick<ClientState, "lastInsertRowid" | "changes"> = { lastInsertRowi
  * which each protocol translates.
  */
 export class Session {
+  /** The time limit for statements that only read, or undefined for the default. */
+  queryTimeoutMs: Milliseconds | undefined;
   readonly #node: SessionNode;
   readonly #database: string;
   /** The format of subsequent results. */
@@ -384,7 +386,8 @@ export class Session {
   }
 
   #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
-    const { rowShape, timeoutMs } = RESPONSE;
+    const { rowShape } = RESPONSE;
+    const timeoutMs = this.queryTimeoutMs ?? RESPONSE.timeoutMs;
     const own = { database: this.#database, format: this.format, mayBeMissing: this.#options.mayBeMissing };
     const index = this.#observedIndex;
     this.#observeIndex(0);
@@ -432,7 +435,8 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsOneOf(RANDOM_FUNCTIONS, text))));
-    const options = { ...RESPONSE, format: this.format, needsWriter, signal };
+    const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? RESPONSE.timeoutMs;
+    const options = { ...RESPONSE, timeoutMs, format: this.format, needsWriter, signal };
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
       return this.#inTransaction(text, parameters, options);
     }

@@ -1,7 +1,7 @@
-import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { roundedDateTime } from "../values/temporals.ts";
+import { inZone, offsetOf } from "../values/time_zones.ts";
 import { type Functions, type Given, numberOf, strict, textOf, wholeOf } from "./arguments.ts";
 import { DAYS, formatted, MONTHS, parsed } from "./date_time_formats.ts";
 import {
@@ -27,7 +27,6 @@ import {
 
 /** The number of days from year 0 to 1970 in MySQL's calendar. */
 const DAYS_TO_1970 = 719_528;
-const OFFSET = /^([+-])(\d{1,2}):(\d\d)$/;
 
 /** The length of each interval unit, in microseconds or months. */
 export const UNITS = new Map<string, { readonly micros: number } | { readonly months: number }>([
@@ -65,6 +64,7 @@ export const DATE_FUNCTIONS: Functions = {
   addtime: strict(2, ([start, length]) => timeAdded(start!, length!, 1)),
   subtime: strict(2, ([start, length]) => timeAdded(start!, length!, -1)),
   convert_tz: strict(3, ([value, from, to]) => inOtherZone(realDateTime(value), textOf(from), textOf(to))),
+  in_zone: strict(3, ([value, from, to]) => inZone(value!, textOf(from), textOf(to))),
   date_add: strict(3, ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), 1)),
   date_sub: strict(3, ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), -1)),
   date_format: strict([2, 3], ([value, format]) => {
@@ -73,6 +73,13 @@ export const DATE_FUNCTIONS: Functions = {
   }),
   time_format: strict(2, ([value, format]) => timeFormatted(timeOf(value), textOf(format))),
   str_to_date: strict(2, ([text, format]) => parsed(textOf(text), textOf(format))),
+  /** STR_TO_DATE in a strict write. */
+  checked_str_to_date: strict(2, ([text, format]) => {
+    const result = parsed(textOf(text), textOf(format));
+    if (result !== null) return result;
+    const shown = textOf(text).slice(0, 128);
+    throw new MysqlFailure(1411, "HY000", `Incorrect datetime value: '${shown}' for function str_to_date`);
+  }),
   dayname: strict(1, ([value]) => {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : DAYS[weekdayOf(dateTime)]!;
@@ -303,27 +310,4 @@ function inOtherZone(dateTime: DateTime | undefined, from: string, to: string): 
   // MySQL does not convert a value outside the range of Unix times.
   const isInRange = instant > 0 && instant < UNIX_SECONDS_END;
   return dateTimeText(dateTimeAt(isInRange ? instant + after : local, dateTime.micros));
-}
-
-/** The cache size limit. There are about 600 time zone names. */
-const ZONES_MAX = 1_000;
-const zones = new RecentMap<string, Intl.DateTimeFormat>(ZONES_MAX);
-
-/** Returns the zone's UTC offset in seconds at `instant`, or undefined for an unknown zone. */
-function offsetOf(zone: string, instant: number): number | undefined {
-  if (/^(?:SYSTEM|UTC|GMT)$/i.test(zone)) return 0;
-  const [, sign, hours, minutes] = OFFSET.exec(zone) ?? [];
-  if (hours !== undefined) return (sign === "-" ? -1 : 1) * (Number(hours) * 3_600 + Number(minutes) * 60);
-  try {
-    let format = zones.get(zone);
-    if (format === undefined) {
-      format = new Intl.DateTimeFormat("en-US", { timeZone: zone, timeZoneName: "longOffset" });
-      zones.set(zone, format);
-    }
-    const name = format.formatToParts(instant * 1_000).find(({ type }) => type === "timeZoneName")?.value ??
-      "";
-    return name === "GMT" ? 0 : offsetOf(name.replace("GMT", ""), instant);
-  } catch {
-    return undefined;
-  }
 }

@@ -7,7 +7,18 @@ import { type Assign, assignerOf, type Destination } from "../values/assignment.
 import { convertValue, unsignedValue } from "../values/convert.ts";
 import { type Decimal, decimalOf, digitsOf, isInt64 } from "../values/decimals.ts";
 import type { MysqlType } from "../values/types.ts";
-import { bitsOf, flag, type Functions, type Given, lenient, strict, textOf, wholeOf } from "./arguments.ts";
+import {
+  bitsOf,
+  bytesOf,
+  flag,
+  type Functions,
+  type Given,
+  lenient,
+  numberOf,
+  strict,
+  textOf,
+  wholeOf,
+} from "./arguments.ts";
 
 const TYPES_MAX = 200;
 /** Caches parsed type arguments, because a statement passes the same types for every row. */
@@ -119,6 +130,22 @@ export const VALUE_FUNCTIONS: Functions = {
   }),
   /** Returns null for bytes that are not valid UTF-8. */
   valid_text: strict(1, ([value]) => value instanceof Uint8Array && !isUtf8(value) ? null : textOf(value)),
+  /** Returns the divisor. Dividing NULL by zero is not an error. */
+  divisor: strict(2, ([, divisor]) => {
+    if (numberOf(divisor) === 0) throw new MysqlFailure(1365, "22012", "Division by 0");
+    return divisor!;
+  }),
+  /** Applies `group_concat_max_len`. The last argument makes a longer result an error. */
+  group_prefix: strict(3, ([value, length, isStrict]) => {
+    const bytes = bytesOf(value!);
+    if (bytes.length <= wholeOf(length)) return value!;
+    if (isStrict === 1) {
+      throw new MysqlFailure(1260, "HY000", "A row was cut by GROUP_CONCAT(); raise group_concat_max_len");
+    }
+    const prefix = bytes.slice(0, wholeOf(length));
+    // A streaming decoder omits an incomplete last character.
+    return value instanceof Uint8Array ? prefix : new TextDecoder().decode(prefix, { stream: true });
+  }),
   reject_null: strict(1, ([column]) => {
     throw nullRejected(textOf(column));
   }),

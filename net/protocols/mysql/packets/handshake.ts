@@ -54,7 +54,14 @@ export interface Login {
   /** Empty if the client did not specify a database. */
   readonly database: string;
   readonly plugin: string;
+  /** The collation that the client requested, if it is case-sensitive. */
+  readonly collation?: string | undefined;
 }
+
+const EXACT_COLLATIONS: ReadonlyMap<number, string> = new Map([[46, "utf8mb4_bin"], [63, "binary"], [
+  83,
+  "utf8mb3_bin",
+]]);
 
 /** @throws MysqlFailure */
 export function readLogin(payload: Uint8Array): Login {
@@ -65,9 +72,10 @@ export function readLogin(payload: Uint8Array): Login {
   }
   // Read the character set, skipping the maximum packet size before it and the zero padding after it.
   reader.bytes(4);
-  requireSafeCharset(reader.u8());
+  const charset = reader.u8();
+  requireSafeCharset(charset);
   reader.bytes(23);
-  return { capabilities, ...readUser(reader, capabilities) };
+  return { capabilities, collation: EXACT_COLLATIONS.get(charset), ...readUser(reader, capabilities) };
 }
 
 /**

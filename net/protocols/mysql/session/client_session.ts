@@ -39,7 +39,8 @@ import type { TableFacts } from "../sql/table_facts.ts";
 import { quotedName } from "../sql/literals.ts";
 import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
 import { warningsText } from "../sql/warnings.ts";
-import type { Warning } from "../values/assignment.ts";
+import { warn, type Warning } from "../values/assignment.ts";
+import { requireConsecutiveIds, settingOf } from "../sql/setting_effects.ts";
 import { settingsOf } from "../sql/settings.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { FOUND_ROWS } from "../sql/sql_writer.ts";
@@ -316,6 +317,7 @@ export class ClientSession implements ServerFacts {
     values: readonly SqlParameter[],
     signal: CancelSignal,
   ): Promise<Done> {
+    const warnings = [...statement.warnings];
     for (const each of [statement, ...statement.more]) {
       await this.#locks.evaluate(each.sources, values, this.database, signal);
       const parameters = valuesOf(each.sources, values, this);
@@ -323,11 +325,13 @@ export class ClientSession implements ServerFacts {
       else {
         const isComputed = each.sources.some((source) => !Object.hasOwn(Object(source), "value"));
         for (const setting of settingsOf(withValues(each.text, parameters))) {
-          await this.transactions.set({ ...setting, isComputed });
+          const warning = await this.transactions.set({ ...setting, isComputed });
+          if (warning) warn(warnings, warning.code, warning.message);
         }
       }
     }
-    return DONE;
+    this.#warnings = warnings;
+    return { ...DONE, warnings };
   }
 
   /** Runs a single-row query and stores the row in user variables or as the value of FOUND_ROWS(). */
@@ -449,7 +453,9 @@ export class ClientSession implements ServerFacts {
     session = this.transactions.sessionFor(statement.database),
   ): Promise<Result> {
     const { kind, database } = statement;
+    requireConsecutiveIds(this, statement.write, bind);
     session.format = format;
+    session.queryTimeoutMs = settingOf(this, "max_execution_time") as number | undefined;
     if (kind === "write" || kind === "call") {
       const changed = database ?? this.database;
       if (isSystemSchema(changed)) this.#requireDatabase(changed);
@@ -533,9 +539,10 @@ export class ClientSession implements ServerFacts {
 
   /** Applies `sql_select_limit`, which JDBC drivers use to limit the number of rows. */
   #limited(statement: ClientStatement): ClientStatement {
-    const { keyword, text } = statement;
+    const { keyword, kind, text } = statement;
+    const isQuery = keyword === "SELECT" || (keyword === "WITH" && kind === "read");
     const limit = this.transactions.variables.get("sql_select_limit");
-    if (keyword !== "SELECT" || !/^\d{1,15}$/.test(String(limit)) || positionOf("LIMIT", text) >= 0) {
+    if (!isQuery || !/^\d{1,15}$/.test(String(limit)) || positionOf("LIMIT", text) >= 0) {
       return statement;
     }
     return { ...statement, text: `${text} LIMIT ${limit}` };

@@ -24,6 +24,7 @@ import {
 import type { Locking } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { type Setting, Variables } from "../sql/settings.ts";
+import type { Warning } from "../values/assignment.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
 import { OtherReads } from "./other_reads.ts";
@@ -362,11 +363,13 @@ export class ClientTransactions {
     this.#hasWritten = true;
   }
 
-  async set({ name, value, isComputed }: Setting): Promise<void> {
+  async set({ name, value, isComputed }: Setting): Promise<Warning | void> {
     switch (name) {
       case "names":
       case "character_set_client":
-        if (/^'?(?:utf8(?:mb[34])?|ascii|binary|default)\b/i.test(value)) return;
+        if (/^'?(?:utf8(?:mb[34])?|ascii|binary|default)\b/i.test(value)) {
+          return name === "names" ? this.variables.setNames(value) : undefined;
+        }
         throw new MysqlFailure(1115, "42000", `Unknown character set: ${value}: use utf8mb4`);
       case "sql_mode":
         // Reject these modes, because they change how string literals are delimited.
@@ -380,9 +383,10 @@ export class ClientTransactions {
         throw unsupported("SET PASSWORD");
     }
     const wasAutocommit = this.#isAutocommit;
-    this.variables.set(name, value, isComputed);
+    const warning = this.variables.set(name, value, isComputed);
     this.#withSettings(this.session);
     if (!wasAutocommit && this.#isAutocommit) await this.end(COMMIT);
+    return warning;
   }
 
   get #isAutocommit(): boolean {

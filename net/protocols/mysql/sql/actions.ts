@@ -6,6 +6,7 @@ import type { Token } from "./grammar/statement.ts";
 import { ownVariable, plainName, toText } from "./literals.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import type { SqlWriter } from "./sql_writer.ts";
+import { requireDefault, settingOf } from "./setting_effects.ts";
 
 type Tokens = readonly Token[];
 
@@ -79,10 +80,15 @@ export function sessionAction(writer: SqlWriter, tokens: Tokens): Action | undef
     }
     case "COMMIT":
     case "END":
-    case "ROLLBACK":
-      return has("TO")
-        ? undefined
-        : { kind: "end", commits: first.word !== "ROLLBACK", chains: has("AND", "CHAIN") };
+    case "ROLLBACK": {
+      if (has("TO")) return undefined;
+      const completion = settingOf(writer.facts, "completion_type");
+      if (completion === "RELEASE" && !has("NO", "RELEASE")) {
+        requireDefault(writer.facts, "completion_type", first.word);
+      }
+      const chains = has("AND", "CHAIN") || (completion === "CHAIN" && !has("NO", "CHAIN"));
+      return { kind: "end", commits: first.word !== "ROLLBACK", chains };
+    }
   }
   return undefined;
 }

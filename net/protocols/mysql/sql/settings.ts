@@ -1,6 +1,8 @@
 /** Handles system variables, which clients write with `SET` and read as `@@name`. */
+import { LIMITS } from "../../../../core/base/limits.ts";
 import {
   type Compatibility,
+  isSqlMode,
   KEPT_RELEASES,
   type KeptRelease,
   MYSQL_DIALECTS,
@@ -8,7 +10,10 @@ import {
   RELEASES,
 } from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
-import { DEFAULTS, HAS_CHOSEN_PIPES, isKnown, UNMARKED_TABLES } from "./system_variables.ts";
+import type { Warning } from "../values/assignment.ts";
+import { offsetOf } from "../values/time_zones.ts";
+import { appliesSettings, hasEffect } from "./setting_effects.ts";
+import { DEFAULTS, FIXED, HAS_CHOSEN_PIPES, isKnown, UNMARKED_TABLES } from "./system_variables.ts";
 import { splitList } from "./top_level.ts";
 
 export interface Setting {
@@ -104,10 +109,30 @@ export class Variables {
 
   /**
    * Sets a variable. Variables for features that this server lacks are accepted and ignored.
-   * @throws MysqlFailure for an unknown variable, or an invalid value for a transaction setting
+   * @returns a warning if the value would have an effect, or be rejected, without the compatibility settings
+   * @throws MysqlFailure for an unknown variable, or an invalid value
    */
-  set(name: string, value: string, isComputed = false): void {
+  set(name: string, value: string, isComputed = false): Warning | undefined {
     name = ALIASES.get(name) ?? name;
+    const applies = appliesSettings({ variable: (each) => this.get(each) });
+    const valid = value.toUpperCase() === "DEFAULT" ? value : validated(name, value);
+    if (applies && typeof valid !== "string") throw valid;
+    this.#store(name, applies ? String(valid) : value, isComputed);
+    if (applies || (typeof valid === "string" && !hasEffect(name, this.get(name)))) return undefined;
+    const message = `${name} = ${value} is ignored in whole or in part, as before walraft 0.5; ` +
+      "to apply it, run walraft compat --release 0.5 and use the mysql dialect";
+    return { code: 1235, message };
+  }
+
+  /** Runs SET NAMES. The text is a character set, optionally followed by COLLATE and a name. */
+  setNames(text: string): Warning | undefined {
+    this.#own.delete("character_set_connection");
+    this.#own.delete("character_set_results");
+    const collation = /\bCOLLATE\W+(\w+)/i.exec(text)?.[1] ?? /\bbinary\b/i.exec(text)?.[0];
+    return this.set("collation_connection", collation ?? "DEFAULT");
+  }
+
+  #store(name: string, value: string, isComputed: boolean): void {
     if (name === "sql_mode") {
       // A computed mode can inherit one PIPES_AS_CONCAT from the default mode.
       const isNamed = (value.match(/PIPES_AS_CONCAT/gi)?.length ?? 0) > Number(isComputed);
@@ -139,12 +164,7 @@ export class Variables {
 
 /** Validates and normalizes the value of a setting that has an effect. Other values are returned unchanged. */
 function checked(name: string, value: string): string {
-  const invalid = (choices: string): MysqlFailure =>
-    new MysqlFailure(
-      1231,
-      "42000",
-      `Variable '${name}' can't be set to the value of '${value}'; use ${choices}`,
-    );
+  const invalid = (choices: string): MysqlFailure => invalidValue(name, value, choices);
   switch (name) {
     case "walraft_release":
       if (!KEPT_RELEASES.some((each) => each === value)) throw invalid(RELEASES.join(", "));
@@ -172,6 +192,57 @@ function checked(name: string, value: string): string {
       if (Number(value) < 1) return "1";
   }
   return value;
+}
+
+/** As in MySQL, a number outside its range is replaced with the closest valid one. */
+const RANGES: ReadonlyMap<string, readonly [min: number, max: number]> = new Map([
+  ["auto_increment_increment", [1, 65_535]],
+  ["default_week_format", [0, 7]],
+  ["div_precision_increment", [0, 30]],
+  ["group_concat_max_len", [4, Number.MAX_SAFE_INTEGER]],
+  ["max_execution_time", [0, LIMITS.requestMsMax]],
+]);
+const COMPLETION_TYPES = ["NO_CHAIN", "CHAIN", "RELEASE"];
+/** Modes that dumps and drivers for MySQL 5.7 set. They change no data and no query result. */
+const RETIRED_MODE = /^(?:NO_AUTO_CREATE_USER|NO_(?:FIELD|KEY|TABLE)_OPTIONS|MYSQL(?:323|40)|NULL)$/;
+
+/** Like `checked`, for the rules that release 0.5 added. Returns the error instead of throwing it. */
+function validated(name: string, value: string): string | MysqlFailure {
+  const range = RANGES.get(name);
+  if (range !== undefined) {
+    if (!/^-?\d+$/.test(value)) return invalidValue(name, value, "an integer");
+    return String(Math.min(Math.max(Number(value), range[0]), range[1]));
+  }
+  const normal = (text: string): string | number => numberOf(text) ?? text;
+  if (FIXED.has(name) && normal(value) !== normal(String(DEFAULTS[name]))) {
+    return new MysqlFailure(1238, "HY000", `Variable '${name}' is a read only variable`);
+  }
+  switch (name) {
+    case "autocommit":
+    case "sql_safe_updates":
+      return SWITCH.test(value) ? value : invalidValue(name, value, "ON or OFF");
+    case "completion_type":
+      return COMPLETION_TYPES.find((each, at) => each === value.toUpperCase() || String(at) === value) ??
+        invalidValue(name, value, COMPLETION_TYPES.join(", "));
+    case "collation_connection":
+      if (/^(?:binary|null|\w+_(?:ci|cs|ks|bin))$/i.test(value)) return value;
+      return new MysqlFailure(1273, "HY000", `Unknown collation: '${value.slice(0, 64)}'`);
+    case "sql_mode": {
+      const unknown = checked(name, value).split(",").find((mode) =>
+        !isSqlMode(mode.trim()) && !RETIRED_MODE.test(mode)
+      );
+      return unknown === undefined ? value : invalidValue(name, unknown, "the modes of MySQL 8");
+    }
+    case "time_zone":
+      if (Math.abs(offsetOf(value, 0) ?? Infinity) <= 14 * 3_600 && !/:[6-9]/.test(value)) return value;
+      return new MysqlFailure(1298, "HY000", `Unknown or incorrect time zone: '${value.slice(0, 64)}'`);
+  }
+  return value;
+}
+
+function invalidValue(name: string, value: string, choices: string): MysqlFailure {
+  const message = `Variable '${name}' can't be set to the value of '${value.slice(0, 200)}'; use ${choices}`;
+  return new MysqlFailure(1231, "42000", message);
 }
 
 /** Parses an integer or a boolean keyword such as ON. */

@@ -8,8 +8,9 @@ import { BIGINT, type MysqlType, TEXT, typeOfValue, UNKNOWN } from "../values/ty
 import type { Action } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
 import { columnName, compile } from "./expressions/compiler.ts";
-import { hexLiteral, stringLiteral } from "./expressions/literal_values.ts";
+import { hexLiteral, inConnectionCollation, stringLiteral } from "./expressions/literal_values.ts";
 import { Scope, type Source } from "./expressions/scope.ts";
+import { requireNoClockInTriggers } from "./expressions/session_zone.ts";
 import { type Context, Level, type Value } from "./expressions/value.ts";
 import { type Query, queryOf } from "./forms/query.ts";
 import { ExpressionParser } from "./grammar/expressions.ts";
@@ -28,6 +29,7 @@ import type { Pipes } from "./pipes.ts";
 import { QueryTablesReader } from "./query_tables.ts";
 import type { NewRows, RowWrite } from "./row_write.ts";
 import { serverTable } from "./server_tables.ts";
+import { appliesSettings, type EffectiveMode } from "./setting_effects.ts";
 import { isSameLiteral, sqliteText } from "./sqlite_dialect/text.ts";
 import { NO_TABLE, type TableFacts, TableNeeded } from "./table_facts.ts";
 
@@ -82,7 +84,7 @@ export class SqlWriter implements Context {
   readonly statement: Statement;
   /** Whether the client uses the SQL dialect of version 0.2. See `sqlite_dialect/`. */
   readonly isSqliteDialect: boolean;
-  readonly parser: ExpressionParser = new ExpressionParser(() => this.pipes);
+  readonly parser: ExpressionParser = new ExpressionParser(this);
   pipes: Pipes;
   /** See `eitherPipes`. */
   readonly pipeMeanings: Pipes[] = [];
@@ -141,6 +143,10 @@ export class SqlWriter implements Context {
     return isAtLeast(this.release, release);
   }
 
+  hasMode(mode: EffectiveMode): boolean {
+    return this.mode.includes(mode) && appliesSettings(this.facts);
+  }
+
   get isPortable(): boolean {
     return this.isDefinition || !this.facts.isUpgraded;
   }
@@ -168,6 +174,7 @@ export class SqlWriter implements Context {
   add(text: string, write?: RowWrite): void {
     // Check the length first, so that V8 never has to flatten an oversized concatenated string.
     if (text.length > LIMITS.statementBytesMax) throw tooLong();
+    if (write !== undefined) requireNoClockInTriggers(this, write);
     const whole = `${this.prefix} ${text.trimStart()}`.trim();
     this.#written.push({ ...this.#sources.numbered(whole), into: this.into, ...write && { write } });
     this.prefix = "";
@@ -309,13 +316,19 @@ export class SqlWriter implements Context {
   /** @param index the zero-based index of the client's parameter */
   parameter(index: number): Value {
     const parameter = { value: index };
-    return { sql: this.placeholder(parameter), type: this.#parameterTypes[index] ?? UNKNOWN, parameter };
+    return {
+      sql: this.placeholder(parameter),
+      type: inConnectionCollation(this, this.#parameterTypes[index] ?? UNKNOWN),
+      parameter,
+    };
   }
 
   /** Translates `@name` or `@@name`. */
   variable(text: string): Value {
     const own = ownVariable(text);
-    if (own !== undefined) return this.#known("own", own, typeOfValue(this.facts.own(own)));
+    if (own !== undefined) {
+      return this.#known("own", own, inConnectionCollation(this, typeOfValue(this.facts.own(own))));
+    }
     const name = text.replace(/^@@(?:(?:session|global|local)\.)?/i, "").toLowerCase();
     const value = this.facts.variable(name);
     if (value === undefined) throw new MysqlFailure(1193, "HY000", `Unknown system variable '${name}'`);

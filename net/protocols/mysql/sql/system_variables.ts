@@ -1,6 +1,7 @@
 /**
  * The system variables that drivers and applications read when they connect. The values describe this server,
- * even where they differ from MySQL's values. Most values that a client sets are stored but have no effect.
+ * even where they differ from MySQL's values. A client can also set those that only tune MySQL, which
+ * has no effect. See `setting_effects.ts` for the others.
  */
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { VERSION } from "../packets/protocol.ts";
@@ -212,3 +213,10 @@ const OF_OTHER_PARTS =
 export function isKnown(name: string): boolean {
   return Object.hasOwn(DEFAULTS, name) || OF_OTHER_PARTS.test(name);
 }
+
+/** Variables that configure or describe a whole MySQL server, where ignoring a change would mislead the client. */
+export const FIXED: ReadonlySet<string> = new Set(
+  ("default_password_lifetime event_scheduler ft_max_word_len ft_min_word_len init_connect innodb_ft_min_token_size " +
+    "innodb_read_only innodb_rollback_on_timeout lower_case_table_names max_user_connections partial_revokes " +
+    "read_only require_secure_transport super_read_only system_time_zone tls_version version").split(" "),
+);

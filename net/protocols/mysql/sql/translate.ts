@@ -31,6 +31,7 @@ import { type Locking, lockingOf } from "./locking.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import { decidePipes, hasUndecidedPipes } from "./pipes.ts";
 import type { QueryTables } from "./query_tables.ts";
+import { requireSupportedSettings } from "./setting_effects.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
 import type { MysqlType } from "../values/types.ts";
 import { passesThrough, sqliteStatement } from "./sqlite_dialect/text.ts";
@@ -143,6 +144,7 @@ export function translate(
   if (writer.action === undefined) write(writer, statement.tokens);
   const command = statement.tokens[0]?.word ?? "";
   writer.action ??= ACTIONS.get(command) ?? SQL;
+  requireSupportedSettings(writer);
   const [first, ...more] = writer.finish();
   return {
     command,

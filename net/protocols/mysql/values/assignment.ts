@@ -11,6 +11,7 @@ import { convertValue } from "./convert.ts";
 import { decimalOf, digitsOf, fitsNumber, isInt64, numberOfDigits, NUMERIC_PREFIX } from "./decimals.ts";
 import { normalizedJson } from "./json.ts";
 import { toTemporal } from "./temporals.ts";
+import { inZone, UTC } from "./time_zones.ts";
 import {
   DATETIME,
   DECIMAL_SCALE_MAX,
@@ -40,6 +41,10 @@ export interface Destination {
   readonly truncatesBytes?: boolean;
   readonly rejectsZeroDate: boolean;
   readonly rejectsZeroInDate: boolean;
+  /** Whether excess digits of a second are dropped instead of rounded. */
+  readonly truncatesFraction?: boolean | undefined;
+  /** The time zone of the given datetimes, unless it is UTC. */
+  readonly zone?: string | undefined;
 }
 
 export interface Warning {
@@ -151,10 +156,14 @@ function ruleOf(to: Destination): Rule | undefined {
     case "json":
       return json;
     case "time":
-      return time(type);
+      return truncating(time(type), type, to);
     case "date":
     case "datetime":
-      return dateTime(isMarked ? type : { ...type, scale: type.scale || TEMPORAL_SCALE_MAX }, to);
+      return truncating(
+        dateTime(isMarked ? type : { ...type, scale: type.scale || TEMPORAL_SCALE_MAX }, to),
+        type,
+        to,
+      );
   }
   return undefined;
 }
@@ -394,6 +403,13 @@ const TIME_MICROS_MAX = (839 * 3_600 - 1) * MICROS;
 /** Matches a string that has nothing after its date or time except a time zone. */
 const WHOLE_TEMPORAL = /^[^a-z]*(?:T[^a-z]*)?(?:Z\s*)?$/i;
 
+/** Applies TIME_TRUNCATE_FRACTIONAL before a rule. */
+function truncating(rule: Rule, { scale }: TemporalType, to: Destination): Rule {
+  if (to.truncatesFraction !== true || !to.isMarked) return rule;
+  const kept = (fraction: string): string => scale === 0 ? "" : fraction.slice(0, scale + 1);
+  return (value, from) => rule(textOf(value).replace(/(?<=:\d\d?|^-?\d{1,14})\.\d+(?![\d.])/, kept), from);
+}
+
 function time(type: TemporalType): Rule {
   return (value, from) => {
     if (value === "") return ZEROS.time;
@@ -412,12 +428,16 @@ function dateTime(type: TemporalType, to: Destination): Rule {
   const incorrect = (value: Given, closest = zeros): Misfit =>
     new Misfit(1292, `Incorrect ${type.kind} value: '${shown(value)}'`, closest, 1265);
   return (value, from) => {
-    const given = from.kind === "time" ? `${new Date().toISOString().slice(0, 10)} ${textOf(value)}` : value;
+    const { zone = UTC } = to;
+    const local = from.kind === "time"
+      ? `${textOf(inZone(new Date().toISOString(), UTC, zone)).slice(0, 10)} ${textOf(value)}`
+      : value;
+    const given = zone === UTC ? local : inZone(local, zone, isTimestamp ? UTC : zone)!;
     // MySQL rounds to whole seconds before it drops the time of day.
     const isRounded = type.kind === "date" && to.isMarked && textOf(given).length > ZEROS.datetime.length;
     const converted = from.kind === "json"
       ? convertValue(given, from, type)
-      : toTemporal(given, from, isRounded ? DATETIME : type);
+      : toTemporal(given, given === local ? from : TEXT, isRounded ? DATETIME : type);
     if (typeof converted !== "string") return incorrect(value);
     const own = type.kind === "date" ? converted.slice(0, zeros.length) : converted;
     if (own === zeros) return to.rejectsZeroDate ? incorrect(value) : own;

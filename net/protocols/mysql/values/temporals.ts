@@ -61,7 +61,7 @@ export function roundedDateTime(found: DateTime, scale: number): DateTime {
   return micros < MICROS ? { ...found, micros } : dateTimeAt(secondsOf(found) + 1, 0);
 }
 
-function storedDateTime(dateTime: DateTime): string {
+export function storedDateTime(dateTime: DateTime): string {
   return `${dateText(dateTime)} ${timeText(dateTime).replace(/(\.\d{3})000$/, "$1")}`;
 }
 

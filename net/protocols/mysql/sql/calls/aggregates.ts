@@ -25,10 +25,11 @@ import {
   unify,
 } from "../expressions/conversions.ts";
 import { collatedJson } from "../expressions/json_values.ts";
-import { added, builtIn, type Context, operand, type Value } from "../expressions/value.ts";
+import { added, addedFor, builtIn, type Context, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Call, Ordering } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
+import { settingOf } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { wrongCount } from "./call_form.ts";
 import { sqliteName } from "./calls.ts";
@@ -141,7 +142,18 @@ function groupConcat({ context, values, isDistinct, separator, over }: Aggregate
   else if (!isDistinct) joined = over(TEXT, "group_concat", item, separator);
   // SQLite does not allow a separator together with DISTINCT.
   else joined = added(TEXT, "group_texts", over(TEXT, "json_group_array", item), separator);
-  return convert(context, joined, type);
+  const whole = convert(context, joined, type);
+  const length = context.isDefinition ? undefined : settingOf(context.facts, "group_concat_max_len");
+  if (length === undefined) return whole;
+  return addedFor(
+    context,
+    "group_concat_max_len",
+    type,
+    "group_prefix",
+    whole,
+    length,
+    Number(context.isStrictWrite),
+  );
 }
 
 /** Defines an aggregate that SQLite lacks. One of walraft's functions computes it from a JSON array of the values. */

@@ -5,9 +5,10 @@ import { BIGINT, UNKNOWN } from "../../values/types.ts";
 import { compile } from "../expressions/compiler.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { stringLiteral } from "../expressions/literal_values.ts";
+import { asRead } from "../expressions/session_zone.ts";
 import { builtIn, notInSchema, type Value } from "../expressions/value.ts";
 import type { Call, Expression } from "../grammar/expression_tree.ts";
-import { toBinary, toText } from "../literals.ts";
+import { keyOf, toBinary, toText } from "../literals.ts";
 import type { LockCall } from "../parameter_sources.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { isAggregate, translateAggregate } from "./aggregates.ts";
@@ -70,7 +71,9 @@ function connectionCall(writer: SqlWriter, { name, values }: Call): Value | unde
   const [first] = values;
   if (name === "VALUES" && writer.isUpsert) {
     if (first?.kind !== "column" || values.length > 1) throw syntaxFailure("VALUES() takes a column name");
-    return { sql: `excluded.${first.path.at(-1)!.text}`, type: compile(writer, first).type };
+    const { type } = compile(writer, first);
+    const value = { sql: `excluded.${first.path.at(-1)!.text}`, type };
+    return asRead(writer, value, writer.scope.column("excluded", keyOf(first.path.at(-1)!.text))?.column);
   }
   if (LOCK.test(name)) {
     if (writer.isDefinition) throw notInSchema(name);

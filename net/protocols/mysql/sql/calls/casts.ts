@@ -16,6 +16,7 @@ import { asString, cast, convert, forSqlite } from "../expressions/conversions.t
 import { asDocument } from "../expressions/json_values.ts";
 import { added, builtIn, type Context, isGiven, Level, type Value } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { unsupportedMode } from "../setting_effects.ts";
 import { castToTemporal, precision, temporal, timeScale } from "./date_arguments.ts";
 import { checkedArguments } from "./date_checks.ts";
 
@@ -54,6 +55,9 @@ export function translateCast(context: SqlWriter, given: Value, target: string):
       const digits = isLiteral ? timeScale(value) : precision(Number(size ?? 0));
       const type = name === "DATE" ? DATE : temporal(name === "TIME" ? "time" : "datetime", digits);
       const [own] = isLiteral ? [value] : checkedArguments(context, name === "TIME" ? name : "DATE", [value]);
+      if (name !== "DATE" && timeScale(value) > digits && context.hasMode("TIME_TRUNCATE_FRACTIONAL")) {
+        throw unsupportedMode("TIME_TRUNCATE_FRACTIONAL", "A cast that drops digits of a second");
+      }
       const converted = castToTemporal(context, own!, type);
       if (!isLiteral || converted.constant !== null) return converted;
       const shown = String(value.constant).slice(0, 128);

@@ -25,7 +25,9 @@ import {
   sqliteTemporal,
   textTypeOf,
 } from "../expressions/conversions.ts";
+import { toLocal, toUtc, withLocalClock } from "../expressions/session_zone.ts";
 import { added, builtIn, constant, type Context, Level, type Value } from "../expressions/value.ts";
+import { appliesSettings, requireDefault, settingOf } from "../setting_effects.ts";
 import { type CallForm, type CallForms, form } from "./call_form.ts";
 import {
   asDate,
@@ -58,9 +60,15 @@ const PARTS: Readonly<Record<string, readonly [specifier: string, start: number,
 
 export const DATE_CALLS: CallForms = {
   ...DATE_ARITHMETIC_CALLS,
-  ...named("NOW CURRENT_TIMESTAMP LOCALTIME LOCALTIMESTAMP SYSDATE UTC_TIMESTAMP", () => current("datetime")),
-  ...named("CURTIME CURRENT_TIME UTC_TIME", () => current("time")),
-  ...named("CURDATE CURRENT_DATE UTC_DATE", () => form(0, () => ({ sql: "CURRENT_DATE", type: DATE }))),
+  ...named(
+    "NOW CURRENT_TIMESTAMP LOCALTIME LOCALTIMESTAMP SYSDATE UTC_TIMESTAMP",
+    (name) => current("datetime", name),
+  ),
+  ...named("CURTIME CURRENT_TIME UTC_TIME", (name) => current("time", name)),
+  ...named(
+    "CURDATE CURRENT_DATE UTC_DATE",
+    (name) => form(0, (context) => onClock(context, name, { sql: "CURRENT_DATE", type: DATE })),
+  ),
   ...named("YEAR MONTH DAY", (name) => form(1, (context, [value]) => datePart(context, value!, name))),
   ...named("HOUR MINUTE SECOND", (name) => form(1, (context, [value]) => timePart(context, value!, name))),
   DAYOFMONTH: form(1, (context, [value]) => datePart(context, value!, "DAY")),
@@ -111,11 +119,16 @@ export const DATE_CALLS: CallForms = {
       value === undefined ? builtIn({ ...BIGINT, bits: 35 }, "unixepoch") : unixTime(context, value),
   ),
   FROM_UNIXTIME: form([1, 2], (context, [seconds, format]) => {
-    const value = fromUnixTime(context, seconds!);
+    const value = toLocal(context, fromUnixTime(context, seconds!));
     return format === undefined ? value : formatted(context, value, format);
   }),
-  ...named("DAYNAME MONTHNAME", (name) => own(name, ASCII_TEXT, [asDateTime])),
-  ...named("WEEK YEARWEEK", (name) => own(name, INT, [asDateTime, asInteger], 1)),
+  ...named("DAYNAME MONTHNAME", (name) =>
+    form(1, (context, [value]) => {
+      requireDefault(context.facts, "lc_time_names", name);
+      return added(ASCII_TEXT, name.toLowerCase(), asDateTime(context, value!));
+    })),
+  WEEK: form([1, 2], (context, [value, mode]) => week(context, value!, mode)),
+  YEARWEEK: own("YEARWEEK", INT, [asDateTime, asInteger], 1),
   ...named("PERIOD_ADD PERIOD_DIFF", (name) => own(name, BIGINT, [asInteger, asInteger])),
   ...named("MICROSECOND TIME_TO_SEC", (name) => own(name, INT, [asTime])),
   TO_DAYS: own("TO_DAYS", INT, [asDateTime]),
@@ -156,18 +169,23 @@ function ofDate(type: MysqlType, write: (date: string) => string): CallForm {
 }
 
 /** Defines NOW or CURTIME. SQLite's clock has a resolution of one millisecond. */
-function current(kind: "datetime" | "time"): CallForm {
-  return form([0, 1], (_, [digits]) => {
+function current(kind: "datetime" | "time", name: string): CallForm {
+  return form([0, 1], (context, [digits]) => {
     const scale = digits === undefined ? 0 : Number(digits.constant ?? NaN);
     if (!Number.isInteger(scale) || scale < 0) {
       throw syntaxFailure("The precision must be a number from 0 to 6");
     }
     const type = temporal(kind, precision(scale));
-    if (scale === 0) {
-      return { sql: kind === "time" ? "CURRENT_TIME" : "CURRENT_TIMESTAMP", type };
-    }
-    return sqliteTemporal(type, "'now'");
+    const sql = kind === "time" ? "CURRENT_TIME" : "CURRENT_TIMESTAMP";
+    return onClock(context, name, scale === 0 ? { sql, type } : sqliteTemporal(type, "'now'"));
   });
+}
+
+/** Converts the current time to the client's zone, except for a function such as UTC_DATE. */
+function onClock(context: Context, name: string, utc: Value): Value {
+  if (name.startsWith("UTC_")) return utc;
+  if (utc.type.kind === "datetime") return toLocal(context, utc);
+  return { ...utc, sql: withLocalClock(context, undefined, utc.sql) };
 }
 
 /** Reads a part of a stored datetime. Unlike `strftime`, this works for zero dates. */
@@ -187,6 +205,13 @@ function quarter(context: Context, value: Value): Value {
   return { sql: `(${datePart(context, value, "MONTH").sql} + 2) / 3`, type: INT, level: Level.product };
 }
 
+function week(context: Context, value: Value, given?: Value): Value {
+  const mode = given === undefined
+    ? settingOf(context.facts, "default_week_format") ?? 0
+    : asInteger(context, given);
+  return added(INT, "week", asDateTime(context, value), mode);
+}
+
 function timePart(context: Context, value: Value, name: string): Value {
   if (value.type.kind === "time" && value.column?.isMarked !== false) {
     const digits = `abs(CAST(replace(${value.sql}, ':', '') AS INTEGER))`;
@@ -198,14 +223,11 @@ function timePart(context: Context, value: Value, name: string): Value {
 }
 
 function extracted(context: Context, value: Value, unit: string): Value {
+  if (unit === "WEEK") return { ...week(context, value), type: BIGINT };
   if (unit === "QUARTER") return quarter(context, value);
   if (/^(?:YEAR|MONTH|DAY)$/.test(unit)) return datePart(context, value, unit);
   if (hasDate(value.type) && Object.hasOwn(PARTS, unit)) return storedPart(value, unit);
-  const convertValue = /^(?:YEAR_MONTH|WEEK)$/.test(unit)
-    ? asDateTime
-    : unit.startsWith("DAY")
-    ? asString
-    : asTime;
+  const convertValue = unit === "YEAR_MONTH" ? asDateTime : unit.startsWith("DAY") ? asString : asTime;
   return added(BIGINT, "extract", `'${unit}'`, convertValue(context, value));
 }
 
@@ -224,6 +246,9 @@ const SPECIFIERS: Readonly<Record<string, string>> = {
 };
 
 function formatted(context: Context, given: Value, format: Value): Value {
+  if (format.constant === undefined || /%[abMW]/.test(String(format.constant))) {
+    requireDefault(context.facts, "lc_time_names", "A date format that may contain names");
+  }
   const value = asDateTime(context, given);
   const text = String(format.constant).replace("%T", "%H:%i:%s").replace("%S", "%s");
   const at = /^%.*\w$/.test(text) ? STORED_FORMAT.indexOf(text) : -1;
@@ -255,17 +280,20 @@ function strftime(context: Context, value: Value, { constant: format, type }: Va
 
 function parsed(context: Context, text: Value, format: Value): Value {
   const letters = format.constant;
-  if (typeof letters !== "string") return added(ASCII_TEXT, "str_to_date", text, format);
+  const { facts, isStrictWrite, isDefinition } = context;
+  const isChecked = isStrictWrite && !isDefinition && facts.hasVersion8 === true && appliesSettings(facts);
+  const name = isChecked ? "checked_str_to_date" : "str_to_date";
+  if (typeof letters !== "string") return added(ASCII_TEXT, name, text, format);
   const type = temporal(kindOfFormat(letters), letters.includes("%f") ? 6 : 0);
   return context.isDefinition && /^%Y-%m-%d(?: %H:%i(?::%s)?)?$/.test(letters)
     ? sqliteTemporal(type, text)
-    : called(context, type, "str_to_date", text, format);
+    : called(context, type, name, text, format);
 }
 
 function unixTime(context: Context, given: Value): Value {
   const isMalformed = typeof given.constant === "string" && dateTimeOf(given.constant) === undefined;
   const [type, scale] = [{ ...BIGINT, bits: 35 }, isMalformed ? TEMPORAL_SCALE_MAX : timeScale(given)];
-  const value = given.type.kind === "text" ? given : asDateTime(context, given);
+  const value = toUtc(context, given.type.kind === "text" ? given : asDateTime(context, given));
   if (isSqliteDate(value) && !isTemporal(value.type)) return builtIn(type, "unixepoch", value);
   if (!context.isPortable && (scale > 0 || !isTemporal(value.type))) {
     return added(scale === 0 ? type : digitsType(scale), "unix_timestamp", value, scale);

@@ -11,10 +11,21 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
+import { settingOf } from "../setting_effects.ts";
 import { asNumber, asSqliteNumber, cast, convert } from "./conversions.ts";
-import { added, builtIn, constant, type Context, infix, Level, operand, type Value } from "./value.ts";
+import {
+  added,
+  addedFor,
+  builtIn,
+  constant,
+  type Context,
+  infix,
+  Level,
+  operand,
+  type Value,
+} from "./value.ts";
 
-/** The number of digits that a division adds to the scale of the dividend, MySQL's `div_precision_increment`. */
+/** The number of digits that a division adds to the scale of the dividend, unless `div_precision_increment` is set. */
 const QUOTIENT_DIGITS = 4;
 /** MySQL computes decimals in groups of nine digits, and extends a quotient to a whole number of groups. */
 const WORD_DIGITS = 9;
@@ -32,7 +43,8 @@ const DECIMAL_FUNCTIONS: Readonly<Record<string, string>> = {
 
 /** Translates `+`, `-`, `*`, `/` or `%`. */
 export function calculate(context: Context, left: Value, sign: string, right: Value): Value {
-  const [a, b] = [asOperand(context, left, right), asOperand(context, right, left)];
+  const [a, given] = [asOperand(context, left, right), asOperand(context, right, left)];
+  const b = sign === "/" || sign === "%" ? asDivisor(context, a, given) : given;
   const has = (kind: MysqlType["kind"]): boolean => a.type.kind === kind || b.type.kind === kind;
   if (has("double") || has("unknown") || has("null")) {
     const [x, y] = [a, b].map((value) => asSqliteNumber(context, unrounded(value)));
@@ -49,7 +61,8 @@ export function calculate(context: Context, left: Value, sign: string, right: Va
     : sign === "%"
     ? a.type.bits
     : Math.max(a.type.bits, b.type.bits) + 1;
-  const isUnsigned = a.type.isUnsigned || (b.type.isUnsigned && sign !== "%");
+  const isUnsigned = (a.type.isUnsigned || (b.type.isUnsigned && sign !== "%")) &&
+    !(sign === "-" && context.hasMode("NO_UNSIGNED_SUBTRACTION"));
   const result = inSqlite({ kind: "integer", bits: Math.min(bits, SIGNED_BITS), isUnsigned }, a, sign, b);
   const mayBeNegative = sign !== "%" && (sign === "-" || !isNatural(a) || !isNatural(b));
   return bits >= SIGNED_BITS && sign !== "%" || (isUnsigned && mayBeNegative)
@@ -64,6 +77,16 @@ function asOperand(context: Context, value: Value, other: Value): Value {
   return isExact && !context.isPortable
     ? convert(context, value, digitsType(PARAMETER_SCALE))
     : asNumber(context, value);
+}
+
+/** Makes a zero divisor an error if the SQL mode requires it. */
+function asDivisor(context: Context, dividend: Value, divisor: Value): Value {
+  const mode = "ERROR_FOR_DIVISION_BY_ZERO";
+  const isChecked = context.isStrictWrite && !context.isDefinition &&
+    (context.hasMode(mode) || context.hasMode("TRADITIONAL"));
+  if (!isChecked || Number(divisor.constant ?? 0) !== 0) return divisor;
+  const exact = unrounded(divisor);
+  return addedFor(context, mode, exact.type, "divisor", dividend, exact);
 }
 
 function inSqlite(type: MysqlType, a: Value, sign: string, b: Value): Value {
@@ -92,10 +115,11 @@ export function unrounded(value: Value): Value {
 
 function exactly(context: Context, left: Value, sign: string, right: Value): Value {
   const [a, b] = [unrounded(left), unrounded(right)];
+  const increment = Number(settingOf(context.facts, "div_precision_increment") ?? QUOTIENT_DIGITS);
   const shown = digitsType(
-    sign === "/" ? scaleOf(left.type) + QUOTIENT_DIGITS : resultScale(left, sign, right),
+    sign === "/" ? scaleOf(left.type) + increment : resultScale(left, sign, right, increment),
   );
-  const scale = resultScale(a, sign, b);
+  const scale = resultScale(a, sign, b, increment);
   if (context.isPortable) {
     const [x, y] = [asSqliteNumber(context, a), asSqliteNumber(context, b)];
     const inexact = sign === "%" ? builtIn(DOUBLE, "mod", x, y) : inSqlite(DOUBLE, x, sign, y);
@@ -113,16 +137,17 @@ function exactly(context: Context, left: Value, sign: string, right: Value): Val
 }
 
 /** Returns the number of decimal places that MySQL computes. */
-function resultScale(left: Value, sign: string, right: Value): number {
+function resultScale(left: Value, sign: string, right: Value, increment: number): number {
   const [a, b] = [scaleOf(left.type), scaleOf(right.type)];
   if (sign !== "/") return sign === "*" ? a + b : Math.max(a, b);
   const filled = (digits: number): number => Math.ceil(digits / WORD_DIGITS) * WORD_DIGITS;
-  return Math.max(filled(a) + filled(b), filled(a + b + QUOTIENT_DIGITS));
+  return Math.max(filled(a) + filled(b), filled(a + b + increment));
 }
 
 /** Translates DIV. */
 export function divideWhole(context: Context, left: Value, right: Value): Value {
-  const [a, b] = [asNumber(context, left), asNumber(context, right)];
+  const a = asNumber(context, left);
+  const b = asDivisor(context, a, asNumber(context, right));
   const isUnsigned = [a, b].some(({ type }) => type.kind === "integer" && type.isUnsigned);
   const type = isUnsigned ? UNSIGNED : BIGINT;
   if (a.type.kind === "integer" && b.type.kind === "integer") {

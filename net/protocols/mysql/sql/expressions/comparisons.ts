@@ -398,6 +398,7 @@ export function sortsAsItIs(type: MysqlType): boolean {
 
 /** Returns a key that makes SQLite sort the value in MySQL's order. */
 export function sortKey(context: Context, value: Value): Value {
+  if (value.utc !== undefined) return value.utc;
   if (sortsAsItIs(value.type)) return groupKey(context, value);
   // Sort an indexed column as stored. That order is wrong only if values on the same day mix `T` and space
   // separators.

@@ -9,6 +9,7 @@ import type { Case, Expression } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
 import { eitherPipes } from "../pipes.ts";
+import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { oneOf } from "./alternatives.ts";
 import { calculate, combineBits, divideWhole, invertBits, negate, unrounded } from "./arithmetic.ts";
@@ -18,6 +19,7 @@ import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
+import { asRead, inCommonZone } from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
 
 type Tokens = readonly Token[];
@@ -89,7 +91,7 @@ function column(writer: SqlWriter, path: Tokens): Value {
     (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   return found?.column === undefined
     ? { sql, type: found?.type ?? UNKNOWN, typedAs: found?.typedAs }
-    : { sql, type: found.type, column: found.column, typedAs: found.typedAs };
+    : asRead(writer, { sql, type: found.type, column: found.column, typedAs: found.typedAs });
 }
 
 export function columnName({ text, word }: Token): string {
@@ -98,7 +100,8 @@ export function columnName({ text, word }: Token): string {
   return word === "INFORMATION_SCHEMA" ? `\`${text}\`` : asName(text);
 }
 
-export function operation(context: Context, name: string, values: readonly Value[]): Value {
+export function operation(context: Context, name: string, given: readonly Value[]): Value {
+  const values = /^(?:[<>]=?|=|<=?>|IN|BETWEEN)$/.test(name) ? inCommonZone(context, given) : given;
   const [a, b, c] = values as readonly [Value, Value, Value];
   switch (name) {
     case "AND":
@@ -146,6 +149,9 @@ export function operation(context: Context, name: string, values: readonly Value
       return infix(UNKNOWN, a, name, b, Level.concatenation);
   }
   if (name.startsWith("IS ")) {
+    if (name === "IS NULL" && a.column?.isId) {
+      requireDefault(context.facts, "sql_auto_is_null", "IS NULL on an AUTO_INCREMENT column");
+    }
     const tested = name.endsWith("NULL") ? a : asCondition(context, a);
     return { sql: `${operand(tested, Level.bitwise)} ${name}`, type: BOOLEAN, level: Level.comparison };
   }

@@ -26,6 +26,7 @@ import {
 import { quoted, toBinary } from "../literals.ts";
 import { canonicalDateTime, hasAnyForm } from "./date_forms.ts";
 import { sqlValueOf } from "./json_values.ts";
+import { withLocalClock } from "./session_zone.ts";
 import { added, builtIn, type Context, Level, operand, precomputed, type Value } from "./value.ts";
 
 /** Converts a value to another type. An expression of unknown type is left for SQLite to convert. */
@@ -44,7 +45,7 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
     // A time stands for that time on the current day.
     const today = context.isPortable
       ? { sql: `(CURRENT_DATE || ' ' || ${operand(value)})`, type: ASCII_TEXT }
-      : added(ASCII_TEXT, "timestamp", "CURRENT_DATE", value);
+      : added(ASCII_TEXT, "timestamp", withLocalClock(context, undefined, "CURRENT_DATE"), value);
     return convert(context, today, to);
   }
   // MySQL never reports that a TEXT or BLOB column does not hold a number.

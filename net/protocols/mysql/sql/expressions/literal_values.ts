@@ -9,11 +9,13 @@ import {
   digitsType,
   DOUBLE,
   isAscii,
+  type MysqlType,
   NULL,
   TEXT,
   UNKNOWN,
 } from "../../values/types.ts";
 import { toText } from "../literals.ts";
+import { settingOf } from "../setting_effects.ts";
 import { constant, type Context, type Value } from "./value.ts";
 
 const NUMBER = /^\d*(?:\.(\d*))?(e[+-]?\d+)?$/i;
@@ -42,12 +44,18 @@ export function numberLiteral(context: Context, text: string): Value {
 
 /** @param binary the unescaped literal as a binary string */
 export function stringLiteral(context: Context, binary: string): Value {
-  if (isAscii(binary)) return constant(context, binary, ASCII_TEXT);
+  if (isAscii(binary)) return constant(context, binary, inConnectionCollation(context, ASCII_TEXT));
   const text = toText(binary);
   // Some clients send binary data in a string literal.
   return text === undefined
     ? constant(context, Buffer.from(binary, "latin1"), BINARY)
-    : constant(context, text, TEXT);
+    : constant(context, text, inConnectionCollation(context, TEXT));
+}
+
+/** Applies `collation_connection` to the type of a value that the client supplies. */
+export function inConnectionCollation({ facts }: Context, type: MysqlType): MysqlType {
+  const isExact = type.kind === "text" && settingOf(facts, "collation_connection") !== undefined;
+  return isExact ? { ...type, collation: "sensitive" } : type;
 }
 
 export function hexLiteral(context: Context, digits: string): Value {

@@ -1,6 +1,6 @@
 /** Resolves column names, to find their types. SQLite resolves the names again, and reports any that are wrong. */
 import type { MysqlType } from "../../values/types.ts";
-import type { Column } from "../table_facts.ts";
+import type { Column, UniqueKey } from "../table_facts.ts";
 import type { Value } from "./value.ts";
 
 /** A column of a table, or of a subquery in FROM. */
@@ -29,6 +29,8 @@ export interface Source {
   readonly alias?: string | undefined;
   /** The columns by key, in order. It is undefined if they are not known, as for a table-valued function. */
   readonly columns: ReadonlyMap<string, SourceColumn> | undefined;
+  /** The unique keys, if the source is a table. */
+  readonly keys?: readonly UniqueKey[] | undefined;
   /** Whether only a qualified name can refer to the columns, as with NEW and OLD. */
   readonly isQualified?: boolean;
   /** The keys of the columns that USING or NATURAL merges into an earlier source. */

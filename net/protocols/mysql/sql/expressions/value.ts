@@ -6,6 +6,8 @@ import { PREFIX } from "../../functions/mysql_functions.ts";
 import { Coercibility, isAscii, type MysqlType } from "../../values/types.ts";
 import { blob, quoted, toBinary } from "../literals.ts";
 import type { ClientValue, ParameterSource } from "../parameter_sources.ts";
+import type { EffectiveMode } from "../setting_effects.ts";
+import type { ServerFacts } from "../sql_writer.ts";
 import type { Column } from "../table_facts.ts";
 
 /** SQLite's precedence levels, from loosest to tightest. */
@@ -49,6 +51,8 @@ export interface Value {
   readonly condition?: Value;
   /** SQLite's own form of an extraction from JSON, which schemas and their indexes use. */
   readonly extracted?: Value;
+  /** The same instant in UTC, if the value was converted to the client's time zone. */
+  readonly utc?: Value;
   /** Whether the expression is a hexadecimal literal, which is a number in arithmetic. */
   readonly isHex?: boolean;
   /** Whether the expression is `BINARY text`. SQLite holds a string, but string functions must count its bytes. */
@@ -59,6 +63,9 @@ export interface Value {
 
 /** The circumstances in which an expression is translated. */
 export interface Context {
+  readonly facts: Pick<ServerFacts, "variable" | "hasVersion8">;
+  /** Whether a mode is set and applies. See `setting_effects.ts`. */
+  hasMode(mode: EffectiveMode): boolean;
   /** Whether the SQL is stored in the schema, where it runs on behalf of every client. */
   readonly isDefinition: boolean;
   /**
@@ -108,6 +115,16 @@ export function builtIn(
 /** Returns a call to one of walraft's functions in `functions/`. A schema cannot contain such a call. */
 export function added(type: MysqlType, name: string, ...values: readonly (Value | string | number)[]): Value {
   return builtIn(type, PREFIX + name, ...values);
+}
+
+/** Like `added`, for a function of release 0.5 that implements a setting. */
+export function addedFor(
+  context: Context,
+  setting: string,
+  ...call: Parameters<typeof added>
+): Value {
+  if (context.facts.hasVersion8 === true) return added(...call);
+  throw unsupported(`${setting} while a node runs a release before 0.5`);
 }
 
 /** Returns the error for using one of walraft's functions in a schema. */

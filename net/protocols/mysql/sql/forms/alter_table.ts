@@ -22,6 +22,7 @@ import {
 } from "./columns.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { cast } from "../expressions/conversions.ts";
+import { asRead } from "../expressions/session_zone.ts";
 import { ColumnValues } from "./stored_values.ts";
 import { constraintText, keyColumnText, keyNote } from "./keys.ts";
 import { commentOf } from "./definitions.ts";
@@ -133,7 +134,7 @@ function conversionOf(
     : stored;
   [writer.isDefinition, writer.failsOnWarnings] = [false, true];
   const values = new ColumnValues(writer, column, "update");
-  const { sql } = values.stored(values.source(value));
+  const { sql } = values.stored(values.source(asRead(writer, value, old)));
   [writer.isDefinition, writer.failsOnWarnings] = [true, false];
   return sql === stored.sql ? [] : [{ kind: "convert values", column: column.name, value: text(sql) }];
 }

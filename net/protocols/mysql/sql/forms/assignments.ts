@@ -9,11 +9,12 @@ import { noteOf } from "../definition/notes.ts";
 import { isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
+import { asRead, localDefault, withLocalClock, zoneOf } from "../expressions/session_zone.ts";
 import { isGiven, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
 import { isName, nameToken } from "../grammar/tables.ts";
-import { asName, inBackticks, keyOf, toBinary } from "../literals.ts";
+import { asName, inBackticks, keyOf } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { inStoredForm, keysWithDates, type RowValues, sqlName } from "./key_lookups.ts";
@@ -121,7 +122,7 @@ export function changesOf(
       name: change.name,
       type: change.value.type,
       get sql(): string {
-        if (!change.isVolatile) return operand(change.value);
+        if (!change.isVolatile) return operand(asRead(writer, change.value, change.column));
         throw unsupported(`Using the new value of ${change.name} in a later assignment`);
       },
     });
@@ -167,7 +168,7 @@ function changeOf(
   const column = columnOf(facts, token);
   const keepsId = given[0]!.word === "LAST_INSERT_ID" && given.length === 2 && given[1]!.inner.length > 0;
   const tokens = isDefault(given)
-    ? [made("sqlite", `(${toBinary(column?.defaultSql ?? "NULL")})`)]
+    ? [made("sqlite", localDefault(writer, column))]
     : keepsId
     ? given[1]!.inner
     : given;
@@ -207,8 +208,8 @@ export function setText(
 ): { readonly list: string; readonly differs: string | undefined } {
   const isCompared = isCounted && !writer.isDefinition && !writer.isSqliteDialect &&
     !changes.some(({ isVolatile, keepsId }) => isVolatile || keepsId);
-  // The stored trigger is enough if unchanged rows are skipped and no other trigger reads the new time.
-  const timestamps = isCompared && !hasTrigger(target.facts, "UPDATE")
+  // The stored trigger is enough in UTC, if unchanged rows are skipped and no other trigger reads the new time.
+  const timestamps = isCompared && !hasTrigger(target.facts, "UPDATE") && zoneOf(writer) === undefined
     ? []
     : timestampsOf(writer, target, changes);
   const isRepeated = isCompared || timestamps.length > 0;
@@ -232,7 +233,10 @@ export function setText(
   const tests = pairs.map(([name, sql]) => `${target.name}.${name} COLLATE BINARY IS NOT +(${sql})`).join(
     " OR ",
   );
-  for (const [name, now] of timestamps) pairs.push([name, `iif(${tests}, ${now}, ${target.name}.${name})`]);
+  const isChanged = changes.some(({ isVolatile }) => isVolatile) ? "true" : tests;
+  for (const [name, now] of timestamps) {
+    pairs.push([name, `iif(${isChanged}, ${now}, ${target.name}.${name})`]);
+  }
   // If the row now duplicates another row's key, even its unassigned dates must use that row's format.
   for (const column of new Set(keys.flatMap(({ parts }) => parts.map((part) => part.column)))) {
     const isAssigned = changes.some((change) => change.column === column) ||
@@ -249,8 +253,8 @@ export function setText(
 }
 
 /**
- * Returns the unassigned columns with ON UPDATE CURRENT_TIMESTAMP, and the SQL for their time. The list is empty if
- * the assignments alone cannot show whether a row changes.
+ * Returns the unassigned columns with ON UPDATE CURRENT_TIMESTAMP, and the SQL for their time. If the assignments
+ * alone cannot show whether a row changes, it returns only those for which the stored trigger would use the wrong zone.
  */
 function timestampsOf(
   writer: SqlWriter,
@@ -260,12 +264,15 @@ function timestampsOf(
   const triggers = facts.schema.filter(({ type }) => type === "trigger");
   const isUnknown = changes.some(({ isVolatile }) => isVolatile) ||
     triggers.some(({ sql }) => noteOf(sql)?.assigns?.length && eventOf(sql) === "UPDATE");
-  if (isUnknown || writer.isDefinition || writer.isSqliteDialect) return [];
+  if (writer.isDefinition || writer.isSqliteDialect) return [];
   return triggers.flatMap((trigger) => timestampOf(trigger) ?? [])
     .filter(({ column }) =>
       !changes.some((change) => change.column?.name.toLowerCase() === column.toLowerCase())
     )
-    .map(({ column, now }) => [sqlName(column), now]);
+    .flatMap(({ column, now }) => {
+      const local = withLocalClock(writer, facts.source.get(keyOf(sqlName(column)))?.column, now);
+      return isUnknown && local === now ? [] : [[sqlName(column), local] as const];
+    });
 }
 
 /** Whether the table has a trigger for an event, other than one that implements ON UPDATE CURRENT_TIMESTAMP. */

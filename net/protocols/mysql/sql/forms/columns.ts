@@ -15,6 +15,7 @@ import type { Token } from "../grammar/statement.ts";
 import type { TableOption } from "../grammar/table_definition.ts";
 import { tableNameAt } from "../grammar/tables.ts";
 import { asName, inBackticks, keyOf, plainName, toText } from "../literals.ts";
+import { requireDefault, settingOf, unsupportedMode } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column } from "../table_facts.ts";
 import { checkText, commentOf, noted, storedIn } from "./definitions.ts";
@@ -224,6 +225,7 @@ function literalDefault(writer: SqlWriter, given: Value, { name, declared, type 
     isStrict: true,
     rejectsZeroDate: false,
     rejectsZeroInDate: false,
+    zone: settingOf(writer.facts, "time_zone") as string | undefined,
   });
   if (assign === undefined) return given;
   const value = given.isHex === true && isNumeric(type) ? asNumber(writer, given) : given;
@@ -314,6 +316,12 @@ function fullType({ name: given, size, further }: ColumnType): string | undefine
 /** Returns the SQLite type, plus any constraints needed to preserve the MySQL type's meaning. */
 function typeText(writer: SqlWriter, column: string, type: ColumnType, isMarked: boolean): readonly string[] {
   const { name, size, further, tokens } = type;
+  if (name === "REAL" && writer.hasMode("REAL_AS_FLOAT")) {
+    throw unsupportedMode("REAL_AS_FLOAT", "A REAL column");
+  }
+  if (name === "TIMESTAMP") {
+    requireDefault(writer.facts, "explicit_defaults_for_timestamp", "Defining a TIMESTAMP column");
+  }
   const full = isMarked ? fullType(type) : undefined;
   if (full !== undefined) return [full];
   switch (name) {

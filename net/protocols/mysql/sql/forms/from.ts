@@ -4,6 +4,7 @@ import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { compile } from "../expressions/compiler.ts";
 import type { Source } from "../expressions/scope.ts";
+import { requireNoClock } from "../expressions/session_zone.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -73,6 +74,7 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
   if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
   let text: string;
   let columns: Source["columns"];
+  let keys: Source["keys"];
   if (item.isLateral === true) [text, columns] = lateralTable(writer, item);
   else if (isQuery(table)) {
     // A subquery in FROM cannot refer to the other tables there.
@@ -92,6 +94,8 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
     text = writer.table(database, table).trim();
     const isDefined = database === undefined && writer.queries.has(keyOf(table.text));
     const facts = isDefined ? undefined : writer.tableFacts(item);
+    if (facts?.schema[0]?.type === "view") requireNoClock(writer, [facts.schema[0]]);
+    else keys = facts?.keys;
     columns = facts === undefined
       ? writer.queries.get(keyOf(table.text))
       : facts.columns.length > 0
@@ -104,7 +108,7 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
   const named = alias ?? (table.kind === "group" ? undefined : table);
   const name = named && inBackticks(named.kind === "string" ? named.text : plainName(named.text));
   const merged = mergedColumns(writer.scope.sources.slice(first), item, columns);
-  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged, first });
+  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged, first, keys });
   if (merged !== undefined) checkMergedColumns(writer, item, merged);
   return alias === undefined || item.isLateral === true
     ? text

@@ -2,6 +2,7 @@
 import { MysqlFailure } from "../../failure.ts";
 import { warn } from "../../values/assignment.ts";
 import { type MysqlType, UNKNOWN } from "../../values/types.ts";
+import { localDefault, withLocalClock } from "../expressions/session_zone.ts";
 import type { Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
 import type { ClientValue } from "../parameter_sources.ts";
@@ -177,9 +178,16 @@ function withImplied(
     if (!writer.isStrictWrite) warn(writer.warnings, 1364, `Field '${name}' doesn't have a default value`);
     return !writer.isStrictWrite;
   });
+  // SQLite would compute these defaults in UTC.
+  const local = columns.filter((column) =>
+    withLocalClock(writer, column, column.defaultSql ?? "") !== (column.defaultSql ?? "") &&
+    !slots.some((slot) => slot.column === column)
+  );
   return [
-    [...slots, ...omitted.map((column) => ({ name: sqlName(column.name), column }))],
-    omitted.map((column) => new ColumnValues(writer, column, "rows").implicitDefault().sql),
+    [...slots, ...[...omitted, ...local].map((column) => ({ name: sqlName(column.name), column }))],
+    omitted.map((column) => new ColumnValues(writer, column, "rows").implicitDefault().sql).concat(
+      local.map((column) => localDefault(writer, column)),
+    ),
   ];
 }
 

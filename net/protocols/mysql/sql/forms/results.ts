@@ -2,6 +2,7 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import { columnName, compile } from "../expressions/compiler.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
+import { asRead, holdsUtc } from "../expressions/session_zone.ts";
 import type { Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
@@ -9,6 +10,7 @@ import { unexpected } from "../grammar/expressions.ts";
 import type { Token } from "../grammar/statement.ts";
 import { isName } from "../grammar/tables.ts";
 import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
+import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { sqliteResults } from "../sqlite_dialect/text.ts";
 import { isLateralSource } from "./lateral.ts";
@@ -51,7 +53,7 @@ export function resultsOf(writer: SqlWriter, tokens: Tokens, use: QueryUse): Res
   }
   const entries = listOf(tokens).map((part) => {
     if (!isStar(part)) return single(writer, part, use);
-    const entry = star(writer, part);
+    const entry = asReadEntry(writer, star(writer, part));
     for (const { value } of entry.results ?? []) writer.counted(value);
     return entry;
   });
@@ -97,6 +99,13 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
   const isLateral = writer.scope.hasLateral && (table === undefined || sources.some(isLateralSource));
   if (sources.length === 0 || sources.some(({ columns }) => columns === undefined)) {
     if (isLateral) throw unsupported("SELECT * from a LATERAL subquery and a table with unknown columns");
+    if (sources.some(({ columns }) => columns?.values().some(({ column }) => holdsUtc(column)))) {
+      requireDefault(
+        writer.facts,
+        "time_zone",
+        "SELECT * from a TIMESTAMP column and a table with unknown columns",
+      );
+    }
     return { text, results: undefined, isStar: true };
   }
   if (isLateral) {
@@ -116,6 +125,13 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
     results,
     isStar: true,
   };
+}
+
+/** Lists the columns of `*` if the client's settings convert any of them. */
+function asReadEntry(writer: SqlWriter, entry: Entry): Entry {
+  const results = entry.results?.map((result) => ({ ...result, value: asRead(writer, result.value) })) ?? [];
+  if (results.every(({ value }) => value.utc === undefined)) return entry;
+  return { ...entry, results, text: results.map(({ name, value }) => aliased(value.sql, name)).join(", ") };
 }
 
 function resultsOfSource({ alias, columns }: Source): readonly Result[] {

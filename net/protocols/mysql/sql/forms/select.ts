@@ -14,6 +14,7 @@ import type { Token } from "../grammar/statement.ts";
 import { inBackticks, keyOf } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { fromText } from "./from.ts";
+import { requireFullGrouping } from "./full_grouping.ts";
 import type { Query, QueryUse } from "./query.ts";
 import { type Result, resultsOf } from "./results.ts";
 
@@ -57,6 +58,9 @@ export function selectOf(
     let kept = having && havingOf(writer, having.body, groups?.names ?? []);
     const windows = window === undefined ? "" : windowsText(writer, window.body);
     const ordering = orderingText(writer, order, results.positioned, results.named);
+    if (writer.hasMode("ONLY_FULL_GROUP_BY") && !writer.isDefinition) {
+      requireFullGrouping(writer, select!.body.slice(start), isDistinct, { from, where, group, order });
+    }
     const limit = limitText(writer, clauses);
     if (kept !== undefined && group === undefined && !scope.hasAggregate) {
       // MySQL applies HAVING to the rows of a query without aggregates, but SQLite rejects it there.
@@ -187,6 +191,7 @@ export function orderingText(
     ) => [each.name.toLowerCase(), each]),
   );
   const keyText = (expression: Expression, result: Result | undefined): string => {
+    if (result?.value.utc?.column !== undefined) return result.value.utc.sql;
     if (result !== undefined && sortsAsItIs(result.value.type) && result.value.type.kind !== "binary") {
       // Refer to the result instead of repeating its expression, which may be a call such as RAND().
       const own = result.isAliased === true ? inBackticks(result.name) : operand(result.value);

@@ -1,5 +1,6 @@
 /** Translates SET for system variables and user variables. */
 import { syntaxFailure } from "../../failure.ts";
+import { warn } from "../../values/assignment.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { made, type Token } from "../grammar/statement.ts";
@@ -18,6 +19,13 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
   for (const part of isTransaction ? [tokens.slice(1)] : listOf(tokens.slice(1))) {
     const [first, sign] = part;
     if (first === undefined) throw syntaxFailure("SET needs a setting");
+    if (/^(?:@@)?(?:GLOBAL|PERSIST)\b/i.test(first.text)) {
+      warn(
+        writer.warnings,
+        1235,
+        "SET GLOBAL affects only this connection; set the variable in each connection",
+      );
+    }
     if (first.kind !== "variable") {
       const at = part.findIndex(({ word }) => word === "=" || word === ":=");
       const name = writer.verbatim(settable(writer, at < 0 ? part : part.slice(0, at))).trim();

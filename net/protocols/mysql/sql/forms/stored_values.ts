@@ -13,10 +13,11 @@ import {
   warn,
   type Warning,
 } from "../../values/assignment.ts";
-import { isNumeric, type MysqlType } from "../../values/types.ts";
+import { isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
 import { fits, isKept } from "../exact_numbers.ts";
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asNumber, forSqlite, typeArgument } from "../expressions/conversions.ts";
+import { holdsUtc, zoneOf } from "../expressions/session_zone.ts";
 import { added, builtIn, constant, isGiven, operand, type Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
 import { quoted, toBinary } from "../literals.ts";
@@ -65,10 +66,13 @@ export class ColumnValues {
       isMarked,
       ...isChecked && { isChecked },
       isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
-      isStrict,
+      // Reject a date such as February 30, which MySQL would store in this mode, instead of storing a zero date.
+      isStrict: isStrict || (/^date/.test(column.declared) && writer.hasMode("ALLOW_INVALID_DATES")),
       ...!isStrict && { truncatesBytes: writer.isAtLeast("0.5") },
       rejectsZeroDate: /NO_ZERO_DATE|TRADITIONAL/i.test(mode),
       rejectsZeroInDate: /NO_ZERO_IN_DATE|TRADITIONAL/i.test(mode),
+      ...isTemporal(type) &&
+        { truncatesFraction: writer.hasMode("TIME_TRUNCATE_FRACTIONAL"), zone: zoneOf(writer) },
     };
     const isConverted = !isSqliteDialect && (isMarked || !(isId || writer.isDefinition));
     this.#conversion = {
@@ -146,14 +150,16 @@ export class ColumnValues {
     return constant(this.#writer, value instanceof Uint8Array && !isMarked ? "" : value, type);
   }
 
-  #computed(value: Value, row: number): StoredValue {
+  #computed(given: Value, row: number): StoredValue {
     const writer = this.#writer;
     const column = this.#column;
+    const utc = holdsUtc(column) ? given.utc : undefined;
+    const [value, zone] = utc === undefined ? [given, this.#destination.zone] : [utc, undefined];
     if (writer.isSqliteDialect) return value;
     if (!column.isMarked || writer.isPortable) return storedIn(writer, value, column);
     if (this.#conversion.assign === undefined) return forSqlite(writer, value);
-    if (alwaysFits(value, column)) return { ...value, type: column.type };
-    const destination = quoted(toBinary(JSON.stringify(this.#destination)));
+    if (zone === undefined && alwaysFits(value, column)) return { ...value, type: column.type };
+    const destination = quoted(toBinary(JSON.stringify({ ...this.#destination, zone })));
     const call = added(column.type, "assign", destination, value, typeArgument(value.type), row);
     const { type, declared } = column;
     if (value.type.kind !== "integer" || type.kind !== "integer" || NOT_PLAIN.test(declared)) return call;

@@ -69,16 +69,21 @@ interface Infix {
   readonly isNegated: boolean;
 }
 
+/** The parts of the client's SQL mode that affect parsing. */
+interface Syntax {
+  readonly pipes: Pipes;
+  hasMode(mode: "HIGH_NOT_PRECEDENCE"): boolean;
+}
+
 /** A precedence-climbing parser. One instance serves a whole statement. */
 export class ExpressionParser implements Parser {
-  readonly #pipes: () => Pipes;
+  readonly #syntax: Syntax;
   #tokens: Tokens = [];
   #at = 0;
   #depth = 0;
 
-  /** @param pipes returns the operator that `||` stands for */
-  constructor(pipes: () => Pipes) {
-    this.#pipes = pipes;
+  constructor(syntax: Syntax) {
+    this.#syntax = syntax;
   }
 
   leading(tokens: Tokens): readonly [expression: Expression, rest: Tokens] {
@@ -135,7 +140,7 @@ export class ExpressionParser implements Parser {
     const isNegated = first === "NOT";
     const isDoubled = first === second && "<>=".includes(first) && this.#tokens[this.#at + 1]!.gap === "";
     const written = isNegated ? second : isDoubled ? first + second : first;
-    const name = written === "||" ? this.#pipes() : SYNONYMS.get(written) ?? written;
+    const name = written === "||" ? this.#syntax.pipes : SYNONYMS.get(written) ?? written;
     const level = written === "||" && name === "EITHER" ? Level.not : LEVELS.get(name);
     if (level === undefined || (isNegated && level !== Level.predicate)) return undefined;
     if (name === "MEMBER" && second !== "OF") return undefined;
@@ -228,7 +233,10 @@ export class ExpressionParser implements Parser {
     const token = this.#next();
     switch (token.word) {
       case "NOT":
-        return operator("NOT", this.#expression(Level.not));
+        return operator(
+          "NOT",
+          this.#expression(this.#syntax.hasMode("HIGH_NOT_PRECEDENCE") ? Level.concatenation : Level.not),
+        );
       case "!":
         return operator("NOT", this.#expression(Level.concatenation));
       case "+":

@@ -1,0 +1,131 @@
+/**
+ * The variables and SQL modes that can change a result, but that releases before 0.5 ignored. Each one either takes
+ * effect, or makes the statements that it would affect fail. A cluster that keeps an older release still ignores them.
+ */
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { isAtLeast, type KeptRelease } from "../../../common/compatibility_table.ts";
+import { MysqlFailure, unsupported } from "../failure.ts";
+import { isAscii } from "../values/types.ts";
+import type { Token } from "./grammar/statement.ts";
+import type { ParameterSource } from "./parameter_sources.ts";
+import type { RowWrite } from "./row_write.ts";
+import type { ServerFacts, SqlWriter } from "./sql_writer.ts";
+import { DEFAULTS } from "./system_variables.ts";
+
+const UNICODE = /^(?:utf8(?:mb[34])?|binary|null)$/i;
+const CASE_INSENSITIVE = /_ci$|^null$/i;
+
+/** Each variable, with a pattern for any other values that behave like its default. */
+const VARIABLES = {
+  auto_increment_increment: undefined,
+  character_set_connection: UNICODE,
+  character_set_results: UNICODE,
+  collation_connection: CASE_INSENSITIVE,
+  collation_server: CASE_INSENSITIVE,
+  completion_type: undefined,
+  default_week_format: undefined,
+  div_precision_increment: undefined,
+  explicit_defaults_for_timestamp: undefined,
+  group_concat_max_len: undefined,
+  lc_time_names: /^en_/i,
+  max_execution_time: /^0$/,
+  sql_auto_is_null: undefined,
+  sql_generate_invisible_primary_key: undefined,
+  sql_require_primary_key: undefined,
+  time_zone: /^(?:SYSTEM|(?:Etc\/)?(?:UTC|GMT)|[+-]0?0:00)$/i,
+} as const;
+
+const MODES = [
+  "ALLOW_INVALID_DATES",
+  "ERROR_FOR_DIVISION_BY_ZERO",
+  "HIGH_NOT_PRECEDENCE",
+  "NO_UNSIGNED_SUBTRACTION",
+  "ONLY_FULL_GROUP_BY",
+  "PAD_CHAR_TO_FULL_LENGTH",
+  "REAL_AS_FLOAT",
+  "TIME_TRUNCATE_FRACTIONAL",
+  "TRADITIONAL",
+] as const;
+
+export type EffectiveVariable = keyof typeof VARIABLES;
+export type EffectiveMode = typeof MODES[number];
+type Facts = Pick<ServerFacts, "variable">;
+
+export function appliesSettings(facts: Facts): boolean {
+  return isAtLeast((facts.variable("walraft_release") ?? "0.5") as KeptRelease, "0.5") &&
+    facts.variable("walraft_dialect") !== "sqlite";
+}
+
+/** Whether a value asks for behavior that releases before 0.5 lacked. */
+export function hasEffect(name: string, value: string | number | undefined): boolean {
+  if (name === "sql_mode") return MODES.some((mode) => String(value).includes(mode));
+  return value !== undefined && value !== DEFAULTS[name] && Object.hasOwn(VARIABLES, name) &&
+    VARIABLES[name as EffectiveVariable]?.test(String(value)) !== true;
+}
+
+/** Returns a variable's value, or undefined if the default behavior applies. */
+export function settingOf(facts: Facts, name: EffectiveVariable): string | number | undefined {
+  const value = facts.variable(name);
+  return hasEffect(name, value) && appliesSettings(facts) ? value : undefined;
+}
+
+/** @throws MysqlFailure if the variable has a value that is not implemented for `feature` */
+export function requireDefault(facts: Facts, name: EffectiveVariable, feature: string): void {
+  const value = settingOf(facts, name);
+  if (value !== undefined) {
+    throw unsupported(`${feature} with ${name} = ${value} (run SET ${name} = DEFAULT)`);
+  }
+}
+
+export function unsupportedMode(mode: EffectiveMode, feature: string): Error {
+  return unsupported(`${feature} with ${mode} (remove it from sql_mode)`);
+}
+
+/** Checks the settings that concern a translated statement as a whole. */
+export function requireSupportedSettings(
+  { facts, statement: { tokens, textOf }, namesTables }: SqlWriter,
+): void {
+  const [first, second] = tokens;
+  if (first === undefined) return;
+  const hasUnicode = (): boolean => !isAscii(textOf(first.start, tokens.at(-1)!.end));
+  if (settingOf(facts, "character_set_connection") !== undefined && hasUnicode()) {
+    requireDefault(facts, "character_set_connection", "Non-ASCII text");
+  }
+  if (settingOf(facts, "character_set_results") !== undefined && /^(?:SELECT|WITH|)$/.test(first.word)) {
+    if (namesTables || hasUnicode()) requireDefault(facts, "character_set_results", "A query");
+  }
+  if (first.word !== "CREATE") return;
+  if (
+    /^(?:DATABASE|SCHEMA)$/.test(second?.word ?? "") && !hasWord(tokens, /^(?:COLLATE|CHARSET|CHARACTER)$/)
+  ) {
+    requireDefault(facts, "collation_server", "CREATE DATABASE without COLLATE");
+  }
+  if (second?.word === "TABLE" && !hasWord(tokens, /^(?:PRIMARY|LIKE)$/)) {
+    requireDefault(facts, "sql_generate_invisible_primary_key", "A table without a primary key");
+    if (settingOf(facts, "sql_require_primary_key") === undefined) return;
+    throw new MysqlFailure(
+      3750,
+      "HY000",
+      "The table has no primary key, but sql_require_primary_key is set; add one",
+    );
+  }
+}
+
+function hasWord(tokens: readonly Token[], words: RegExp): boolean {
+  return tokens.some(({ word, inner }) => words.test(word) || hasWord(inner, words));
+}
+
+/** Rejects an INSERT that would generate ids with a step other than 1. */
+export function requireConsecutiveIds(
+  facts: Facts,
+  write: RowWrite | undefined,
+  bind: (sources: readonly ParameterSource[]) => readonly SqlParameter[],
+): void {
+  if (write?.verb !== "INSERT" || settingOf(facts, "auto_increment_increment") === undefined) return;
+  const ids = write.generatesIds ?? [];
+  const mayGenerate = ids.length === 0 ||
+    ids.some((id) => typeof id === "boolean" ? id : bind([id])[0] === null);
+  if (mayGenerate && write.table.columns.some(({ isId }) => isId)) {
+    requireDefault(facts, "auto_increment_increment", "Generating an AUTO_INCREMENT value");
+  }
+}

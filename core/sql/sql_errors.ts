@@ -6,7 +6,7 @@ import { isLoweredByBudget } from "./session_limits.ts";
 /** https://sqlite.org/rescode.html#corrupt_index */
 export const CORRUPT_INDEX = 779;
 const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
-/** A vector index raises its errors as invalid JSON paths; see `vectors/vector_index.ts`. */
+/** A vector index created by 0.4.0 raises its errors as invalid JSON paths. */
 const VECTOR_INDEX_ERROR = /^bad JSON path: '(vector index.*)'$/;
 
 /** Session state that explains why SQLite failed. */

@@ -1,6 +1,6 @@
 import type { AddedFunction, DistanceFunction } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
-import { CHECK_SEARCH, checkSearch } from "./vector_search.ts";
+import { CHECK_SEARCH, checkSearch, READ_ROW, readRow } from "./vector_search.ts";
 import { formatVector, toVector } from "./vector_values.ts";
 
 function unary(run: (value: SqlValue) => SqlValue): AddedFunction {
@@ -15,4 +15,5 @@ export const VECTOR_FUNCTIONS = new Map<string, AddedFunction | DistanceFunction
   ["vector_distance_cos", { metric: "cosine" }],
   ["vector_distance_l2", { metric: "l2" }],
   [CHECK_SEARCH, { isDeterministic: true, argumentCount: 4, run: checkSearch }],
+  [READ_ROW, { isDeterministic: true, argumentCount: 3, run: readRow }],
 ]);

@@ -3,15 +3,16 @@
  * empty and needs no custom function. SQLite itself then lists it, drops it with its table, follows renames
  * and rolls it back.
  *
- * A comment in the condition holds the metric and the dimensions. The condition also rejects vectors of
- * another length, as libSQL does, because a single such row would make every search fail. An index cannot use
- * RAISE, so the error is raised by passing its message to `json_extract` as an invalid path.
+ * A comment in the condition holds the metric and the dimensions. The condition also rejects invalid vectors, as
+ * libSQL does, because a single one would make every search fail. Indexes created by 0.4.0 check only the length.
+ * The version in the comment covers what a search reads: the comment and the user's condition.
  */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SchemaReader, SchemaRow } from "../schema_reader.ts";
 import { quoted } from "../writer/stored_table.ts";
-import { DIMENSIONS_MAX, ELEMENT_BYTES, VectorError, type VectorMetric } from "./vector_values.ts";
+import { vectorCheck } from "./vector_check.ts";
+import { DIMENSIONS_MAX, VectorError, type VectorMetric } from "./vector_values.ts";
 
 export interface VectorIndex {
   readonly name: string;
@@ -60,12 +61,9 @@ export function translateCreateIndex(session: SchemaReader, sql: string): string
   const last = (semicolon < 0 ? all.length : semicolon) - 1;
   const condition = last > close ? sql.slice(all[close + 2]!.start, all[last]!.end) : "1";
   const column = quoted(nameOf(columnToken));
-  const length = `CASE typeof(${column}) WHEN 'blob' THEN length(${column}) / ${ELEMENT_BYTES}.0 ` +
-    `ELSE length(${column}) - length(replace(${column}, ',', '')) + 1 END`;
-  const message = `printf('vector index(insert): dimensions are different: %g != ${dimensions}', ${length})`;
   return `${sql.slice(0, all[open]!.end)}${column}) ` +
     `WHERE /* vector index v1: ${metricOf(options)}, ${dimensions} dimensions */ ` +
-    `CASE WHEN (${condition}) AND ${length} <> ${dimensions} THEN json_extract('0', ${message}) END` +
+    vectorCheck(column, dimensions, condition) +
     sql.slice(all[last]!.end);
 }
 

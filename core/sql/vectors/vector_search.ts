@@ -8,6 +8,8 @@ import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
 
 /** The SQL name of `checkSearch`. */
 export const CHECK_SEARCH = "walraft_vector_search";
+/** The SQL name of `readRow`. */
+export const READ_ROW = "walraft_vector_row";
 /** Translating a call takes time in proportion to the statement's length, and cannot be interrupted. */
 const CALLS_MAX = 100;
 const DISTANCE = { cosine: "vector_distance_cos", l2: "vector_distance_l2" } as const;
@@ -107,12 +109,42 @@ function searchOf(indexes: readonly VectorIndex[], columns: readonly string[]): 
   const scans = indexes.map(({ table, column, key, metric, condition }, position) =>
     `SELECT * FROM (${select(`${quoted(table)}.${key}`)} FROM main.${quoted(table)} ` +
     `WHERE typeof(${quoted(column)}) <> 'null' AND ${condition} ` +
-    `ORDER BY ${DISTANCE[metric]}(${quoted(column)}, (SELECT vector FROM walraft_search)) NULLS LAST, 1 ` +
+    `ORDER BY ${DISTANCE[metric]}(${
+      vectorOf(indexes[position]!)
+    }, (SELECT vector FROM walraft_search)) NULLS LAST, 1 ` +
     `LIMIT (SELECT iif(chosen = ${position}, k, 0) FROM walraft_search))`
   );
   return "walraft_search (chosen, vector, k) AS MATERIALIZED (" +
     `SELECT ${CHECK_SEARCH}(name, vector, k, '${known.replaceAll("'", "''")}'), vector32(vector), k ` +
     `FROM walraft_arguments) ${scans.join(" UNION ALL ") || `${select("chosen")} FROM walraft_search`}`;
+}
+
+/** Returns the SQL for a row's vector. A blob of the right size needs no check. */
+function vectorOf({ table, column, key, dimensions }: VectorIndex): string {
+  const value = quoted(column);
+  const row = `'${`${table}.${column} where ${key} = `.replaceAll("'", "''")}' || quote(${
+    quoted(table)
+  }.${key})`;
+  return `CASE WHEN typeof(${value}) = 'blob' AND length(${value}) = ${dimensions * ELEMENT_BYTES} ` +
+    `THEN ${value} ELSE ${READ_ROW}(${value}, ${dimensions}, ${row}) END`;
+}
+
+/**
+ * Converts a stored value to a vector.
+ * @throws VectorError that identifies the row
+ */
+export function readRow([value = null, dimensions, row]: readonly SqlValue[]): Uint8Array {
+  try {
+    const vector = toVector(value);
+    const length = vector.length / ELEMENT_BYTES;
+    if (length !== Number(dimensions)) throw invalid(`dimensions are different: ${length} != ${dimensions}`);
+    return vector;
+  } catch (error) {
+    if (!(error instanceof VectorError)) throw error;
+    throw new VectorError(
+      `${error.message}, in ${row}; correct that row, and recreate the index so that it rejects such values`,
+    );
+  }
 }
 
 /**

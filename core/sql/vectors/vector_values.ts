@@ -10,7 +10,7 @@ export const ELEMENT_BYTES = 4;
 /** libSQL's limit. It also bounds the time of one function call, which SQLite cannot interrupt. */
 export const DIMENSIONS_MAX = 65_536;
 export const VECTOR_BYTES_MAX = DIMENSIONS_MAX * ELEMENT_BYTES;
-const NUMBER_LENGTH_MAX = 1_024;
+export const NUMBER_LENGTH_MAX = 1_024;
 const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const SIGNIFICANT_DIGITS = 6;
 

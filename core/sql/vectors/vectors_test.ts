@@ -7,6 +7,7 @@ import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 import { InstancePool } from "../instance_pool.ts";
 import type { SqlParameters } from "../values.ts";
+import { toVector } from "./vector_values.ts";
 
 const blob = (elements: readonly number[]): Uint8Array => new Uint8Array(Float32Array.from(elements).buffer);
 
@@ -227,21 +228,82 @@ Deno.test("stock SQLite can write a table that has a vector index", async () => 
     stock.exec(
       "PRAGMA trusted_schema = OFF; INSERT INTO doc (e) SELECT e FROM doc; DELETE FROM doc WHERE id = 1; VACUUM",
     );
+    throws(() => stock.exec("UPDATE doc SET e = '[1,null]'"), /integer overflow/);
     strictEqual(stock.prepare("PRAGMA integrity_check").get()?.integrity_check, "ok");
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
 });
 
-Deno.test("version 1 of a stored vector index is unchanged", async () => {
+Deno.test("an index created by 0.4.0 still works, and a search names its invalid row", async () => {
   const database = await openDocs();
   const length =
     `CASE typeof("e") WHEN 'blob' THEN length("e") / 4.0 ELSE length("e") - length(replace("e", ',', '')) + 1 END`;
-  deepStrictEqual(await database.rows("SELECT sql FROM sqlite_schema WHERE name = 'near'"), [[
+  database.batch([
+    "DROP INDEX near",
     `CREATE INDEX near ON doc ("e") WHERE /* vector index v1: cosine, 2 dimensions */ CASE WHEN (1) AND ${length} <> 2 ` +
     `THEN json_extract('0', printf('vector index(insert): dimensions are different: %g != 2', ${length})) END`,
+  ]);
+  deepStrictEqual(await nearest(database, "near"), [1, 2, 3]);
+  throws(
+    () => database.execute("UPDATE doc SET e = '[1]'"),
+    /: vector index\(insert\): dimensions are different/,
+  );
+  database.execute("INSERT INTO doc VALUES (77, 'a', '[1,null]')");
+  await rejects(
+    nearest(database, "near"),
+    /invalid float at position 1: 'null', in doc.e where _rowid_ = 77;/,
+  );
+  throws(
+    () => database.execute("CREATE INDEX newer ON doc (libsql_vector_idx(e))"),
+    /invalid vector '\[1,null\]'/,
+  );
+});
+
+Deno.test("a new vector index matches v1/vector_index.sql", async () => {
+  const golden = await Deno.readTextFile(
+    new URL("../../../tests/formats/v1/vector_index.sql", import.meta.url),
+  );
+  const database = await openDocs();
+  deepStrictEqual(await database.rows("SELECT sql FROM sqlite_schema WHERE name = 'near'"), [[
+    golden.trim(),
   ]]);
 });
+
+for (const engine of ENGINE_NAMES) {
+  Deno.test(`${engine}: a vector index accepts exactly the text that a search can read`, async () => {
+    const database = await openDocs(engine);
+    const random = new SeededRandom(3);
+    const alphabet = "01234567891111....eeE+-- \n\v[],xé";
+    const number = (length: number) =>
+      Array.from(random.bytes(length), (byte) => alphabet[byte % alphabet.length]).join("");
+    const texts = [
+      ...[
+        "[1,null]",
+        "1,2",
+        "{1,2}",
+        "[1,2",
+        "[1,2]]",
+        " [ 1 2,\t.5 ]\r\n",
+        "[,]",
+        "[1,1e1e1]",
+        "[1,1e-1.1]",
+        "[1\0,2]",
+      ],
+      ...[1_024, 1_025].map((length) => `[1,${"0".repeat(length)}]`),
+      ...Array.from({ length: 600 }, (_, at) => at % 2 ? `[1,${number(at % 7)}]` : `[${number(at % 7)},1]`),
+    ];
+    const succeeds = (run: () => unknown) => Promise.try(run).then(() => true, () => false);
+    for (const text of texts) {
+      strictEqual(
+        await succeeds(() => database.execute("UPDATE doc SET e = ? WHERE id = 4", [text])),
+        await succeeds(() => strictEqual(toVector(text).length, 8)),
+        JSON.stringify(text),
+      );
+    }
+    throws(() => database.execute("INSERT OR IGNORE INTO doc (e) VALUES ('1,2')"), /invalid vector '1,2'/);
+  });
+}
 
 Deno.test("vector search works while sessions move between pooled instances", async () => {
   const pool = new InstancePool(2);

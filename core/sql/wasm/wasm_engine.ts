@@ -1,5 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { EngineConnection, EngineHost, SqlEngine } from "../engine.ts";
+import { REPORT_NAME, REPORT_REJECTION } from "../vectors/vector_check.ts";
+import { addedFunction } from "./added_function.ts";
 import { linearInstr } from "./linear_instr.ts";
 import type { SqliteInstance } from "./sqlite_module.ts";
 import { VfsBridge } from "./vfs_bridge.ts";
@@ -51,7 +53,11 @@ export class WasmEngine implements SqlEngine {
     }
     this.#instance.configure(db);
     const connection = new WasmConnection(this.#instance, this.#bridge, db);
-    for (const replacement of [linearInstr(this.#instance), connection.changesFunction()]) {
+    const report = {
+      ...addedFunction(this.#instance, REPORT_NAME, REPORT_REJECTION, () => false),
+      isDirectOnly: false,
+    };
+    for (const replacement of [report, linearInstr(this.#instance), connection.changesFunction()]) {
       const replaced = this.#instance.replaceFunction(db, replacement);
       assert(replaced === 0, () => `Cannot replace ${replacement.name}(): SQLite returned ${replaced}`);
     }

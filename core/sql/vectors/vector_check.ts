@@ -1,0 +1,58 @@
+/** Builds the SQL with which a vector index rejects the values that a search could not read. */
+import type { AddedFunction } from "../engine.ts";
+import { ELEMENT_BYTES, NUMBER_LENGTH_MAX, VectorError } from "./vector_values.ts";
+
+const PREFIX = "vector index(insert): ";
+
+/** The built-in function that `REPORT_REJECTION` replaces. SQLite's version logs a message and returns NULL. */
+export const REPORT_NAME = "sqlite_log";
+
+/** Turns a vector index's message into the statement's error. */
+export const REPORT_REJECTION: AddedFunction = {
+  isDeterministic: true,
+  argumentCount: 2,
+  run([, message]) {
+    if (typeof message === "string" && message.startsWith(PREFIX)) throw new VectorError(message);
+    return null;
+  },
+};
+
+/**
+ * Returns an expression that fails for an invalid vector in a row that meets `condition`, and is NULL otherwise.
+ *
+ * An index cannot use RAISE, and SQLite 3.40 rejects JSON functions in an untrusted schema. The expression
+ * therefore logs its message and then causes an integer overflow, which is the error that stock SQLite reports.
+ */
+export function vectorCheck(column: string, dimensions: number, condition: string): string {
+  const length = `CASE typeof(${column}) WHEN 'blob' THEN length(${column}) / ${ELEMENT_BYTES}.0 ` +
+    `ELSE length(${column}) - length(replace(${column}, ',', '')) + 1 END`;
+  const fail = (format: string, value: string): string =>
+    `abs(coalesce(${REPORT_NAME}(1, printf('${PREFIX}${format}', ${value})), 1 << 63))`;
+  const wrongLength = fail(`dimensions are different: %g != ${dimensions}`, length);
+  const wrongText = fail("invalid vector %!.60Q, expected numbers in brackets such as [1,2.5]", column);
+  return `CASE WHEN (${condition}) THEN CASE WHEN ${length} <> ${dimensions} THEN ${wrongLength} ` +
+    `WHEN typeof(${column}) <> 'blob' AND (${isMalformed(column)}) THEN ${wrongText} END END`;
+}
+
+/** Returns a condition that is true for the text that `toVector` rejects. */
+function isMalformed(column: string): string {
+  const without = (text: string, parts: readonly string[]): string =>
+    parts.reduce((rest, part) => `replace(${rest}, ${part}, '')`, text);
+  const text = without(column, [9, 10, 11, 12, 13, 32].map((code) => `char(${code})`));
+  const punctuation = without(`lower(${text})`, [..."0123456789", "'+'", "'-'"]);
+  return [
+    `${text} NOT GLOB '[[]*]'`,
+    // A character that no number has.
+    `${text} GLOB '?*[^0-9.eE,+-]?*'`,
+    // An empty number, mantissa or exponent.
+    `${text} GLOB '*[[,eE+-][],eE]*'`,
+    // A sign that begins neither a number nor an exponent.
+    `${text} GLOB '*[^[,eE][+-]*'`,
+    // A decimal point without a digit.
+    `${text} GLOB '*[^0-9].[^0-9]*'`,
+    // A second decimal point or exponent, or a decimal point in an exponent.
+    `replace(${punctuation}, 'ee', '..') GLOB '*[.e].*'`,
+    // A number that is too long.
+    `${text} GLOB '*[[,]' || replace(hex(zeroblob(${NUMBER_LENGTH_MAX + 1})), '00', '[^],]') || '*'`,
+  ].join(" OR ");
+}

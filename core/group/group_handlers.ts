@@ -4,6 +4,7 @@ import type { Caller } from "../base/ports.ts";
 import type { PageStore } from "../pages/page_store.ts";
 import { decodeMembership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
+import { isRevocation } from "../base/revoked_tokens.ts";
 import type { Driver } from "./driver.ts";
 import type { Group } from "./group.ts";
 import { type GroupHandlers, WRITE_METHODS, type WriteMethod } from "./group_calls.ts";
@@ -16,8 +17,11 @@ export function groupHandlers(group: Group): GroupHandlers {
   const { catalog } = writes;
   const { nodeId, clock, log, pool, store, transport } = group.options;
   const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
-  const write: GroupHandlers["write"] = (request, timeoutMs, from) =>
-    writes.write({ ...request, timeoutMs }, until(timeoutMs), from.id !== nodeId);
+  const write: GroupHandlers["write"] = (request, timeoutMs, from) => {
+    const deadlineMs = until(timeoutMs);
+    const run = () => writes.write({ ...request, timeoutMs }, deadlineMs, from.id !== nodeId);
+    return isRevocation(request) ? group.systemTables.outsideCarryOver(run) : run();
+  };
   return {
     ...Object.fromEntries(WRITE_METHODS.map((method) => [method, write])) as Pick<GroupHandlers, WriteMethod>,
     create_database: (request, timeoutMs) =>

@@ -105,3 +105,16 @@ Deno.test("v1/history_holds.sql: consumers and leases can be read and changed", 
   equal((await cluster.finish(node.acknowledge("main", "search", index, 10_000))).position, index);
   await cluster.close();
 });
+
+Deno.test("v1/revoked_tokens.sql: a restore omits the revoked token", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  for (const sql of new TextDecoder().decode(golden("v1/revoked_tokens.sql")).trim().split("\n")) {
+    await cluster.execute(sql, SETTINGS_DATABASE);
+  }
+  await cluster.finish(
+    node.restore(SETTINGS_DATABASE, ReadableStream.from([golden("v2/settings.db")]), 10_000),
+  );
+  deepEqual(await cluster.finish(new Tokens(node, cluster.network.clock, new SeededRandom(1)).list()), []);
+  await cluster.close();
+});

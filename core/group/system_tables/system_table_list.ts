@@ -15,6 +15,7 @@ import { SELECT_SHARED } from "../../sql/procedures/shared_code.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
 import { SettingsReader } from "../settings_reader.ts";
+import { keepRevocations } from "./kept_revocations.ts";
 import { ModuleCode, type ModuleCodeDeps } from "./module_code.ts";
 
 const TABLE = "own_tables";
@@ -73,7 +74,7 @@ export class SystemTableList {
    */
   readonly #known = new RecentMap<string, string>(KNOWN_MAX);
   /** Serializes the changes to each database's rows. */
-  readonly #changing = new Map<string, Promise<void>>();
+  readonly #changing = new Map<string, Promise<unknown>>();
   /** Set while the settings database is being replaced. All changes wait for it. */
   #replacing: Promise<unknown> | undefined;
   #first: string | undefined;
@@ -227,20 +228,34 @@ export class SystemTableList {
   }
 
   /**
-   * Copies the list and the module code into an upload that will replace the settings database. The copy
-   * happens before the upload becomes visible, so a leader crash cannot lose the data.
+   * Copies the list, the module code and the token revocations into an upload that will replace the settings
+   * database. The copy happens before the upload becomes visible, so a leader crash cannot lose the data.
    * @param activate makes the upload visible
    * @throws NodeError if the copy fails, in which case nothing was replaced
    */
   async carryOver<T>(upload: Database, activate: () => Promise<T>): Promise<T> {
     const before = Promise.allSettled([this.#replacing, ...this.#changing.values()]);
-    const replacing = before.then(() => this.#copyInto(upload)).then(activate);
+    const replacing = before.then(async () => {
+      const { clock, events, writeSettings } = this.#deps;
+      await this.#copyInto(upload);
+      const write = (statements: readonly Statement[]) =>
+        writeSettings(statements, clock.nowMs() + LIMITS.requestMsDefault, upload);
+      const warning = await keepRevocations(this.#deps, upload, write);
+      const activated = await activate();
+      if (warning !== undefined) events.event("tokens_restored", { warning });
+      return activated;
+    });
     this.#replacing = replacing;
     try {
       return await replacing;
     } finally {
       if (this.#replacing === replacing) this.#replacing = undefined;
     }
+  }
+
+  /** Runs a write to the settings database before or after `carryOver`, which would miss a concurrent one. */
+  outsideCarryOver<T>(write: () => Promise<T>): Promise<T> {
+    return this.#inTurn(SETTINGS_DATABASE, write);
   }
 
   async #copyInto(upload: Database): Promise<void> {
@@ -288,13 +303,13 @@ export class SystemTableList {
     }
   }
 
-  async #inTurn(database: string, work: () => Promise<void>): Promise<void> {
+  async #inTurn<T>(database: string, work: () => Promise<T>): Promise<T> {
     const own = this.#changing.get(database) ?? Promise.resolve();
     const before = this.#replacing === undefined ? own : Promise.allSettled([own, this.#replacing]);
     const turn = before.then(work, work);
     this.#changing.set(database, turn);
     try {
-      await turn;
+      return await turn;
     } finally {
       if (this.#changing.get(database) === turn) this.#changing.delete(database);
     }

@@ -8,6 +8,7 @@ import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
+import { withTokenWarning } from "./restored_tokens.ts";
 
 export const PAST = [
   {
@@ -58,10 +59,12 @@ export function readPast(given: GivenPast, reader: OptionReader): PastOptions | 
 
 export async function restorePast(
   { database, from, asOf, replace, timeoutMs }: PastOptions & Pick<ConnectionOptions, "timeoutMs">,
-  { client, output, signal }: ClientContext,
+  context: ClientContext,
 ): Promise<number> {
+  const { client, output, signal } = context;
   const options = { replace, timeoutMs, signal, ...(from === undefined ? {} : { from }) };
-  const { index, pages, shows, damagedFiles } = await client.database(database).restoreAsOf(asOf, options)
+  const restore = () => client.database(database).restoreAsOf(asOf, options);
+  const { index, pages, shows, damagedFiles } = await withTokenWarning(database, context, restore)
     .catch((error) => {
       if (replace || !isWalraftError(error, "database_exists")) throw explainUnknownOutcome(error, database);
       const other = `walraft restore ${database}-before --from ${from ?? database} --as-of …`;

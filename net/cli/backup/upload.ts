@@ -9,6 +9,7 @@ import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "./source.ts";
 import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
+import { withTokenWarning } from "./restored_tokens.ts";
 
 /**
  * The timeout for inspecting a database. It is much shorter than the upload timeout, so that the command
@@ -138,10 +139,12 @@ export async function upload(
   }
   const open = () => ReadableStream.from(chunks());
   try {
-    const { pages, index } = await client.database(database).restore(
-      source.path === undefined ? open() : open,
-      { ...options, signal, ...(ifUnchangedSince === undefined ? {} : { ifUnchangedSince }) },
-    );
+    const restore = () =>
+      client.database(database).restore(
+        source.path === undefined ? open() : open,
+        { ...options, signal, ...(ifUnchangedSince === undefined ? {} : { ifUnchangedSince }) },
+      );
+    const { pages, index } = await withTokenWarning(database, { client, output, signal }, restore);
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {
     const isSent = source.bytes === undefined || sent >= source.bytes;

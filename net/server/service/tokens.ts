@@ -12,6 +12,7 @@ import {
 } from "../../../core/base/settings.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import type { KeyedRequest, RequestKeys } from "../../../core/service/request_keys.ts";
+import { revokeToken } from "../../../core/base/revoked_tokens.ts";
 import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "../../common/principal.ts";
@@ -179,7 +180,7 @@ export class Tokens {
         `There is no token ${id}; run "walraft token list" to see existing tokens`,
       );
     }
-    await this.#write([{ sql: "DELETE FROM tokens WHERE id = ?", parameters: [id] }]);
+    await this.#write(revokeToken(id));
   }
 
   /** Returns the token with this ID unless it has expired. The result is synchronous if the token is cached. */

@@ -5,6 +5,7 @@
  */
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/revoked_tokens.ts";
 import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -16,6 +17,7 @@ import type { ClientContext } from "../../connection/client_command.ts";
 const ROWS_PER_BATCH = {
   module_code: 1,
   tokens: 500,
+  [REVOKED_TABLE]: 500,
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,
@@ -29,7 +31,8 @@ interface CopyOptions {
 }
 
 /**
- * Copies one table from a settings file into the cluster's settings. It is safe to retry.
+ * Copies one table from a settings file into the cluster's settings, except for tokens that the cluster has
+ * revoked. It is safe to retry.
  *
  * @returns the number of rows
  */
@@ -43,9 +46,11 @@ export async function copySettings(
   const found = file.prepare("SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?").get(table);
   if (found === undefined) return 0;
   const create = String(found.sql).replace(/^CREATE TABLE /, "CREATE TABLE IF NOT EXISTS ");
+  const creates = (table === "tokens" ? [CREATE_REVOKED, create] : [create]).map((sql) => ({ sql }));
+  const filter = table === "tokens" ? `WHERE NOT ${IS_REVOKED}` : "";
   const send = async (rows: readonly SqlStatement[]): Promise<void> => {
     await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
-    await client.database(SETTINGS_DATABASE).batch([{ sql: create }, ...rows], { signal });
+    await client.database(SETTINGS_DATABASE).batch([...creates, ...rows], { signal });
   };
   const rows: SqlStatement[] = [];
   let count = 0;
@@ -54,7 +59,10 @@ export async function copySettings(
     if (keys?.includes(String(params[0])) === false) continue;
     const [columns, values] = [Object.keys(row).join(), params.map(() => "?").join()];
     rows.push({
-      sql: `INSERT OR ${replace ? "REPLACE" : "IGNORE"} INTO ${table} (${columns}) VALUES (${values})`,
+      sql: `WITH archived (${columns}) AS (VALUES (${values}))
+        INSERT OR ${
+        replace ? "REPLACE" : "IGNORE"
+      } INTO ${table} (${columns}) SELECT * FROM archived ${filter}`,
       params,
     });
     if (++count % ROWS_PER_BATCH[table] === 0) await send(rows.splice(0));

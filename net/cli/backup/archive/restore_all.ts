@@ -3,6 +3,7 @@ import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { REVOKED_TABLE } from "../../../../core/base/revoked_tokens.ts";
 import { timeText } from "../../../../core/base/time_text.ts";
 import { isWalraftError } from "../../../client/mod.ts";
 import { EXIT } from "../../command.ts";
@@ -15,6 +16,7 @@ import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { copySettings } from "./archived_settings.ts";
 import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
 import { beginRestore, endRestore } from "./unfinished_restore.ts";
+import { withTokenWarning } from "../restored_tokens.ts";
 
 interface RestoreAllOptions extends RestoreOptions {
   readonly asOf: { readonly wallMs: number } | undefined;
@@ -71,7 +73,9 @@ export async function runRestoreAll(
     const quotas = await copySettings(settings.path, "quotas", { replace }, context);
     await copySettings(settings.path, "compatibility", { replace }, context);
     await copySettings(settings.path, "compatibility_2", { replace }, context);
-    const tokens = await copySettings(settings.path, "tokens", { replace }, context);
+    await copySettings(settings.path, REVOKED_TABLE, {}, context);
+    const copyTokens = () => copySettings(settings.path, "tokens", { replace }, context);
+    const tokens = await withTokenWarning(SETTINGS_DATABASE, context, copyTokens);
     const loss = describeLoss(settings);
     if (loss !== undefined) run.older.push(SETTINGS_DATABASE);
     output.stdout(`Tokens: ${tokens}, quotas: ${quotas}${loss === undefined ? "" : `; ${loss}`}\n`);

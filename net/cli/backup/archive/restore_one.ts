@@ -13,6 +13,7 @@ import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { findContent } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
+import { withTokenWarning } from "../restored_tokens.ts";
 
 export interface RestoreOptions {
   /** The point in time to restore. If undefined, the latest state is restored. */
@@ -80,7 +81,8 @@ export async function restoreOne(
   await uploadWithMark(
     name,
     isUndone,
-    (mark) => client.database(name).restore(open, { ...call, ...mark }),
+    (mark) =>
+      withTokenWarning(name, context, () => client.database(name).restore(open, { ...call, ...mark })),
     context,
   ).catch((error) => {
     throw explainUnknownOutcome(error, name);

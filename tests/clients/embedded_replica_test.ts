@@ -1,5 +1,6 @@
 /** Tests the embedded replicas (`syncUrl`) of the unmodified `@libsql/client` against three nodes with tokens. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { type Client, type Config, createClient } from "@libsql/client";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { eventually, type NodeProcess, ProcessCluster, STABLE_LEADER } from "../cluster/process_cluster.ts";
@@ -229,4 +230,27 @@ Deno.test("a migration through an embedded replica keeps child rows", async () =
   deepStrictEqual(await rows(replica, "SELECT item FROM part"), [[1]]);
   await replica.execute("DELETE FROM item");
   deepStrictEqual(await rows(replica, "SELECT item FROM part"), []);
+});
+
+Deno.test("the client runs some scripts only locally and ignores encryptionKey, as docs/libsql.md warns", async () => {
+  await using cluster = await ProcessCluster.start(1, ["--token", ADMIN_TOKEN]);
+  await write(cluster, CREATE);
+  const [path, url] = [`${cluster.directory}/replica.db`, urlOf(cluster.nodes[0]!)];
+  const lost = "SELECT count(*) FROM item WHERE name = 'lost'";
+  const pragmas = ["optimize", "FOREIGN_KEYS = ON", "journal_mode = WAL", "busy_timeout = 1", "synchronous = OFF"];
+  for (const sql of ["VACUUM", "ANALYZE", "CREATE TEMP TABLE t (a)", ...pragmas.map((each) => `PRAGMA ${each}`)]) {
+    {
+      using replica = open(path, url, ADMIN_TOKEN);
+      await replica.sync();
+      await replica.executeMultiple(`INSERT INTO item (name) VALUES ('lost'); ${sql};`);
+      deepStrictEqual(await rows(replica, lost), [[1]], sql);
+      await write(cluster, "INSERT INTO item (name) VALUES ('plain secret')");
+      await rejects(replica.sync(), /WalConflict/, sql);
+    }
+    for (const suffix of ["", "-info", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
+  }
+  using replica = open(path, url, ADMIN_TOKEN, { encryptionKey: "0123456789abcdef0123456789abcdef" });
+  await replica.sync();
+  deepStrictEqual(await rows(replica, lost), [[0]]);
+  ok([path, `${path}-wal`].some((file) => Deno.readTextFileSync(file).includes("plain secret")));
 });

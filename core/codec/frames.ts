@@ -29,13 +29,13 @@ export function encodeFrame(message: object): Uint8Array[] {
   const partBytes = parts.reduce((sum, { length }) => sum + length, 0);
   const total = start + head.length + partBytes;
   const isJoined = total <= JOINED_BYTES_MAX;
-  const first = Buffer.allocUnsafe(isJoined ? total : total - partBytes);
+  const first = Buffer.allocUnsafe(isJoined ? total : start);
   let at = first.writeUInt32LE(total - LENGTH_BYTES, 0);
   at = first.writeUInt32LE(head.length, at);
   at = first.writeUInt32LE(parts.length, at);
   for (const { length } of parts) at = first.writeUInt32LE(length, at);
+  if (!isJoined) return [first, head, ...parts];
   first.set(head, at);
-  if (!isJoined) return [first, ...parts];
   at += head.length;
   for (const part of parts) {
     first.set(part, at);

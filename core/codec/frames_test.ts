@@ -43,7 +43,7 @@ Deno.test("frames: named parameters keep their encoding, because nodes compare i
 Deno.test("frames: large parts are sent without copying", () => {
   const large = new Uint8Array(100_000).map((_, i) => i);
   const chunks = encodeFrame({ small: Uint8Array.of(1), large });
-  strictEqual(chunks[2]?.buffer, large.buffer);
+  strictEqual(chunks[3]?.buffer, large.buffer);
   deepStrictEqual(across([{ large }, { after: 1 }], 65_536), [{ large }, { after: 1 }]);
 });
 

@@ -1,6 +1,6 @@
 /** Measures and releases this process's memory. */
 import process from "node:process";
-import { setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { ProcessMemory } from "../executor/executor_memory.ts";
 
@@ -19,30 +19,47 @@ export function processMemory(): ProcessMemory {
   };
 }
 
-/** The growth in array buffers that starts a collection. V8 on its own waits for 64 MiB. */
-const GARBAGE_BYTES_MAX = 16 * 1024 * 1024;
-/** A larger heap takes too long to collect in one pause on the thread that sends heartbeats. */
+/**
+ * When to collect results (under `--memory`) and large requests. V8 on its own waits for 64 MiB of array buffers,
+ * and lets its heap grow to four times the live size.
+ * - `garbageBytes`: the growth in array buffers and long strings that starts a collection
+ * - `spacing`: the minimum time between collections, as a multiple of a collection's duration
+ */
+const COLLECTIONS = {
+  results: { garbageBytes: 16 * 1024 * 1024, spacing: 10 },
+  requests: { garbageBytes: 96 * 1024 * 1024, spacing: 2 },
+};
+/** A larger heap of small objects takes too long to collect in one pause on the thread that sends heartbeats. */
 const HEAP_BYTES_MAX = 96 * 1024 * 1024;
 
 /**
- * Returns a function that frees the main process's finished results if they have piled up. It is cheap to call
- * often, and spends at most a tenth of the time collecting.
+ * Returns a function that frees this process's finished results or requests if they have piled up. It is cheap
+ * to call often.
  */
-export function bufferCollector(): () => void {
-  const memory = processMemory();
+export function bufferCollector(kind: keyof typeof COLLECTIONS): () => void {
+  const { garbageBytes, spacing } = COLLECTIONS[kind];
+  let memory: ProcessMemory | undefined;
   let liveBytes = 0;
   let nextMs = 0;
   return () => {
     const nowMs = performance.now();
     if (nowMs < nextMs) return;
-    const { external, heapUsed } = Deno.memoryUsage();
-    liveBytes = Math.min(liveBytes, external);
-    if (external - liveBytes > GARBAGE_BYTES_MAX && heapUsed < HEAP_BYTES_MAX) {
-      memory.collectGarbage();
-      liveBytes = Deno.memoryUsage().external;
+    const { largeBytes, smallBytes } = heapUsage();
+    liveBytes = Math.min(liveBytes, largeBytes);
+    if (largeBytes - liveBytes > garbageBytes && smallBytes < HEAP_BYTES_MAX) {
+      (memory ??= processMemory()).collectGarbage();
+      liveBytes = heapUsage().largeBytes;
     }
-    nextMs = nowMs + Math.max(10, 10 * (performance.now() - nowMs));
+    nextMs = nowMs + Math.max(10, spacing * (performance.now() - nowMs));
   };
+}
+
+function heapUsage(): { largeBytes: number; smallBytes: number } {
+  const { external, heapUsed } = Deno.memoryUsage();
+  const largeObjectBytes = getHeapSpaceStatistics()
+    .filter((space) => space.space_name.endsWith("large_object_space"))
+    .reduce((sum, space) => sum + space.space_used_size, 0);
+  return { largeBytes: external + largeObjectBytes, smallBytes: heapUsed - largeObjectBytes };
 }
 
 /** Returns the container's memory limit, or undefined if there is none or it cannot be read. It never prompts. */

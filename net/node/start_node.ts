@@ -8,6 +8,7 @@ import { ConsoleEvents } from "../../core/host/console_events.ts";
 import { DataDirLock } from "../../core/host/data_dir_lock.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
 import { programVersion } from "../../core/host/program_version.ts";
+import { bufferCollector } from "../../core/host/process_memory.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
 import { openNode } from "../../core/node/open_node.ts";
@@ -66,7 +67,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
-  const metrics = new HttpMetrics(clock.delays, new ClientMemory(bufferLimits(memorySharesOf(options))));
+  const metrics = new HttpMetrics(clock.delays, clientMemoryOf(options));
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
   const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
@@ -128,6 +129,10 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
 function keepLastRelease(node: NodeService, access: Access, options: ServeOptions, isFrom04: boolean): void {
   if (!options.listeners.some(({ protocol }) => protocol === "mysql")) return;
   access.compatibility.keep(() => lastRelease(node, isFrom04));
+}
+
+function clientMemoryOf(options: ServeOptions): ClientMemory {
+  return new ClientMemory(bufferLimits(memorySharesOf(options)), bufferCollector("requests"));
 }
 
 /** Returns the owners of long polls and event streams, which would otherwise delay shutdown. */

@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { ok } from "node:assert/strict";
+import { peakResidentBytes } from "../../bench/process_memory.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { tupleOf } from "../../net/common/dqlite/parameters.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
@@ -29,6 +30,24 @@ interface Visitor {
 }
 
 type Visit = (node: NodeProcess) => Visitor | Promise<Visitor>;
+
+Deno.test("bursts of slow queries with a 9 MB parameter keep the main process below 1,000 MiB", async () => {
+  await using cluster = await ProcessCluster.start(1);
+  const node = cluster.nodes[0]!;
+  await node.execute("CREATE TABLE t (a)");
+  const sql =
+    "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*), length(?) FROM n";
+  const query = { sql, params: ["x".repeat(9e6)], timeout_ms: 1_000 };
+  for (let burst = 0; burst < 3; burst++) {
+    // Some clients are rejected while they are still sending.
+    await Promise.allSettled(
+      Array.from({ length: CLIENTS }, () => node.request("POST", "/v1/databases/main/query", query)),
+    );
+  }
+  const peak = peakResidentBytes(node.processId) / MIB;
+  ok(peak < 1_000, `${peak} MiB`);
+  await node.execute("INSERT INTO t VALUES (1)");
+});
 
 Deno.test("large requests and unread responses stay within the memory budgets on every protocol", async (test) => {
   const http = freePorts(4);

@@ -72,7 +72,7 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
     );
   }
   const dataDirectory = Deno.realPathSync(settings.dataDirectory);
-  const collect = settings.budget && bufferCollector();
+  const collect = settings.budget && bufferCollector("results");
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
     let record: number | undefined;

@@ -175,9 +175,8 @@ export async function readAll<T>(
     if (length + chunk.length > bytes.length) {
       const capacity = Math.min(Math.max(bytes.length * 2, length + chunk.length), body.length ?? bytesMax);
       space.take(request, capacity - bytes.length);
-      const grown = new Uint8Array(capacity);
-      grown.set(bytes.subarray(0, length));
-      bytes = grown;
+      // Unlike a copy, a transfer frees the old buffer immediately.
+      bytes = new Uint8Array(bytes.buffer.transfer(capacity));
     }
     bytes.set(chunk, length);
     length += chunk.length;

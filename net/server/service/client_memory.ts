@@ -9,6 +9,9 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import { PendingResponses } from "./pending_responses.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
+/** With fewer request bytes in flight, their garbage is small enough to leave to V8. */
+const COLLECT_BYTES_MIN = 64 * 1024 * 1024;
+
 /** The memory budgets for a node's clients, shared across all protocols and connections. */
 export class ClientMemory {
   /** Unauthenticated clients have a separate budget, so that they cannot starve authenticated ones. */
@@ -23,9 +26,20 @@ export class ClientMemory {
   readonly responses: PendingResponses;
   readonly calls = new WritingCalls();
 
-  constructor(limits: BufferLimits = LIMITS) {
+  /** @param collect frees garbage. Decoding a request and passing it on leaves several times its size behind. */
+  constructor(limits: BufferLimits = LIMITS, collect?: () => void) {
     this.unauthenticated = byteBudget(limits, "strangersBytesMax");
-    this.requests = byteBudget(limits, "requestBodiesBytesMax");
+    let requestBytes = 0;
+    this.requests = {
+      ...byteBudget(limits, "requestBodiesBytesMax"),
+      get bytes(): number {
+        return requestBytes;
+      },
+      set bytes(bytes: number) {
+        requestBytes = bytes;
+        if (bytes >= COLLECT_BYTES_MIN) collect?.();
+      },
+    };
     this.kept = byteBudget(limits, "keptBytesMax");
     this.responses = new PendingResponses(limits);
   }

@@ -8,6 +8,7 @@ import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { DenoDisk } from "../../../core/host/deno_disk.ts";
 import { StopWord } from "../../../core/host/executor/executor_file.ts";
 import { ProcessPipe } from "../../../core/host/process_pipe.ts";
+import { bufferCollector } from "../../../core/host/process_memory.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
 import { BorrowedViews } from "../../../core/node/serving/borrowed_views.ts";
@@ -47,7 +48,8 @@ export async function runServing(json: string, protocols: SqlAdditions): Promise
   const shared = { ...settings, main, clock, random, events, readNotice, endOfTurn: setImmediate };
   const ask: MainCalls["lend"] = (request) => main().call("lend", request);
   const views = new BorrowedViews({ ...shared, ...protocols, engineFor, diskOf: () => disk, ask });
-  const metrics = new HttpMetrics(clock.delays, new ClientMemory(settings.buffers));
+  const memory = new ClientMemory(settings.buffers, bufferCollector("requests"));
+  const metrics = new HttpMetrics(clock.delays, memory);
   const app = createApp({ ...shared, metrics, access: new ServingAccess({ ...shared, views }) });
   const relay = relayClient(main, clock);
   let server: HttpServer | undefined;

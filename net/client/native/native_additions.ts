@@ -6,6 +6,7 @@ import {
   SqliteError,
 } from "../../../core/sql/engine.ts";
 import type { SchemaReader } from "../../../core/sql/schema_reader.ts";
+import { REPORT_NAME, REPORT_REJECTION } from "../../../core/sql/vectors/vector_check.ts";
 import { VECTOR_FUNCTIONS } from "../../../core/sql/vectors/vector_functions.ts";
 import { rejectStoredVectorCall, translateVectorSql } from "../../../core/sql/vectors/vector_sql.ts";
 import {
@@ -35,6 +36,7 @@ export class NativeAdditions {
     const builtIn = new Set(rowsOf(db, "PRAGMA function_list").map(([name]) => name));
     for (const [name, compute] of MATH_FUNCTIONS) if (!builtIn.has(name)) db.function(name, PURE, compute);
     for (const name of PERCENTILE_FUNCTIONS) if (!builtIn.has(name)) this.#addPercentile(name);
+    this.#addFunction(REPORT_NAME, REPORT_REJECTION, false);
     for (const [name, added] of [...VECTOR_FUNCTIONS, ...functions]) {
       if ("metric" in added) this.#addDistance(name, added.metric);
       // The driver supports neither collations nor the state that a row counter needs.
@@ -85,7 +87,11 @@ export class NativeAdditions {
     }
   }
 
-  #addFunction(name: string, { isDeterministic, argumentCount, run }: AddedFunction): void {
+  #addFunction(
+    name: string,
+    { isDeterministic, argumentCount, run }: AddedFunction,
+    directOnly = true,
+  ): void {
     const body = (...values: SqliteValue[]): unknown =>
       this.#guard(() => {
         const result = run(values.map(toNodeValue), () => false);
@@ -94,7 +100,7 @@ export class NativeAdditions {
     const options = {
       ...PURE,
       deterministic: isDeterministic,
-      directOnly: true,
+      directOnly,
       varargs: argumentCount === undefined,
     };
     this.#db.function(name, options, Object.defineProperty(body, "length", { value: argumentCount ?? 0 }));

@@ -26,12 +26,6 @@ interface ConnectionState {
   foreignKeys?: ForeignKeyMode | undefined;
 }
 
-/** Records that some client turned foreign keys off. `connection` is undefined behind a proxy. */
-interface SwitchedOff {
-  readonly connection: RequestConnection | undefined;
-  readonly untilMs: Milliseconds;
-}
-
 const NATIVE_VERSION = /^libsql-remote-\d/;
 const PROXY_HEADERS = ["via", "forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"];
 /** Matches the field that `report` adds. It is in the first two parts and the first 200 bytes of a response. */
@@ -46,7 +40,7 @@ const UTF8 = new TextDecoder();
 export class NativeClients {
   readonly #clock: Clock;
   readonly #connections = new WeakMap<RequestConnection, ConnectionState>();
-  readonly #switchedOff = new RecentMap<string, SwitchedOff>(LIMITS.hranaStreamsMax);
+  readonly #guardedUntilMs = new RecentMap<string, Milliseconds>(LIMITS.hranaStreamsMax);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -61,44 +55,45 @@ export class NativeClients {
   ): Promise<Json> {
     const known = connection && this.#connections.get(connection);
     const state: ConnectionState = known?.key === key ? known : { key };
-    if (connection !== undefined) this.#connections.set(connection, state);
+    if (connection !== undefined && state !== known) {
+      if (known !== undefined) this.#lose(known);
+      this.#connections.set(connection, state);
+      connection.onClose = (wasDropped) => {
+        if (wasDropped) this.#lose(state);
+      };
+    }
     const isProxied = connection === undefined || version === "1.0" ||
       headers.get("connection") === "close" ||
       PROXY_HEADERS.some((name) => headers.has(name)) || (baton !== undefined && baton !== state.baton);
-    if (isProxied) {
-      if (state.foreignKeys === "off") this.#record(key, "off");
-      state.foreignKeys = undefined;
-    }
+    if (isProxied) this.#lose(state);
     const response = await respond({ foreignKeys: state.foreignKeys ?? this.modeOf(key), isProxied });
     const head = joinJson(response.slice(0, 2).map((part) => part.slice(0, HEAD_BYTES)));
     state.baton = batonOf(head);
     const setting = REPORTED.exec(UTF8.decode(head))?.[1] as "on" | "off" | undefined;
     if (!isProxied) state.foreignKeys = setting ?? state.foreignKeys;
-    if (state.foreignKeys === "off") this.#record(key, "off", connection);
-    else if (setting === "on") this.#record(key, "on", connection);
+    if (setting === "on") this.#guardedUntilMs.delete(key);
     return response;
   }
 
   /** Returns `guarded` if a stream without a known setting may belong to a client that turned foreign keys off. */
   modeOf(key: string): "guarded" | undefined {
-    const found = this.#switchedOff.get(key);
-    const isLost = found !== undefined && found.connection?.wasDropped !== false;
-    return isLost && this.#clock.nowMs() < found.untilMs ? "guarded" : undefined;
+    return this.#clock.nowMs() < (this.#guardedUntilMs.get(key) ?? -Infinity) ? "guarded" : undefined;
   }
 
   /** Runs on the node that holds the stream. Returns the response field that reports a client's new setting. */
   report(key: string, { isProxied }: NativeClient, setting: "on" | "off"): string {
-    if (isProxied || setting === "on") this.#record(key, setting);
+    if (setting === "on") this.#guardedUntilMs.delete(key);
+    else if (isProxied) this.#guard(key);
     return `,"foreign_keys":"${setting}"`;
   }
 
-  #record(key: string, setting: "on" | "off", connection?: RequestConnection): void {
-    const isGuarded = this.modeOf(key) !== undefined;
-    if (setting === "on") {
-      if (isGuarded || this.#switchedOff.get(key)?.connection === connection) this.#switchedOff.delete(key);
-    } else if (connection === undefined || !isGuarded) {
-      this.#switchedOff.set(key, { connection, untilMs: this.#clock.nowMs() + LIMITS.hranaLostSettingMsMax });
-    }
+  #lose(state: ConnectionState): void {
+    if (state.foreignKeys === "off") this.#guard(state.key);
+    state.foreignKeys = undefined;
+  }
+
+  #guard(key: string): void {
+    this.#guardedUntilMs.set(key, this.#clock.nowMs() + LIMITS.hranaLostSettingMsMax);
   }
 }
 

@@ -4,6 +4,7 @@ import { request } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import type { RequestConnection } from "../../server/http/http_message.ts";
 import { PipelineRequest } from "./messages.ts";
 import { HranaService } from "./service.ts";
 import { joinJson } from "./stream.ts";
@@ -31,7 +32,7 @@ Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascade
   );
   for (const service of services) {
     /** Returns a function that sends statements as the native client does, and returns all responses. */
-    const connect = (connection: () => { wasDropped: boolean }, more = {}) => {
+    const connect = (connection: () => RequestConnection, more = {}) => {
       const headers = { "x-libsql-client-version": "libsql-remote-0.9.30", ...more };
       let baton: string | null = null;
       const send = async (...requests: object[]): Promise<string> => {
@@ -57,21 +58,21 @@ Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascade
         return responses;
       };
     };
-    const direct = (connection = { wasDropped: false }, more = {}) => connect(() => connection, more);
+    const direct = (connection: RequestConnection = {}, more = {}) => connect(() => connection, more);
 
-    const connection = { wasDropped: false };
+    const connection: RequestConnection = {};
     const replica = direct(connection);
     for (const deletion of [[DELETE], ["BEGIN", ON, DELETE, "COMMIT"]]) {
       doesNotMatch(await replica(...REFILL, OFF, ...deletion, RESULT), /error|cascaded/);
     }
     match(await direct()(...REFILL, DELETE, RESULT), /cascaded/);
     match(await replica(...REFILL, ON, DELETE, RESULT, OFF), /cascaded/);
-    connection.wasDropped = true;
+    connection.onClose?.(true);
     match(await direct()(...REFILL, DELETE, RESULT), REJECTED);
     skippedMs += LIMITS.hranaLostSettingMsMax;
     match(await direct()(DELETE, RESULT), /cascaded/);
 
-    for (const proxied of [connect(() => ({ wasDropped: false })), direct(undefined, { via: "1.1 proxy" })]) {
+    for (const proxied of [connect(() => ({})), direct(undefined, { via: "1.1 proxy" })]) {
       match(await proxied(OFF, ...REFILL, DELETE, RESULT), REJECTED);
       match(await proxied("BEGIN", "DROP TABLE parent", "COMMIT", RESULT), REJECTED);
       doesNotMatch(await proxied("BEGIN", OFF, DELETE, "COMMIT", RESULT), /error|cascaded/);

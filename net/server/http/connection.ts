@@ -175,7 +175,7 @@ export class HttpConnection implements ServedConnection {
 
   #openRequest(head: RequestHead): ConnectionRequest {
     const { io } = this;
-    const request = new ConnectionRequest(head, this.#arrivedMs, this.#admit, io.identity);
+    const request = new ConnectionRequest(head, this.#arrivedMs, this.#admit, io.isClosed ? undefined : io);
     io.onEnded = () => request.abort();
     if (head.framing !== "chunked" && head.framing <= io.end - io.start) {
       const end = io.start + head.framing;
@@ -265,11 +265,11 @@ class ConnectionRequest extends Abort implements HttpRequest {
   readonly headers: ReadonlyMap<string, string>;
   readonly arrivedMs: Milliseconds;
   readonly admit: () => void;
-  readonly connection: RequestConnection;
+  readonly connection: RequestConnection | undefined;
   body: Uint8Array | BodyReader = NO_BODY;
   isBodyRead = false;
 
-  constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void, connection: RequestConnection) {
+  constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void, connection?: RequestConnection) {
     super();
     this.connection = connection;
     this.arrivedMs = arrivedMs;

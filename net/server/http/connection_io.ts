@@ -35,8 +35,8 @@ export class ConnectionIo {
   end = 0;
   /** Whether the client has finished sending or has disconnected. */
   hasEnded = false;
-  /** See `RequestConnection`. It is a separate object, so that keeping it does not keep the buffer. */
-  readonly identity = { wasDropped: false };
+  /** See `RequestConnection`. */
+  onClose?: (wasDropped: boolean) => void;
   /** Called once when `hasEnded` becomes true. */
   onEnded: (() => void) | undefined;
 
@@ -148,7 +148,7 @@ export class ConnectionIo {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.identity.wasDropped = !this.hasEnded;
+    this.onClose?.(!this.hasEnded);
     closeSocket(this.#stream);
     this.#end();
   }

@@ -19,8 +19,8 @@ export interface BodyReader {
 
 /** The connection on which a request arrived. All requests of a connection share this object. */
 export interface RequestConnection {
-  /** Whether the server closed the connection before the client did, for example because it was idle. */
-  readonly wasDropped: boolean;
+  /** @param wasDropped whether the server closed the connection first, for example because it was idle */
+  onClose?: (wasDropped: boolean) => void;
 }
 
 export interface HttpRequest {
@@ -38,7 +38,7 @@ export interface HttpRequest {
    * response.
    */
   readonly body: Uint8Array | BodyReader;
-  readonly connection?: RequestConnection;
+  readonly connection?: RequestConnection | undefined;
   /** When the head was fully received, by the server's clock. */
   readonly arrivedMs?: Milliseconds;
   /**

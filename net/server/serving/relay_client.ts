@@ -1,7 +1,13 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { Channel } from "../../../core/service/channel.ts";
-import type { HttpHandler, HttpRequest, HttpResponse, UpgradedConnection } from "../http/http_message.ts";
+import type {
+  HttpHandler,
+  HttpRequest,
+  HttpResponse,
+  RequestConnection,
+  UpgradedConnection,
+} from "../http/http_message.ts";
 import { commitTimeOf } from "./calls.ts";
 import type { RelayClient, RelayServer } from "./relay_calls.ts";
 
@@ -20,6 +26,7 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
     const body = given instanceof Uint8Array ? given : { length: given.length };
     const relayed = await main().call("relay", {
       id,
+      connectionId: request.connection && idOf(request.connection, id, main),
       version,
       method,
       path,
@@ -37,11 +44,7 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
       committedMs: commitTimeOf(relayed, clock.nowMs()),
     };
     if (relayed.isUpgrade) {
-      return {
-        ...head,
-        body: [],
-        upgrade: (connection) => upgrade(id, request, connection),
-      };
+      return { ...head, body: [], upgrade: (connection) => upgrade(id, request, connection) };
     }
     open.delete(id);
     if (Array.isArray(relayed.body)) return { ...head, body: relayed.body };
@@ -77,6 +80,16 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
     close: (id) => open.get(id)?.connection?.close(),
   };
   return { handler, methods };
+}
+
+const CONNECTION_IDS = new WeakMap<RequestConnection, number>();
+
+/** Returns `RelayedRequest.connectionId`, and notifies the main process when the connection closes. */
+function idOf(connection: RequestConnection, requestId: number, main: () => Main): number {
+  const connectionId = CONNECTION_IDS.get(connection) ?? requestId;
+  CONNECTION_IDS.set(connection, connectionId);
+  connection.onClose ??= (wasDropped) => main().notify("connectionClosed", { connectionId, wasDropped });
+  return connectionId;
 }
 
 /** Socket errors are routine, so they must not reach the channel as internal errors. */

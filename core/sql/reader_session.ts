@@ -257,6 +257,6 @@ function volatile(input: string): NodeError {
   return new NodeError(
     "statement_refused",
     `Cannot keep the query up to date: it uses ${input}, so its result can change without a write; ` +
-      "pass the value as a parameter, or send an ordinary query",
+      "pass the value as a parameter, avoid cached values that expire, or send an ordinary query",
   );
 }

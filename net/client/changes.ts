@@ -4,7 +4,7 @@ import { Consumers } from "./consumers.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { decodeRowArrays, toRowObjects } from "./values/json_values.ts";
-import { rejectUnknown } from "./values/option_checks.ts";
+import { knownOptions } from "./values/option_checks.ts";
 import type { CallOptions, QueryOptions, SqlRow } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
 
@@ -103,7 +103,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
   readonly #options: ChangesOptions<Tables>;
 
   constructor(target: QueryTarget, options: ChangesOptions<Tables>) {
-    rejectUnknown("changes", options, OPTIONS);
+    knownOptions("changes", options, OPTIONS, Object.keys(options ?? {}));
     if (options.tables !== undefined && (!Array.isArray(options.tables) || options.tables.length === 0)) {
       throw invalidArgument("Cannot call changes: tables must be an array of one or more names, or omitted");
     }

@@ -3,11 +3,14 @@ import {
   ADD_POSITION,
   type AppliedMigration,
   changedMigration,
+  conflictingList,
   CREATE_MIGRATIONS,
   FIND_MIGRATIONS,
   inMigration,
+  MODULES_WITH_SHARED_LIST,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
+import { warnOnce } from "../common/warn_once.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
 import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";
@@ -27,16 +30,21 @@ interface Step {
   readonly text: string;
 }
 
-export function toSteps(migrations: readonly Migration[]): Step[] {
+type OnWarning = (warning: string, migration: number) => void;
+
+export function toSteps(
+  migrations: readonly Migration[],
+  warn: OnWarning = (warning, number) => warnOnce(`migration ${number}: ${warning}`),
+): Step[] {
   return migrations.map((migration, i) => {
     const parts = [migration].flat() as MigrationStatement[];
-    return { statements: () => parse(parts, i + 1), text: parts.map(textOf).join(";\n") };
+    return { statements: () => parse(parts, i + 1, warn), text: parts.map(textOf).join(";\n") };
   });
 }
 
-function parse(parts: readonly MigrationStatement[], number: number): MigrationStatement[] {
+function parse(parts: readonly MigrationStatement[], number: number, warn: OnWarning): MigrationStatement[] {
   try {
-    return forwardStatements(parts);
+    return forwardStatements(parts, (warning) => warn(warning, number));
   } catch (error) {
     if (!(error instanceof MigrationScriptError)) throw error;
     throw invalidMigration(number, `Cannot apply migration ${number}: ${error.message}`);
@@ -53,7 +61,7 @@ export async function migrate(
   db: Database,
   steps: readonly Step[],
   options: MigrateOptions,
-  onApplied: () => void,
+  onApplied: (number: number) => void,
   mustExist = false,
 ): Promise<void> {
   let applied = await readApplied(db, options, mustExist);
@@ -64,7 +72,7 @@ export async function migrate(
       try {
         const own = [CREATE_MIGRATIONS, { sql: ADD_MIGRATION, params: [i + 1, text] }];
         await db.batch([...own, ...statements], options);
-        onApplied();
+        onApplied(i + 1);
         continue;
       } catch (error) {
         const isLate = isWalraftError(error, "constraint_failed") &&
@@ -74,7 +82,7 @@ export async function migrate(
         applied = await readApplied(db, options, mustExist);
       }
     }
-    if (applied[i]?.sql !== text) throw changed(db.name, i + 1, applied[i]);
+    if (applied[i]?.sql !== text) throw await changed(db, i + 1, applied[i], options);
   }
 }
 
@@ -91,7 +99,7 @@ export async function markApplied(
 ): Promise<number> {
   const applied = await readApplied(db, options, true);
   const differing = steps.findIndex(({ text }, i) => i < applied.length && applied[i]?.sql !== text);
-  if (differing >= 0) throw changed(db.name, differing + 1, applied[differing]);
+  if (differing >= 0) throw await changed(db, differing + 1, applied[differing], options);
   const rows = steps.map(({ text }, i) => ({ sql: ADD_MIGRATION, params: [i + 1, text] })).slice(
     applied.length,
   );
@@ -127,8 +135,18 @@ function placed(number: number, statementCount: number, error: unknown): unknown
   return new WalraftError({ ...error, message, details: { ...details }, cause: error });
 }
 
-function changed(database: string, number: number, applied: AppliedMigration | undefined): Error {
-  return invalidMigration(number, `Cannot migrate ${database}: ${changedMigration(number, applied)}`);
+async function changed(
+  db: Database,
+  number: number,
+  applied: AppliedMigration | undefined,
+  options: MigrateOptions,
+): Promise<Error> {
+  // The query fails if the database has no modules.
+  const module = number > 1
+    ? undefined
+    : await db.first<{ name: string }>(MODULES_WITH_SHARED_LIST, [], options).catch(() => undefined);
+  const reason = module === undefined ? changedMigration(number, applied) : conflictingList(module.name);
+  return invalidMigration(number, `Cannot migrate ${db.name}: ${reason}`);
 }
 
 function invalidMigration(number: number, message: string): Error {

@@ -4,6 +4,8 @@
  */
 import { LineEndings } from "../common/line_endings.ts";
 import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../common/sql_text.ts";
+import { warnOnce } from "../common/warn_once.ts";
+import { mayUndo } from "./migration_undo.ts";
 import type { SqlStatement } from "./values/row_types.ts";
 
 export type MigrationStatement = string | SqlStatement;
@@ -65,31 +67,34 @@ const PLACEHOLDER = "SELECT NULL";
  *
  * @throws MigrationScriptError
  */
-export function forwardStatements(parts: readonly MigrationStatement[]): MigrationStatement[] {
+export function forwardStatements(
+  parts: readonly MigrationStatement[],
+  warn: (warning: string) => void = warnOnce,
+): MigrationStatement[] {
   const statements = parts.flatMap((part): MigrationStatement[] =>
-    typeof part === "string" ? forwardSection(part) : [part]
+    typeof part === "string" ? forwardSection(part, warn) : [part]
   );
   return withoutTransactionControl(statements);
 }
 
-function forwardSection(script: string): string[] {
+function forwardSection(script: string, warn: (warning: string) => void): string[] {
   const scanner = new StatementScanner();
   const statements: string[] = [];
   let isForward = true;
   let hasUpMarker = false;
   let style: Style = "none";
-  let ambiguousLine: number | undefined;
+  const ambiguous: AmbiguousHeading[] = [];
   let hasSkipped = false;
   const keep = (text: string | undefined): void => {
     if (text === undefined) return;
-    if (!isForward) hasSkipped = true;
-    else if (ambiguousLine === undefined) statements.push(text);
-    else throw ambiguousHeading(ambiguousLine);
+    if (isForward) statements.push(text);
+    else hasSkipped = true;
   };
   for (const [i, wholeLine] of new LineEndings().convert(script, true).split("\n").entries()) {
     const [code, line] = splitTrailingMarker(wholeLine);
     for (const { text } of scanner.push(code)) keep(text);
     const comment = commentOf(line, scanner.open);
+    if (GOOSE_VARIABLES.test(comment)) checkNoVariables(script);
     const toolMarker = TOOL_MARKERS.find(([pattern]) => pattern.test(comment))?.[1];
     // Headings count only between statements: inside CREATE TABLE, `-- down` may describe a column.
     const marker: Marker | undefined = toolMarker ??
@@ -103,9 +108,10 @@ function forwardSection(script: string): string[] {
     if (toolMarker !== undefined) style = "tool";
     else if (marker === "up") style = "headings";
     if (marker !== "undo") isForward = marker === "up";
-    else if (isForward && statements.length > 0) ambiguousLine ??= i + 1;
+    else if (isForward && statements.length > 0) ambiguous.push({ line: i + 1, position: statements.length });
   }
   keep(scanner.finish().last?.text);
+  for (const heading of ambiguous) checkHeading(heading, statements, warn);
   if (statements.length > 0 || hasUpMarker || !hasSkipped) return statements;
   throw new MigrationScriptError("it has only a down section; remove the marker to run these statements");
 }
@@ -126,13 +132,14 @@ function splitTrailingMarker(line: string): readonly [string, string] {
 function commentOf(line: string, open: OpenPart): string {
   if (open === "string" || open === "comment") return "";
   const [, afterDashes, inBlock] = COMMENT_LINE.exec(line.trim()) ?? [];
-  const comment = (afterDashes ?? inBlock ?? "").trim();
-  if (GOOSE_VARIABLES.test(comment)) {
-    throw new MigrationScriptError(
-      "goose's ENVSUB is not supported; replace the variables with their values and remove the annotation",
-    );
-  }
-  return comment;
+  return (afterDashes ?? inBlock ?? "").trim();
+}
+
+function checkNoVariables(script: string): void {
+  if (!/\$[{A-Za-z_]/.test(script)) return;
+  throw new MigrationScriptError(
+    "goose's ENVSUB is not supported; replace the variables with their values and remove the annotation",
+  );
 }
 
 function headingMarker(comment: string, style: Style): Marker | undefined {
@@ -152,8 +159,24 @@ function headingOf(title: string): Marker | undefined {
   return HEADINGS.find(([pattern]) => pattern.test(words))?.[1];
 }
 
-function ambiguousHeading(line: number): MigrationScriptError {
-  return new MigrationScriptError(
+interface AmbiguousHeading {
+  readonly line: number;
+  /** The number of statements above the heading. */
+  readonly position: number;
+}
+
+function checkHeading(
+  { line, position }: AmbiguousHeading,
+  statements: readonly string[],
+  warn: (warning: string) => void,
+): void {
+  if (position === statements.length) return;
+  if (!mayUndo(statements.slice(0, position), statements.slice(position))) {
+    return warn(
+      `the statements below the comment on line ${line} are applied; to start an undo section, write "-- Down"`,
+    );
+  }
+  throw new MigrationScriptError(
     `the comment on line ${line} may start a section that undoes the migration; ` +
       `change it to "-- Down" to skip the statements below it, or reword it to run them`,
   );

@@ -74,7 +74,7 @@ Deno.test("forwardStatements() rejects scripts whose meaning is unclear", () => 
     throws(() => forwardStatements([`${up}\n${CREATE};\n${down}\n${DROP};`]), /comment on line 3 may start/);
   }
   throws(
-    () => forwardStatements([`-- Upgrade\n${CREATE};\n-- Reverse (lookup table)\n${CREATE};`]),
+    () => forwardStatements([`-- Upgrade\n${CREATE};\n-- Reverse (lookup table)\n${DROP};`]),
     /line 3/,
   );
   throws(() => forwardStatements([`-- Down\n${DROP};`]), /only a down section/);
@@ -86,4 +86,28 @@ Deno.test("forwardStatements() rejects scripts whose meaning is unclear", () => 
 Deno.test("forwardStatements() follows a tool's markers, not the comments between them", () => {
   const up = `-- +goose Up\nSELECT 1;\n-- Rollback: ${DROP}\n-- down (votes)\n${CREATE};`;
   deepEqual(forwardStatements([`${up}\n-- +goose Down\n-- Upgrade\n${DROP};`]), ["SELECT 1", CREATE]);
+});
+
+Deno.test("an ambiguous heading is an error only if the statements below it can undo those above it", () => {
+  const undoing = [
+    ['CREATE UNIQUE INDEX "I" ON a (id)', "DROP INDEX IF EXISTS main.i"],
+    [DROP, CREATE],
+    ["ALTER TABLE a ADD b", "ALTER TABLE a DROP b"],
+    ["ALTER TABLE a RENAME TO b", "ALTER TABLE b RENAME TO a"],
+    ["INSERT INTO a VALUES (1)", "WITH x AS (SELECT 1) DELETE FROM a"],
+    ["UPDATE a SET id = 1", "UPDATE a SET id = 0"],
+  ];
+  for (const pair of undoing) {
+    throws(() => forwardStatements([pair.join(";\n-- Undo\n")]), /may start/, pair[0]);
+  }
+  for (
+    const pair of [[CREATE, "DROP TABLE b"], [CREATE, "INSERT INTO a VALUES (1)"], [
+      "ALTER TABLE a ADD b",
+      "ALTER TABLE a ADD c",
+    ]]
+  ) {
+    const warnings: string[] = [];
+    deepEqual(forwardStatements([pair.join(";\n-- Undo\n")], (warning) => warnings.push(warning)), pair);
+    deepEqual(warnings.length, 1);
+  }
 });

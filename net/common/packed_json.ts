@@ -3,6 +3,7 @@
  * the cache. These functions also run inside modules, so they use only core JavaScript and no platform APIs.
  */
 import { type JsonFields, tagName, validTag } from "../../core/base/json_tags.ts";
+import { warnOnce } from "./warn_once.ts";
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
@@ -31,7 +32,7 @@ interface Position {
 
 /**
  * Converts a value to a form that `JSON.stringify` accepts and `unpack` can restore. Like `JSON.stringify`,
- * this function calls `toJSON` and omits undefined properties.
+ * this function calls `toJSON` and omits properties that are undefined, functions or symbols.
  * @param root the name of the value, for error messages
  * @throws TypeError if a value cannot be represented in JSON. The message gives the value's path.
  */
@@ -90,8 +91,17 @@ function packObject(value: object, at: Position): unknown {
   const packed = Object.create(null) as JsonFields;
   for (const name of Object.keys(value)) {
     const property = (value as JsonFields)[name];
-    // Skip an instance's bound methods. They are own properties, but they are not data.
-    if (isInstance && typeof property === "function") continue;
+    if (typeof property === "function" || typeof property === "symbol") {
+      // An instance's bound methods are own properties, but they are clearly not data.
+      if (!isInstance) {
+        warnOnce(
+          `the property ${
+            JSON.stringify(name)
+          } is omitted, because JSON cannot represent a ${typeof property}`,
+        );
+      }
+      continue;
+    }
     at.keys.push(name);
     const field = packAt(property, at);
     at.keys.pop();

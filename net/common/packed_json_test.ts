@@ -92,7 +92,7 @@ Deno.test("pack() names the path of a value that JSON cannot represent", () => {
     cycle,
   ];
   for (const value of values) {
-    assert.throws(() => pack({ to: [0, { "a b": value }] }, "data"), /TypeError: data\.to\[1\]\["a b"\]/);
+    assert.throws(() => pack({ to: [0, { "a b": [value] }] }, "data"), /TypeError: data\.to\[1\]\["a b"\]/);
   }
 });
 

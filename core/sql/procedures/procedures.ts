@@ -158,7 +158,7 @@ export class Procedures {
     const input = this.#inputOf(call, parameters);
     const { module, procedure } = call;
     const builtIn = Object.hasOwn(BUILT_IN, module) ? BUILT_IN[module] : undefined;
-    if (builtIn !== undefined) return [this.#runBuiltIn(builtIn, call, input, context), null];
+    if (builtIn !== undefined) return this.#runBuiltIn(builtIn, call, input, context);
     if (this.#modules.isRunning) {
       throw rejected(
         "a procedure cannot CALL another user procedure; call it as a function of the same module",
@@ -261,7 +261,7 @@ export class Procedures {
     call: ProcedureCall,
     input: string,
     { onWrite, runBatch, moduleRejection }: ProcedureContext,
-  ): string {
+  ): ProcedureResponse {
     const found = Object.hasOwn(module, call.procedure) ? module[call.procedure] : undefined;
     if (found === undefined) throw noProcedure(call);
     if (onWrite === undefined && found.reads !== true) throw mayWrite(call);
@@ -281,7 +281,8 @@ export class Procedures {
     // Escape malformed JSON tags in cached values. A module that was deployed by an older version would throw
     // on such tags.
     const escapes = this.#modules.isRunning && call.module === "cache";
-    return writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result);
+    const printed = [...tables.warnings].join("\n") || null;
+    return [writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result), printed];
   }
 }
 

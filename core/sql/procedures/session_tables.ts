@@ -16,11 +16,15 @@ const RENAME =
  */
 export type OnSystemTableWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
 
+/** Keeps the response short if many jobs in one call have unknown fields. */
+const WARNINGS_MAX = 10;
+
 /** Provides access to the system tables of a session's database. */
 export class SessionTables implements SystemTables {
   readonly #session: SqlSession;
   readonly #clock: Clock;
   readonly #onWrite: OnSystemTableWrite;
+  readonly warnings = new Set<string>();
   readonly count: SystemTables["count"];
   readonly forbidOtherWrites: SystemTables["forbidOtherWrites"];
 
@@ -36,6 +40,10 @@ export class SessionTables implements SystemTables {
     this.#session = session;
     this.#clock = clock;
     this.#onWrite = onWrite;
+  }
+
+  warn(message: string): void {
+    if (this.warnings.size < WARNINGS_MAX) this.warnings.add(`warning: ${message}`);
   }
 
   get nowMs(): number {

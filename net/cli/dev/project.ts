@@ -9,8 +9,8 @@ import { buildModule } from "../procedures/bundle_module.ts";
 import { deploying } from "../procedures/call_modules.ts";
 import { type Deployed, describeDeployed, moduleNameOf } from "../procedures/deploy.ts";
 import { preparingIn, sqlWarnings } from "../procedures/sql_warnings.ts";
-import { placeOf } from "../schema/migrate.ts";
-import { type MigrationFile, readMigrationFiles } from "../schema/migration_files.ts";
+import { readMigrationFiles } from "../schema/migration_files.ts";
+import { applyPlan, planMigrations } from "../schema/migration_plan.ts";
 import { generateTypes } from "../schema/types.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import type { Output } from "../terminal/output.ts";
@@ -93,21 +93,19 @@ export class Project {
     const { db, output, signal } = this.#deps;
     const isEmpty = existsSync(`${path}/.`) && scriptsIn(path).length === 0;
     const onSkipped = (name: string, reason: string): void => void notes.push(`Skipped ${name}: ${reason}`);
-    const files: MigrationFile[] = isEmpty ? [] : await readMigrationFiles(path, onSkipped);
+    const options = { call: { signal }, mustExist: false, onNote: (note: string) => void notes.push(note) };
+    const plan = await planMigrations(db, isEmpty ? [] : await readMigrationFiles(path, onSkipped), options);
+    const files = [...plan.versioned];
     const { length: applied } = await readApplied(db, { signal }, false);
     // A new file is usually saved before its SQL is written. Once applied, it could no longer be edited.
     while (files.length > applied && keywordOf(files.at(-1)!.sql) === "") files.pop();
-    const describeUpTo = (last: number): string | undefined => {
-      const names = files.slice(applied, last).map(({ name }) => name);
-      return names.length === 0 ? undefined : `${db.name}: applied ${names.join(", ")}`;
-    };
+    const names: string[] = [];
+    const describe = (): string => `${db.name}: applied ${names.join(", ")}`;
     try {
-      await db.migrate(files.map(({ sql }) => sql), { signal });
-    } catch (cause) {
-      const failed = isWalraftError(cause) ? cause.details.migration : undefined;
-      const change = typeof failed === "number" ? describeUpTo(failed - 1) : undefined;
-      if (change !== undefined) output.stdout(`${change}\n`);
-      throw new Error(`${placeOf(cause, files)}${describeError(cause)}`, { cause });
+      await applyPlan(db, { ...plan, versioned: files }, options, ({ name }) => names.push(name));
+    } catch (error) {
+      if (names.length > 0) output.stdout(`${describe()}\n`);
+      throw error;
     }
     if (files.length < applied) {
       notes.push(
@@ -115,7 +113,7 @@ export class Project {
           "restore the file, or restart with --reset, which deletes the database's data",
       );
     }
-    return describeUpTo(files.length);
+    return names.length === 0 ? undefined : describe();
   }
 
   async #deploy(path: string, notes: string[]): Promise<string | undefined> {
@@ -125,7 +123,9 @@ export class Project {
     this.#unbundled.delete(path);
     this.#sources.set(path, [path, ...sources]);
     const name = moduleNameOf(path);
-    const deployed = await deploying<Deployed>({ name, ...module }, { signal })(db);
+    const deployed = await deploying<Deployed>({ name, ...module }, { signal }, (lines) => notes.push(lines))(
+      db,
+    );
     for (const note of await sqlWarnings(path, module, preparingIn(db.name, connection, signal))) {
       notes.push(note);
     }
@@ -149,8 +149,7 @@ export class Project {
 }
 
 function adviceFor(error: unknown): string {
-  const failure = isWalraftError(error) ? error : (error as Error).cause;
-  return isWalraftError(failure) && failure.details.migration && /with different SQL/.test(failure.message)
+  return isWalraftError(error) && error.details.migration && /with different SQL/.test(error.message)
     ? "\nTo apply the edited migration instead, restart with --reset, which deletes the database's data."
     : "";
 }

@@ -74,7 +74,8 @@ Static SQL that does not prepare against the schema of the first deployed databa
     const module = { name, ...await bundleModule(file) };
     const counts = { changed: 0, same: 0, failed: 0, left: 0 };
     const isOne = databases.length === 1 && !databases[0]!.includes("*");
-    const send = deploying<Deployed>(module, { signal });
+    const warnings = new Set<string>();
+    const send = deploying<Deployed>(module, { signal }, (lines) => warnings.add(lines));
     const deploy = (database: string) => send(client.database(database));
     let sample: string | undefined;
     const notify = ({ database, result, error }: DatabaseOutcome<Deployed>, left: number): void => {
@@ -95,16 +96,17 @@ Static SQL that does not prepare against the schema of the first deployed databa
     }
     if (sample !== undefined) {
       const { preparingIn, sqlWarnings } = await import("./sql_warnings.ts");
-      const warnings = await sqlWarnings(file, module, preparingIn(sample, options, signal))
+      const found = await sqlWarnings(file, module, preparingIn(sample, options, signal))
         .catch((error) => [`warning: the module's SQL was not checked: ${describeError(error)}`]);
-      for (const warning of warnings) output.stderr(`${warning}\n`);
+      for (const warning of found) warnings.add(warning);
     }
+    for (const warning of warnings) output.stderr(`${warning}\n`);
     const { changed, same, failed, left } = counts;
     const rest = left === 0 ? "" : `, ${left} not tried`;
     if (!isOne) {
       output.stdout(`databases: ${changed} changed, ${same} unchanged, ${failed} failed${rest}\n`);
     }
-    return failed === 0 && changed + same > 0 ? EXIT.ok : EXIT.failure;
+    return failed === 0 ? EXIT.ok : EXIT.failure;
   },
 });
 

@@ -1,12 +1,6 @@
-import { eachDatabase } from "../../client/each_database.ts";
+import { type DatabaseOutcome, eachDatabase } from "../../client/each_database.ts";
 import { markApplied, toSteps } from "../../client/migrate.ts";
-import {
-  type Client,
-  type DatabaseMigration,
-  isWalraftError,
-  type MigrateAllOptions,
-  type PatternReport,
-} from "../../client/mod.ts";
+import { isWalraftError, type PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
@@ -14,6 +8,7 @@ import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import type { MigrationFile } from "./migration_files.ts";
+import { applyPlan, inMigrationFile, planMigrations } from "./migration_plan.ts";
 
 export const MIGRATE = clientCommand({
   name: "migrate",
@@ -79,8 +74,28 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
       directory,
       (name, reason) => output.stderr(`Skipped ${name}: ${reason}\n`),
     );
+    const lastRecorded = baseline === undefined ? undefined : findBaseline(baseline, files);
+    const notes = new Set<string>();
+    const onNote = (note: string): void => {
+      if (!notes.has(note)) output.stderr(`${note}\n`);
+      notes.add(note);
+    };
+    const appliedCounts = new Map<string, number>();
+    const work = async (database: string, isNamed: boolean): Promise<void> => {
+      const db = client.database(database);
+      const add = (count: number): void =>
+        void appliedCounts.set(database, (appliedCounts.get(database) ?? 0) + count);
+      const options = { call: { signal }, mustExist: !isNamed, onNote };
+      const plan = await planMigrations(db, files, options);
+      if (lastRecorded === undefined) return await applyPlan(db, plan, options, () => add(1));
+      const recorded = plan.versioned.filter((file) => files.indexOf(file) <= lastRecorded);
+      await markApplied(db, toSteps(recorded.map(({ sql }) => sql)), { signal }).then(add, (error) => {
+        throw inMigrationFile(error, recorded);
+      });
+    };
     const counts = { changed: 0, same: 0, failed: 0, left: 0 };
-    const onProgress = ({ database, applied, error }: DatabaseMigration, left: number): void => {
+    const onProgress = ({ database, error }: DatabaseOutcome<void>, left: number): void => {
+      const applied = appliedCounts.get(database) ?? 0;
       counts.left = left;
       counts[error !== undefined ? "failed" : applied > 0 ? "changed" : "same"]++;
       if (applied > 0) {
@@ -90,14 +105,12 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
         );
       }
       if (error !== undefined) {
-        output.stderr(`${database}: ${placeOf(error, files)}${describeError(error)}${hintFor(error)}\n`);
+        output.stderr(`${database}: ${describeError(error)}${hintFor(error)}\n`);
       }
     };
     const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
     try {
-      const options = { concurrency, signal, onProgress, onPatterns };
-      if (baseline === undefined) await client.migrateAll(databases, files.map(({ sql }) => sql), options);
-      else await recordBaseline(client, databases, scriptsUpTo(baseline, files), options);
+      await eachDatabase(client, databases, "migrate", { concurrency, signal, onPatterns }, work, onProgress);
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof AggregateError)) throw error;
@@ -105,36 +118,18 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
     const { changed, same, failed, left } = counts;
     const rest = left === 0 ? "" : `, ${left} not tried`;
     output.stdout(`databases: ${changed} changed, ${same} unchanged, ${failed} failed${rest}\n`);
-    return failed === 0 && changed + same > 0 ? EXIT.ok : EXIT.failure;
+    return failed === 0 ? EXIT.ok : EXIT.failure;
   },
 });
 
-function scriptsUpTo(baseline: string, files: readonly MigrationFile[]): string[] {
+function findBaseline(baseline: string, files: readonly MigrationFile[]): number {
   const path = `/${baseline.replace(/\/$/, "")}`;
   const last = files.findIndex(({ name }) =>
     path.endsWith(`/${name}`) || path.endsWith(`/${name.split("/")[0]}`)
   );
-  if (last >= 0) return files.slice(0, last + 1).map(({ sql }) => sql);
+  if (last >= 0) return last;
   throw new UsageError(
     `Cannot use "${baseline}" for --baseline: name one of the migrations, such as ${files.at(-1)?.name}`,
-  );
-}
-
-function recordBaseline(
-  client: Client,
-  databases: readonly string[],
-  scripts: readonly string[],
-  { concurrency, onProgress, onPatterns, ...call }: MigrateAllOptions,
-): Promise<unknown> {
-  const steps = toSteps(scripts);
-  const work = (database: string): Promise<number> => markApplied(client.database(database), steps, call);
-  return eachDatabase(
-    client,
-    databases,
-    "migrate",
-    { ...call, concurrency, onPatterns },
-    work,
-    ({ result = 0, ...rest }, left) => onProgress?.({ ...rest, applied: result }, left),
   );
 }
 
@@ -142,10 +137,4 @@ function hintFor(error: Error): string {
   return isWalraftError(error, "sql_error") && /already exists|duplicate column/.test(error.message)
     ? "; if another tool applied this migration, record that with --baseline FILE"
     : "";
-}
-
-/** Returns a message prefix with the file name of the failed migration. */
-export function placeOf(error: unknown, files: readonly MigrationFile[]): string {
-  const number = isWalraftError(error) ? error.details.migration : undefined;
-  return typeof number === "number" ? `${files[number - 1]?.name}: ` : "";
 }

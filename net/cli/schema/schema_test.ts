@@ -243,3 +243,36 @@ export interface AppliedMigrations {
 `,
   );
 });
+
+Deno.test("migrate applies Flyway's repeatable files last, and again when they change", async () => {
+  await using node = new SqliteNode();
+  await using directory = await directoryOf({
+    "V1__a.sql": CREATE,
+    "B1__a.sql": CREATE,
+    "R__seed.sql": "INSERT INTO a VALUES (1)",
+    "afterMigrate.sql": "INSERT INTO a VALUES (2)",
+    "afterMigrateError.sql": DROP,
+  });
+  const run = () => runCommand("migrate", node.url, directory.path, "--database", "shop");
+  match((await run()).err, /^Skipped afterMigrateError\.sql: .*\nSkipped B1__a\.sql: .*\n$/);
+  await Deno.writeTextFile(`${directory.path}/V2__b.sql`, "INSERT INTO a VALUES (3)");
+  await Deno.writeTextFile(`${directory.path}/R__seed.sql`, "INSERT INTO a VALUES (4)");
+  match((await run()).out, /applied 2 migrations/);
+  match((await run()).out, /1 unchanged/);
+  deepEqual(node.rows("shop", "SELECT group_concat(id) AS ids FROM a"), [{ ids: "1,2,3,4" }]);
+});
+
+Deno.test("migrate keeps name order for a database in which a repeatable file ran first", async () => {
+  await using node = new SqliteNode();
+  const view = "CREATE VIEW v AS SELECT * FROM a";
+  await connect(node.url).database("shop").migrate([view, CREATE]);
+  await using directory = await directoryOf({
+    "R__v.sql": view,
+    "V1__a.sql": CREATE,
+    "V2__b.sql": "SELECT 1",
+  });
+  const { out, err } = await runCommand("migrate", node.url, directory.path, "--database", "shop");
+  match(out, /applied 1 migration\n/);
+  match(err, /R__v\.sql was applied as a versioned migration/);
+  equal((await runCommand("migrate", node.url, directory.path, "--databases", "none-*")).code, 0);
+});

@@ -10,7 +10,8 @@ const RELATIONS = `
   SELECT made.name, relation.type
   FROM sqlite_schema AS made
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
-  WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow' AND made.name <> 'applied_migration'
+  WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow'
+    AND made.name NOT IN ('applied_migration', 'applied_repeatable_migration')
     AND made.name NOT GLOB 'applied_migration_*' AND ${IS_USER_OBJECT.replaceAll("name", "made.name")}
   ORDER BY made.rowid`;
 

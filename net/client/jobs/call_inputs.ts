@@ -1,17 +1,11 @@
 /** Builds the inputs of `jobs.add` and `cache.set`, for both the client and procedures. */
 import type { JobOptions } from "../procedures/procedure_types.ts";
-import { rejectUnknown } from "../values/option_checks.ts";
+import { knownOptions } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
-
-/**
- * Options that are accepted but ignored. Programs often pass these options to every call, and they have no
- * effect on the stored data.
- */
-const SHARED = ["signal", "timeoutMs"];
 
 /** @throws WalraftError invalid_argument */
 export function toJobInput(name: string, data: unknown, options: JobOptions): object {
-  rejectUnknown("jobs.add", options, ["priority", "delayMs", "runAt", "retries", "unique"], SHARED);
+  knownOptions("jobs.add", options, ["priority", "delayMs", "runAt", "retries", "unique"]);
   const { priority, delayMs, runAt, retries, unique } = options;
   if (runAt instanceof Date && Number.isNaN(runAt.getTime())) {
     throw invalidArgument(
@@ -23,6 +17,6 @@ export function toJobInput(name: string, data: unknown, options: JobOptions): ob
 
 /** @throws WalraftError invalid_argument */
 export function toCacheInput(key: string, value: unknown, options: { readonly ttlMs?: number }): object {
-  rejectUnknown("cache.set", options, ["ttlMs"], SHARED);
+  knownOptions("cache.set", options, ["ttlMs"]);
   return { key, value, ttl_ms: options.ttlMs };
 }

@@ -1,5 +1,5 @@
 import type { Transaction } from "../transactions/transaction.ts";
-import { rejectUnknown } from "../values/option_checks.ts";
+import { knownOptions } from "../values/option_checks.ts";
 
 /** A job as returned by `jobs.take`. */
 export interface TakenJob {
@@ -96,14 +96,14 @@ export class Job<Data = unknown> {
     error?: unknown,
     options: { readonly delayMs?: number; readonly final?: boolean } = {},
   ): Promise<void> {
-    rejectUnknown("job.fail", options, ["delayMs", "final"]);
+    knownOptions("job.fail", options, ["delayMs", "final"]);
     const input = { ...this.held, error: errorText(error), delay_ms: options.delayMs, final: options.final };
     await this.#end(() => this.#calls.call("jobs.fail", input));
   }
 
   /** Returns the job to the queue without counting this attempt. */
   async retry(options: { readonly delayMs?: number } = {}): Promise<void> {
-    rejectUnknown("job.retry", options, ["delayMs"]);
+    knownOptions("job.retry", options, ["delayMs"]);
     await this.#end(() => this.#calls.call("jobs.retry", { ...this.held, delay_ms: options.delayMs }));
   }
 

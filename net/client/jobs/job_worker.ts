@@ -1,5 +1,5 @@
 import type { Runtime } from "../calls/runtime.ts";
-import { rejectUnknown } from "../values/option_checks.ts";
+import { knownOptions } from "../values/option_checks.ts";
 import type { Job } from "./job.ts";
 import { ignoreFailure, type JobSource, type WorkerSettings } from "./job_source.ts";
 
@@ -37,7 +37,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     options: JobWorkerOptions,
     otherOptions: readonly string[] = [],
   ) {
-    rejectUnknown("jobs", options, ["signal", "leaseMs", "concurrency", ...otherOptions]);
+    knownOptions("jobs", options, ["signal", "leaseMs", "concurrency", ...otherOptions]);
     const { leaseMs = LEASE_MS } = options;
     const signal = this.#signal = options.signal ?? new AbortController().signal;
     this.#options = options;
@@ -83,7 +83,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     const shared = Object.entries(this.#options).filter(([name, value]) =>
       Reflect.get(Object(options), name) === value
     );
-    rejectUnknown("each", options, [...new Set(["concurrency", ...shared.map(([name]) => name)])]);
+    knownOptions("each", options, [...new Set(["concurrency", ...shared.map(([name]) => name)])]);
     const concurrency = options.concurrency ?? this.#options.concurrency ?? 1;
     const source = this.#openSource();
     const running = new Set<Promise<void>>();

@@ -1,7 +1,12 @@
+import {
+  FILTER,
+  MISSING_FILTERS,
+  possibleFilters,
+} from "../../../core/sql/procedures/built_in/job_filter.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import type { JobOptions } from "../procedures/procedure_types.ts";
-import { rejectUnknown } from "../values/option_checks.ts";
+import { knownOptions } from "../values/option_checks.ts";
 import { invalidArgument, type WalraftError } from "../walraft_error.ts";
 import { callBuiltIn, type RunCall } from "./built_in_call.ts";
 import { toJobInput } from "./call_inputs.ts";
@@ -89,8 +94,6 @@ export interface Jobs extends JobAdder {
   remove(which: number | JobFilter & ({ readonly names: string } | { readonly id: number })): Promise<number>;
 }
 
-const FILTER = ["id", "names", "state", "after"];
-
 /** Implements `db.jobs`. `path` is the database's URL path. */
 export function jobsOf(
   db: Pick<Database, "name" | "execute" | "query" | "transaction">,
@@ -105,8 +108,9 @@ export function jobsOf(
   const work = <Data>(names: string | readonly string[], options: JobWorkerOptions = {}) =>
     new JobWorker<Data>((settings) => databaseSource(calls, wait, settings), runner.runtime, names, options);
   const change = async (procedure: string, which: number | object): Promise<number> => {
-    const input = toSelection(which);
-    rejectUnknown(procedure, input, procedure === "jobs.retry" ? [...FILTER, "delay_ms"] : FILTER);
+    const selection = toSelection(which);
+    const known = procedure === "jobs.retry" ? [...FILTER, "delay_ms"] : FILTER;
+    const input = knownOptions(procedure, selection, known, possibleFilters(selection));
     let total = 0;
     for (;;) {
       const { count, has_more: hasMore } = await call(procedure, input) as {
@@ -120,8 +124,8 @@ export function jobsOf(
   return Object.assign(work, {
     add: adder(call),
     list: async (filter: JobFilter = {}) => {
-      rejectUnknown("jobs.list", filter ?? {}, [...FILTER, "count"]);
-      return (await read(filter) as JobRow[]).map(toInfo);
+      const input = knownOptions("jobs.list", filter ?? {}, [...FILTER, "count"], MISSING_FILTERS);
+      return (await read(input) as JobRow[]).map(toInfo);
     },
     show: async (id: number) => {
       const [row] = await read({ id }) as (JobRow & { data: unknown })[];

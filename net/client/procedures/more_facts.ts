@@ -1,6 +1,6 @@
-import { toSteps } from "../migrate.ts";
+import { type Migration, toSteps } from "../migrate.ts";
 import { encodeParameters } from "../values/json_values.ts";
-import { rejectUnknown } from "../values/option_checks.ts";
+import { knownOptions } from "../values/option_checks.ts";
 import type { ModuleOptions, Timer } from "./procedure_types.ts";
 
 const UNITS: { readonly [unit: string]: number } = {
@@ -16,21 +16,51 @@ const UNITS: { readonly [unit: string]: number } = {
  * module's code mentions migrations or timers.
  */
 export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): object {
-  const schedules = Object.entries(timers).map(([name, timer]) => [name, toSchedule(name, timer)] as const);
-  const steps = toSteps(migrations).map(({ text, statements }) => ({
-    text,
-    statements: statements().map((statement) => {
-      const { sql, params = [] } = typeof statement === "string" ? { sql: statement } : statement;
-      return { sql, params: encodeParameters(params) };
-    }),
-  }));
+  const warnings: string[] = [];
+  const warn = (warning: string): void => void warnings.push(warning);
+  const schedules = Object.entries(timers).map(([name, timer]) =>
+    [name, toSchedule(name, timer, warn)] as const
+  );
   const hasCron = schedules.some(([, schedule]) => "cron" in schedule);
-  return { migrations: steps, timers: Object.fromEntries(schedules), ...(hasCron && { contract: 2 }) };
+  return {
+    migrations: encodeMigrations(migrations),
+    timers: Object.fromEntries(schedules),
+    ...(hasCron && { contract: 2 }),
+    ...(warnings.length > 0 && { warnings }),
+  };
 }
 
-function toSchedule(name: string, timer: Timer | undefined): object {
+/** Only the node knows which migrations are pending, so it receives each migration's problem or warning. */
+function encodeMigrations(migrations: readonly Migration[]): object[] {
+  const warnings = new Map<number, string>();
+  return toSteps(migrations, (warning, number) => warnings.set(number, warning)).map((step, i) => {
+    try {
+      const statements = step.statements().map((statement) => {
+        const { sql, params = [] } = typeof statement === "string" ? { sql: statement } : statement;
+        return { sql, params: encodeParameters(params) };
+      });
+      return { text: step.text, statements, warning: warnings.get(i + 1) };
+    } catch (error) {
+      const { message: problem } = error as Error;
+      // Older nodes ignore `problem`. This statement makes them fail and quote it as an invalid JSON path.
+      return {
+        text: step.text,
+        statements: [{ sql: "SELECT json_extract('0', ?)", params: [problem] }],
+        problem,
+      };
+    }
+  });
+}
+
+function toSchedule(name: string, timer: Timer | undefined, warn: (warning: string) => void): object {
   if (typeof timer === "object" && timer !== null) {
-    rejectUnknown(`procedures with the timer ${name}`, timer, ["every", "cron", "timeZone"]);
+    knownOptions(
+      `procedures with the timer ${name}`,
+      timer,
+      ["every", "cron", "timeZone"],
+      ["at", "tz"],
+      warn,
+    );
   }
   const { every, cron, timeZone } = timer ?? {};
   if (cron === undefined && timeZone === undefined) return { every_ms: toMs(name, every) };

@@ -1,8 +1,9 @@
 /**
- * Rejects options that a call would otherwise ignore silently. TypeScript catches such options only in object
+ * Reports options that a call would otherwise ignore silently. TypeScript catches such options only in object
  * literals.
  */
-import { closestName, FIELD_LENGTH_MAX, suggestName } from "../../../core/base/unknown_fields.ts";
+import { closestName, FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../core/base/unknown_fields.ts";
+import { warnOnce } from "../../common/warn_once.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
 /**
@@ -11,28 +12,39 @@ import { invalidArgument } from "../walraft_error.ts";
  */
 const ON_BY_DEFAULT = /^(?:idempotencyKeys?|discover|foreignKeys)$/;
 
+/** Programs often pass these options to every call. Ignoring them has no effect on the stored data. */
+const SHARED = ["signal", "timeoutMs"];
+
 /**
- * Rejects every unknown option that has a value.
+ * Returns the known options. An unknown option that has a value causes a warning, or an error if it is a mistake.
  *
- * @param call names the method in errors
+ * @param call names the method in messages
+ * @param unsupported see `isMistake`
  * @throws WalraftError invalid_argument
  */
-export function rejectUnknown(
+export function knownOptions(
   call: string,
   options: unknown,
   known: readonly string[],
-  ignored: readonly string[] = [],
-): void {
+  unsupported: readonly string[] = [],
+  warn: (warning: string) => void = warnOnce,
+): object {
   if (typeof options !== "object" || options === null || options instanceof Date) {
     throw invalidArgument(
       `Cannot call ${call}: its options must be an object with any of: ${known.join(", ")}`,
     );
   }
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || known.includes(name) || ignored.includes(name)) continue;
-    const shown = JSON.stringify(name.slice(0, FIELD_LENGTH_MAX));
-    throw invalidArgument(`Cannot call ${call}: unknown option ${shown}; ${suggestName(name, known)}`);
+  const entries = Object.entries(options).filter(([, value]) => value !== undefined);
+  const given = entries.map(([name]) => name);
+  for (const name of given) {
+    if (known.includes(name) || SHARED.includes(name)) continue;
+    const problem = `unknown option ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))}; ${
+      suggestName(name, known)
+    }`;
+    if (isMistake(name, given, known, unsupported)) throw invalidArgument(`Cannot call ${call}: ${problem}`);
+    warn(`${call} ignores the ${problem}`);
   }
+  return Object.fromEntries(entries.filter(([name]) => known.includes(name)));
 }
 
 /**
@@ -53,6 +65,11 @@ export function rejectMisspelled(
     if (meant === undefined) continue;
     const isSupported = known.includes(meant);
     if (value === false && !(isSupported && ON_BY_DEFAULT.test(meant))) continue;
+    // Without the key, a call still has the right result.
+    if (!isSupported && meant === "idempotencyKey") {
+      warnOnce(`${call} ignores the option "${name}", so calling it again repeats its changes`);
+      continue;
+    }
     if (!isSupported) {
       throw invalidArgument(`Cannot call ${call}: it does not support the option "${name}"; remove it`);
     }

@@ -3,8 +3,9 @@
  * only from the template itself, from `sql.raw`, and from `sql.identifier`, which quotes its input.
  */
 import { toPlainText } from "../../../core/base/json_tags.ts";
-import { type ListPosition, misplacedList } from "./list_positions.ts";
+import { type ListPosition, misplacedLists } from "./list_positions.ts";
 import { pack } from "../../common/packed_json.ts";
+import { warnOnce } from "../../common/warn_once.ts";
 import type { SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
@@ -37,7 +38,10 @@ function listsOf(part: object, offset: number): ListPosition[] {
   return LISTS.get(part)?.map((list) => ({ ...list, offset: list.offset + offset })) ?? [];
 }
 
-/** @throws WalraftError invalid_argument if an array appears where SQL expects one value */
+/**
+ * Warns about arrays that appear where SQL expects one value.
+ * @throws WalraftError invalid_argument if such an array would be stored, or does not have exactly one element
+ */
 function checked<Row extends object>(
   text: string,
   params: readonly SqlParameter[],
@@ -45,12 +49,13 @@ function checked<Row extends object>(
 ): Sql<Row> {
   const result = new Sql<Row>(text, params);
   if (lists.length === 0) return result;
-  const misplaced = misplacedList(text, lists);
-  if (misplaced !== undefined) {
-    const before = text.slice(0, misplaced.offset).trim().slice(-CONTEXT_LENGTH);
-    throw invalidArgument(
-      `Cannot bind an array after "${before}": SQL expects one value there; use sql.json(array) to store JSON, or IN to match its elements`,
-    );
+  for (const { offset, length, isStored } of misplacedLists(text, lists)) {
+    const place = `an array after "${text.slice(0, offset).trim().slice(-CONTEXT_LENGTH)}"`;
+    const fix = "use sql.json(array) to store JSON, or IN to match its elements";
+    if (isStored || length !== 1) {
+      throw invalidArgument(`Cannot bind ${place}: SQL expects one value there; ${fix}`);
+    }
+    warnOnce(`${place} is bound as its only element; ${fix}`);
   }
   LISTS.set(result, lists);
   return result;

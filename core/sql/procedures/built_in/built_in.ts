@@ -56,6 +56,8 @@ export interface SystemTables {
   forbidOtherWrites(error: NodeError): void;
   /** Increments a job metric. The increment takes effect only if the transaction commits. */
   count(what: JobCount, amount?: number): void;
+  /** Adds a warning to the call's printed output. */
+  warn(message: string): void;
   /** The current wall clock time. */
   readonly nowMs: number;
 }
@@ -147,7 +149,7 @@ function cleanupProcedure(all: readonly SystemTable[]): BuiltInProcedure {
   return {
     summary: "Drops empty `sqlite_walraft_…` tables",
     run(tables, input) {
-      fieldsOf(input, []);
+      fieldsOf(tables, input, []);
       for (const table of all) tables.close(table);
       tables.notifyLeader();
       return all.map(({ name }) => name)

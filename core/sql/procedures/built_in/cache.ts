@@ -28,16 +28,19 @@ export const CACHE: BuiltInModule = {
     summary: "Returns a value, or null if it is missing or expired",
     reads: true,
     run(tables, input) {
-      const key = parseKey(fieldsOf(input, ["key"]));
-      const valid = `SELECT value FROM ${TABLE} WHERE key = ? AND (expires_ms IS NULL OR expires_ms > ?)`;
-      const [entry] = tables.all(valid, key, tables.nowMs);
-      return entry === undefined ? null : JSON.parse(entry.value as string);
+      const key = parseKey(fieldsOf(tables, input, ["key"]));
+      const [entry] = tables.all(`SELECT value, expires_ms FROM ${TABLE} WHERE key = ?`, key);
+      // Read the time only for a value that expires, because a live query cannot depend on the time.
+      if (entry === undefined || (entry.expires_ms !== null && Number(entry.expires_ms) <= tables.nowMs)) {
+        return null;
+      }
+      return JSON.parse(entry.value as string);
     },
   },
   set: {
     summary: "Stores a value",
     run(tables, input) {
-      const fields = fieldsOf(input, ["key", "value", "ttl_ms"]);
+      const fields = fieldsOf(tables, input, ["key", "value", "ttl_ms"]);
       const key = parseKey(fields);
       const value = JSON.stringify(fields.value ?? null);
       const size = key.length + value.length + ENTRY_SIZE;
@@ -62,7 +65,7 @@ export const CACHE: BuiltInModule = {
   delete: {
     summary: "Removes a key, the keys with a prefix such as `user:*`, or all keys (`*`)",
     run(tables, input) {
-      const { keys } = fieldsOf(input, ["keys"]);
+      const { keys } = fieldsOf(tables, input, ["keys"]);
       if (typeof keys !== "string" || keys.slice(0, -1).includes("*")) {
         throw wrong(
           "keys",
@@ -90,7 +93,7 @@ export const CACHE: BuiltInModule = {
   touch: {
     summary: "Marks keys as recently used, which `cache.get` does not do",
     run(tables, input) {
-      const { keys } = fieldsOf(input, ["keys"]);
+      const { keys } = fieldsOf(tables, input, ["keys"]);
       if (!Array.isArray(keys) || keys.length > LIMITS.jobsPerCallMax) {
         throw wrong("keys", `must be a list of up to ${LIMITS.jobsPerCallMax} keys`);
       }
@@ -103,7 +106,7 @@ export const CACHE: BuiltInModule = {
   limit: {
     summary: "Sets the size of the database's cache",
     run(tables, input) {
-      const bytes = numberOf(fieldsOf(input, ["bytes"]), "bytes", undefined, 1);
+      const bytes = numberOf(fieldsOf(tables, input, ["bytes"]), "bytes", undefined, 1);
       tables.open(CACHE_TABLE);
       grow(tables, 0);
       tables.run(`UPDATE ${TABLE} SET value = ? WHERE key = ''`, String(bytes));

@@ -1,6 +1,6 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
+import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/unknown_fields.ts";
 import type { SystemTables } from "./built_in.ts";
 import { isJobName, PRIORITY_MAX } from "./job_table.ts";
 
@@ -35,6 +35,9 @@ const RETRIES_MAX = 1_000;
 const TIME_MAX = 8.64e15;
 const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 
+/** The number of unknown fields to examine in one object. Comparing names is slow and cannot be interrupted. */
+const UNKNOWN_FIELDS_MAX = 20;
+
 const NEW_JOB = ["name", "data", "priority", "delay_ms", "run_at", "retries", "unique"];
 export const HELD_JOB: readonly string[] = ["id", "lease"];
 /**
@@ -56,11 +59,19 @@ const RETURNED = [
 ];
 
 /**
+ * Returns the input's fields, and warns about unknown ones.
  * @param known the fields that the call accepts
+ * @param unsupported see `isMistake`
  * @param path the position of a nested object in the input, such as `jobs[2].`
- * @throws NodeError if the input is not an object or has an unknown field
+ * @throws NodeError if the input is not an object or has a misspelled or unsupported field
  */
-export function fieldsOf(input: unknown, known: readonly string[], path = ""): Fields {
+export function fieldsOf(
+  tables: SystemTables,
+  input: unknown,
+  known: readonly string[],
+  unsupported: readonly string[] = [],
+  path = "",
+): Fields {
   // PHP and Lua encode an empty object as an empty array.
   if (input === null || (Array.isArray(input) && input.length === 0)) return {};
   if (typeof input !== "object" || Array.isArray(input)) {
@@ -68,9 +79,18 @@ export function fieldsOf(input: unknown, known: readonly string[], path = ""): F
     throw wrong(path.slice(0, -1) || "input", `must be ${expected}`);
   }
   const isReturnedJob = known.includes("id") && "id" in input && "name" in input;
-  for (const name of Object.keys(input)) {
-    if (known.includes(name) || (isReturnedJob && RETURNED.includes(name))) continue;
-    throw wrong(path + name.slice(0, FIELD_LENGTH_MAX), `is an unknown field; ${suggestName(name, known)}`);
+  const given = Object.keys(input);
+  const unknown = given.filter((name) => !known.includes(name) && !(isReturnedJob && RETURNED.includes(name)))
+    .slice(0, UNKNOWN_FIELDS_MAX);
+  const mistake = unknown.find((name) => isMistake(name, given, known, unsupported));
+  if (mistake !== undefined) {
+    throw wrong(
+      path + mistake.slice(0, FIELD_LENGTH_MAX),
+      `is an unknown field; ${suggestName(mistake, known)}`,
+    );
+  }
+  for (const name of unknown) {
+    tables.warn(`the unknown field ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))} is ignored`);
   }
   return input as Fields;
 }
@@ -82,7 +102,7 @@ export function hasJobList(input: unknown): boolean {
 
 /** @throws NodeError */
 export function newJobsOf(tables: SystemTables, input: unknown): NewJob[] {
-  return jobsOf(input, NEW_JOB).map((fields) => toNewJob(tables, fields));
+  return jobsOf(tables, input, NEW_JOB).map((fields) => toNewJob(tables, fields));
 }
 
 /**
@@ -91,11 +111,18 @@ export function newJobsOf(tables: SystemTables, input: unknown): NewJob[] {
  * @param shared the fields that apply to all jobs
  * @throws NodeError
  */
-export function jobsOf(input: unknown, known: readonly string[], shared: readonly string[] = []): Fields[] {
-  if (!hasJobList(input)) return [fieldsOf(input, [...known, ...shared, "jobs"])];
-  const { jobs } = fieldsOf(input, ["jobs", ...shared]);
+export function jobsOf(
+  tables: SystemTables,
+  input: unknown,
+  known: readonly string[],
+  shared: readonly string[] = [],
+): Fields[] {
+  if (!hasJobList(input)) return [fieldsOf(tables, input, [...known, ...shared, "jobs"])];
+  const { jobs } = fieldsOf(tables, input, ["jobs", ...shared], known);
   if (!Array.isArray(jobs)) throw wrong("jobs", "must be a list");
-  if (jobs.length <= LIMITS.jobsPerCallMax) return jobs.map((job, i) => fieldsOf(job, known, `jobs[${i}].`));
+  if (jobs.length <= LIMITS.jobsPerCallMax) {
+    return jobs.map((job, i) => fieldsOf(tables, job, known, shared, `jobs[${i}].`));
+  }
   const limit = { name: "jobs_per_call", value: LIMITS.jobsPerCallMax };
   const message =
     `Cannot process ${jobs.length} jobs in one call: the limit is ${limit.value}; split them across several calls`;
@@ -185,6 +212,8 @@ export function numberOf(
  */
 export function flagOf(fields: Fields, field: string): boolean {
   const value = fields[field] ?? false;
+  // These strings have always been read as false.
+  if (value === "" || value === "0" || value === "false") return false;
   if (typeof value === "boolean" || value === 0 || value === 1) return Boolean(value);
   throw wrong(field, `must be true or false, not ${JSON.stringify(value)}`);
 }

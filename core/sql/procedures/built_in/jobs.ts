@@ -18,7 +18,7 @@ import {
   toHeldJob,
   wrong,
 } from "./job_input.ts";
-import { changeEach, FILTER, listed, matchesById } from "./job_filter.ts";
+import { changeEach, FILTER, listed, matchesById, MISSING_FILTERS, possibleFilters } from "./job_filter.ts";
 import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;
@@ -77,7 +77,7 @@ export const JOBS: BuiltInModule = {
     summary: "Reports how many jobs are due, without taking them",
     reads: true,
     run(tables, input) {
-      const fields = fieldsOf(input, TAKE);
+      const fields = fieldsOf(tables, input, TAKE);
       const scopes = scopesOf(fields);
       const count = countOf(fields);
       let ready = 0;
@@ -96,7 +96,7 @@ export const JOBS: BuiltInModule = {
     summary: "Renews the leases of one job or a list in `jobs`, and reports those that were lost",
     isRetryable: true,
     run(tables, input) {
-      const jobs = jobsOf(input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
+      const jobs = jobsOf(tables, input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
       const dueMs = tables.nowMs + leaseMsOf(input as Fields);
       const lost = jobs.filter((job) => !changeHeld(tables, job, "due_ms = ?", dueMs));
       return { lost: lost.map(({ id }) => id) };
@@ -117,7 +117,10 @@ export const JOBS: BuiltInModule = {
     isRetryable: true,
     run(tables, input) {
       const isHandedBack = (input as Fields | null)?.lease !== undefined;
-      const fields = fieldsOf(input, [...(isHandedBack ? HELD_JOB : [...FILTER, "lease"]), "delay_ms"]);
+      const fields = fieldsOf(tables, input, [
+        ...(isHandedBack ? HELD_JOB : [...FILTER, "lease"]),
+        "delay_ms",
+      ], possibleFilters(input));
       const dueMs = tables.nowMs + numberOf(fields, "delay_ms", 0, 0, DELAY_MS_MAX);
       if (isHandedBack) {
         const job = toHeldJob(fields);
@@ -141,7 +144,12 @@ export const JOBS: BuiltInModule = {
     run(tables, input) {
       const removed = changeEach(
         tables,
-        fieldsOf(input, (input as Fields | null)?.id === undefined ? FILTER : [...FILTER, "lease"]),
+        fieldsOf(
+          tables,
+          input,
+          (input as Fields | null)?.id === undefined ? FILTER : [...FILTER, "lease"],
+          possibleFilters(input),
+        ),
         (id) => tables.run(`DELETE FROM ${TABLE} WHERE id = ?`, id),
       );
       tables.close(JOB_TABLE);
@@ -157,7 +165,7 @@ export const JOBS: BuiltInModule = {
     summary: "Lists the jobs that match all given filters",
     reads: true,
     run(tables, input) {
-      const fields = fieldsOf(input, [...FILTER, "count"]);
+      const fields = fieldsOf(tables, input, [...FILTER, "count"], MISSING_FILTERS);
       if (fields.id === undefined) return listed(tables, fields);
       if (!matchesById(tables, fields)) return [];
       return tables.all(`SELECT * FROM ${TABLE} WHERE id = ?`, parseId(fields))
@@ -216,7 +224,7 @@ function addJob(tables: SystemTables, job: NewJob): number {
 }
 
 function takeJobs(tables: SystemTables, input: unknown): unknown {
-  const fields = fieldsOf(input, TAKE);
+  const fields = fieldsOf(tables, input, TAKE);
   const scopes = scopesOf(fields);
   const count = countOf(fields);
   const leaseMs = leaseMsOf(fields);
@@ -358,7 +366,7 @@ function nextMs(tables: SystemTables, scopes: readonly JobScope[]): number | nul
 }
 
 function finishJob(tables: SystemTables, input: unknown): null {
-  const job = toHeldJob(fieldsOf(input, HELD_JOB));
+  const job = toHeldJob(fieldsOf(tables, input, HELD_JOB));
   const [known] = tables.all(`SELECT lease, taken_ms, is_new FROM ${TABLE} WHERE id = ?`, job.id);
   if (known !== undefined && known.lease !== job.lease) throw lostLease(job);
   if (known === undefined || known.taken_ms === null) tables.forbidOtherWrites(lostLease(job));
@@ -371,7 +379,7 @@ function finishJob(tables: SystemTables, input: unknown): null {
 }
 
 function failJob(tables: SystemTables, input: unknown): unknown {
-  const fields = fieldsOf(input, [...HELD_JOB, "error", "delay_ms", "final"]);
+  const fields = fieldsOf(tables, input, [...HELD_JOB, "error", "delay_ms", "final"]);
   const job = toHeldJob(fields);
   const { error = null } = fields;
   const final = flagOf(fields, "final");
@@ -436,7 +444,7 @@ function leaseMsOf(fields: Fields): number {
 
 /** Counts jobs by name. A job whose lease has expired counts as waiting. */
 function countJobs(tables: SystemTables, input: unknown): readonly JobsOfName[] {
-  fieldsOf(input, []);
+  fieldsOf(tables, input, [], [...FILTER, "name"]);
   const running = new Map<string, number>();
   for (const priority of prioritiesOf(tables, scopeOf("*"))) {
     for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SCAN_MAX)) {

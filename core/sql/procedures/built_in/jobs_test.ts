@@ -384,7 +384,15 @@ Deno.test("a unique job that reschedules itself runs at the new time, regardless
   }
 });
 
-Deno.test("built-in calls reject unknown fields and suggest the right one", async () => {
+Deno.test("built-in calls accept an unrelated field with a warning", async () => {
+  const { database } = await Queue.open();
+  const { rows } = database.execute("CALL jobs.add(?)", [
+    '{"jobs":[{"name":"a","label":1},{"name":"a","label":2}]}',
+  ]);
+  assert.equal(rows![0]![1], 'warning: the unknown field "label" is ignored');
+});
+
+Deno.test("built-in calls reject misspelled fields and suggest the right one", async () => {
   const queue = await Queue.open();
   const id = queue.add("a");
   await queue.database.writer.prepareCalls();

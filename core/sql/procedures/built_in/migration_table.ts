@@ -30,6 +30,10 @@ export const {
   find: FIND_MIGRATIONS,
   select: SELECT_MIGRATIONS,
 } = migrationList();
+/** Selects the deployed modules whose migrations are recorded in the shared table. */
+export const MODULES_WITH_SHARED_LIST =
+  `SELECT name FROM sqlite_walraft_modules m WHERE json_extract(facts, '$.migrations') > 0
+  AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = ('${TABLE}_' || m.name) COLLATE NOCASE)`;
 /** Index of ADD_MIGRATION in a migration's batch. The migration's own statements follow it. */
 export const ADD_POSITION = 1;
 
@@ -62,4 +66,10 @@ export function inMigration(
 export function changedMigration(number: number, applied: AppliedMigration | undefined): string {
   return `migration ${number} was applied on ${applied?.applied_at} with different SQL, ` +
     `"${applied?.sql.slice(0, 100)}"; restore the original SQL and append the change as a new migration`;
+}
+
+/** Returns the error message for a client whose first migration differs from the one that `module` applied. */
+export function conflictingList(module: string): string {
+  return `${TABLE} holds the migrations of the module ${module}, which start with different SQL; ` +
+    `if these migrations are a separate list, first run ALTER TABLE ${TABLE} RENAME TO ${TABLE}_${module}`;
 }

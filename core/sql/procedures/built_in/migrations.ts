@@ -5,15 +5,17 @@ import {
   inMigration,
   type MigrationList,
   migrationList,
+  MODULES_WITH_SHARED_LIST,
 } from "./migration_table.ts";
 import type { ModuleHost, SystemTables, UserStatement } from "./built_in.ts";
-
-const MODULES = "sqlite_walraft_modules";
 
 export interface ModuleMigration {
   /** The SQL recorded in the migrations table. */
   readonly text: string;
   readonly statements: readonly UserStatement[];
+  /** Why the migration cannot be applied. This and `warning` matter only while the migration is pending. */
+  readonly problem?: string;
+  readonly warning?: string;
 }
 
 /**
@@ -33,10 +35,14 @@ export function applyMigrations(
   const list = listOf(module, first, tables, host);
   const applied = readApplied(list, tables, host);
   let count = 0;
-  for (const [i, { text, statements }] of migrations.entries()) {
+  for (const [i, { text, statements, problem, warning }] of migrations.entries()) {
     const number = i + 1;
     const known = applied[i];
     if (known === undefined) {
+      if (problem !== undefined) {
+        throw new NodeError("procedure_failed", String(problem), { migration: number });
+      }
+      if (warning !== undefined) tables.warn(`migration ${number}: ${warning}`);
       applyOne(list, number, text, statements, host);
       count += 1;
     } else if (known.sql !== text) {
@@ -49,7 +55,7 @@ export function applyMigrations(
 
 /**
  * Returns the migration list that a module uses. This is normally the database's shared list. If another
- * module owns the shared list, this module gets a separate list.
+ * module or a client started the shared list, this module gets a separate list.
  */
 function listOf(
   module: string,
@@ -61,8 +67,8 @@ function listOf(
   if (tables.all(own.find).length > 0) return own;
   const [begun] = readApplied(shared, tables, host);
   if (begun === undefined || begun.sql === first.text) return shared;
-  const names = tables.all(`SELECT name FROM ${MODULES} WHERE json_extract(facts, '$.migrations') > 0`);
-  return names.length === 0 || names.some(({ name }) => name === module) ? shared : own;
+  const names = tables.all(MODULES_WITH_SHARED_LIST);
+  return names.some(({ name }) => name === module) ? shared : own;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { ProcedureCall } from "../../../base/call_statement.ts";
 import type { Caller } from "../../../base/caller.ts";
 import { NodeError } from "../../../base/errors.ts";
-import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
+import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
 import { isCron, type ModuleTimers } from "./timers.ts";
 
@@ -23,10 +23,11 @@ export interface ModuleFacts {
 
 /** The newest contract version that this release supports. */
 const CONTRACT = 2;
+const OPTIONS = ["migrations", "timers"];
 
 /** @throws NodeError when this version cannot run the module */
-export function parseFacts(module: string, text: string): ModuleFacts {
-  const { option_names: optionNames, ...facts } = parseObject(text);
+export function parseFacts(module: string, text: string, warn: (message: string) => void): ModuleFacts {
+  const { option_names: optionNames, warnings, ...facts } = parseObject(text);
   const { contract } = facts;
   if (typeof contract === "number" && contract > CONTRACT) {
     throw new NodeError(
@@ -35,7 +36,16 @@ export function parseFacts(module: string, text: string): ModuleFacts {
         "upgrade the nodes, or deploy with the version that they run",
     );
   }
-  const problem = problemOf(facts) ?? unknownNameIn(facts, optionNames);
+  // Modules built by older versions report neither their options nor warnings.
+  const given = isStringArray(optionNames) ? optionNames : [];
+  const mistakes = given.filter((name) => isMistake(name, given, OPTIONS));
+  for (const name of given) {
+    if (!OPTIONS.includes(name)) {
+      warn(`the unknown option ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))} is ignored`);
+    }
+  }
+  if (isStringArray(warnings)) warnings.forEach(warn);
+  const problem = problemOf(facts) ?? unknownNameIn(facts, mistakes);
   if (problem === undefined) return facts as unknown as ModuleFacts;
   throw new NodeError("bad_request", `Cannot deploy ${module}: ${problem}`);
 }
@@ -54,13 +64,12 @@ function problemOf(
   return areValid ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
 
-/** @param optionNames the keys of the module's options. Modules built by older versions do not report them. */
-function unknownNameIn({ procedures, timers }: Facts, optionNames: unknown): string | undefined {
+function unknownNameIn({ procedures, timers }: Facts, options: readonly string[]): string | undefined {
   const problem = (kind: string, names: readonly string[], known: readonly string[]): string | undefined => {
     const name = names.find((each) => !known.includes(each))?.slice(0, FIELD_LENGTH_MAX);
     return name === undefined ? undefined : `${kind} ${JSON.stringify(name)}; ${suggestName(name, known)}`;
   };
-  return problem("unknown option", isStringArray(optionNames) ? optionNames : [], ["migrations", "timers"]) ??
+  return problem("unknown option", options, OPTIONS) ??
     problem(
       "a timer names the unknown procedure",
       Object.keys(timers ?? {}),

@@ -37,7 +37,7 @@ export const MODULES: BuiltInModule = {
   /** Test-loads the code, applies its migrations and stores it, all in one transaction. */
   deploy: {
     run(tables, input, host) {
-      const module = parseModule(input);
+      const module = parseModule(tables, input);
       const { name, hash, map } = module;
       const code = module.code ?? host.find(hash, name);
       const packed = host.pack(code, name);
@@ -46,7 +46,11 @@ export const MODULES: BuiltInModule = {
       tables.notifyLeader();
       const known = findSame(tables, module, packed);
       if (known !== undefined) return { name, hash, changed: false, applied: 0, ...known };
-      const { migrations = [], ...facts } = parseFacts(name, host.inspect(name, code, map));
+      const { migrations = [], ...facts } = parseFacts(
+        name,
+        host.inspect(name, code, map),
+        (warning) => tables.warn(warning),
+      );
       if (facts.contract > 1) requireSupport(tables, name, host.rejection);
       const applied = applyMigrations(name, migrations, tables, host);
       const stored = { reads: [], ...facts, migrations: migrations.length };
@@ -70,7 +74,7 @@ export const MODULES: BuiltInModule = {
     summary: "Lists the deployed modules",
     reads: true,
     run(tables, input) {
-      fieldsOf(input, []);
+      fieldsOf(tables, input, [], ["name"]);
       return tables.all(`SELECT ${SHOWN} FROM ${TABLE} ORDER BY name`).map(describe);
     },
   },
@@ -78,7 +82,7 @@ export const MODULES: BuiltInModule = {
     summary: "Returns one module, with its code",
     reads: true,
     run(tables, input, host) {
-      const name = nameIn(input, "show");
+      const name = nameIn(tables, input, "show");
       const [module] = tables.all(`SELECT ${SHOWN}, code, map FROM ${TABLE} WHERE name = ?`, name);
       if (module === undefined) throw notFound(name, "show");
       return { ...describe(module), code: host.unpack(module.code, name) };
@@ -87,7 +91,7 @@ export const MODULES: BuiltInModule = {
   remove: {
     summary: "Removes a module without reverting its migrations",
     run(tables, input) {
-      const name = nameIn(input, "remove");
+      const name = nameIn(tables, input, "remove");
       if (tables.run(`DELETE FROM ${TABLE} WHERE name = ?`, name) === 0) throw notFound(name, "remove");
       setTimers(tables, name);
       tables.notifyLeader();
@@ -136,12 +140,14 @@ function findSame(
  * Reads the input fields. The output fields of `modules.list` and `modules.show` are accepted too. A caller
  * can therefore pass that output back unchanged, for example to copy a module to another database.
  */
-function moduleFields(input: unknown, known: readonly string[]): Fields {
-  return (input as Fields | null)?.deployed_ms === undefined ? fieldsOf(input, known) : input as Fields;
+function moduleFields(tables: SystemTables, input: unknown, known: readonly string[]): Fields {
+  return (input as Fields | null)?.deployed_ms === undefined
+    ? fieldsOf(tables, input, known)
+    : input as Fields;
 }
 
-function nameIn(input: unknown, action: string): string {
-  const { name } = moduleFields(input, ["name"]);
+function nameIn(tables: SystemTables, input: unknown, action: string): string {
+  const { name } = moduleFields(tables, input, ["name"]);
   if (typeof name === "string") return name;
   throw new NodeError("bad_request", `Cannot ${action} a module without its name: {"name": "…"}`);
 }
@@ -151,8 +157,8 @@ function notFound(name: string, action: string): NodeError {
   return new NodeError("not_found", message);
 }
 
-function parseModule(input: unknown): Deployed {
-  const { name, hash, code, map = null } = moduleFields(input, ["name", "hash", "code", "map"]);
+function parseModule(tables: SystemTables, input: unknown): Deployed {
+  const { name, hash, code, map = null } = moduleFields(tables, input, ["name", "hash", "code", "map"]);
   if (typeof name !== "string" || !NAME.test(name)) {
     const rule = "1 to 64 letters, digits or underscores, and must not start with a digit";
     throw new NodeError(

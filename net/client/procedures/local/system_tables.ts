@@ -1,5 +1,6 @@
 import type { OwnRow, SystemTable, SystemTables } from "../../../../core/sql/procedures/built_in/built_in.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { warnOnce } from "../../../common/warn_once.ts";
 import { decodeRowArrays, encodeParameters, toRowObjects } from "../../values/json_values.ts";
 import type { LocalSqlite } from "./sqlite.ts";
 
@@ -14,6 +15,7 @@ const isTableMissing = (error: unknown): boolean =>
 export class LocalTables implements SystemTables {
   readonly #sqlite: LocalSqlite;
   readonly nowMs: number;
+  readonly warn = warnOnce;
 
   constructor(sqlite: LocalSqlite, nowMs: number) {
     this.#sqlite = sqlite;

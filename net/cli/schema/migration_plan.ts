@@ -1,0 +1,139 @@
+/** Orders and applies migration files, including Flyway's files that are not versioned migrations. */
+import { messageOf } from "../../../core/base/thrown.ts";
+import { migrate, readApplied, toSteps } from "../../client/migrate.ts";
+import { forwardStatements } from "../../client/migration_script.ts";
+import { type Database, isWalraftError, WalraftError } from "../../client/mod.ts";
+import type { MigrateOptions } from "../../client/values/row_types.ts";
+import type { MigrationFile } from "./migration_files.ts";
+
+const VERSIONED = /^V(\d[\d._]*?)__/;
+const BASELINE = /^B(\d[\d._]*?)__/;
+const REPEATABLE = /^R__/;
+const AFTER_MIGRATE = /^afterMigrate(?:Applied)?(?:__|\.)/;
+/** Excludes `beforeMigrate`, which sorts first and can therefore run as an ordinary migration. */
+const CALLBACK = /^(?!beforeMigrate)(?:before|after)[A-Z]/;
+
+const TABLE = "applied_repeatable_migration";
+const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (
+  number INTEGER PRIMARY KEY, name TEXT NOT NULL, sql TEXT NOT NULL, applied_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)`;
+
+export interface MigrationPlan {
+  /** The files that are applied once, in order. */
+  readonly versioned: readonly MigrationFile[];
+  /** The files that are applied last, and again whenever they change. */
+  readonly repeatable: readonly MigrationFile[];
+}
+
+export interface PlanOptions {
+  readonly call: MigrateOptions;
+  /** Whether to reject with `database_not_found` instead of creating the database. */
+  readonly mustExist: boolean;
+  readonly onNote: (note: string) => void;
+}
+
+/** @param files all files, in name order */
+export async function planMigrations(
+  db: Database,
+  files: readonly MigrationFile[],
+  { call, mustExist, onNote }: PlanOptions,
+): Promise<MigrationPlan> {
+  const matching = (pattern: RegExp): MigrationFile[] => files.filter(({ name }) => pattern.test(name));
+  const [first] = matching(VERSIONED);
+  const repeatable = [...matching(REPEATABLE), ...first === undefined ? [] : matching(AFTER_MIGRATE)];
+  const skipped = files.filter((file) => !repeatable.includes(file) && skipReason(file, first) !== undefined);
+  const special = new Set([...repeatable, ...skipped]);
+  const applied = special.size === 0 ? [] : await readApplied(db, call, mustExist);
+  // Releases up to 0.4 applied every file once, in name order. A database that started that way must continue.
+  const early = files.find((file, i) => special.has(file) && applied[i]?.sql === file.sql);
+  const versioned = files.filter((file) => !special.has(file));
+  if (early !== undefined && applied.some(({ sql }, i) => versioned[i]?.sql !== sql)) {
+    onNote(
+      `${db.name}: warning: ${early.name} was applied as a versioned migration, so all files run once, in name order`,
+    );
+    return { versioned: files, repeatable: [] };
+  }
+  for (const file of skipped) onNote(`Skipped ${file.name}: ${skipReason(file, first)}`);
+  return { versioned, repeatable };
+}
+
+/** @param first Flyway's first versioned migration, if there is one */
+function skipReason({ name }: MigrationFile, first: MigrationFile | undefined): string | undefined {
+  if (first === undefined) return undefined;
+  if (CALLBACK.test(name)) return "this Flyway callback is not supported";
+  const [baseline, version] = [BASELINE.exec(name), VERSIONED.exec(first.name)].map((match) =>
+    match?.[1]?.replaceAll("_", ".")
+  );
+  const isRedundant = baseline !== undefined &&
+    baseline.localeCompare(version!, "en", { numeric: true }) >= 0;
+  return isRedundant
+    ? "the versioned migrations that this Flyway baseline replaces are applied instead"
+    : undefined;
+}
+
+/** Applies the pending files. An error's message starts with the name of the file that failed. */
+export async function applyPlan(
+  db: Database,
+  { versioned, repeatable }: MigrationPlan,
+  { call, mustExist, onNote }: PlanOptions,
+  onApplied: (file: MigrationFile) => void,
+): Promise<void> {
+  const steps = toSteps(
+    versioned.map(({ sql }) => sql),
+    (warning, number) => onNote(`${versioned[number - 1]!.name}: warning: ${warning}`),
+  );
+  await migrate(db, steps, call, (number) => onApplied(versioned[number - 1]!), mustExist).catch((error) => {
+    throw inMigrationFile(error, versioned);
+  });
+  for (const file of repeatable) {
+    try {
+      if (await applyIfChanged(db, file, call, onNote)) onApplied(file);
+    } catch (error) {
+      throw inFile(error, file);
+    }
+  }
+}
+
+async function applyIfChanged(
+  db: Database,
+  { name, sql }: MigrationFile,
+  call: MigrateOptions,
+  onNote: PlanOptions["onNote"],
+): Promise<boolean> {
+  const state = `SELECT (SELECT ifnull(max(number), 0) + 1 FROM ${TABLE}) AS next,
+    (SELECT sql = ? FROM ${TABLE} WHERE name = ? ORDER BY number DESC) AS same`;
+  await db.execute(CREATE, [], call);
+  for (;;) {
+    const found = await db.first<{ next: number; same: number | null }>(state, [sql, name], {
+      ...call,
+      level: "linearizable",
+    });
+    if (found!.same === 1) return false;
+    const record = {
+      sql: `INSERT INTO ${TABLE} (number, name, sql) VALUES (?, ?, ?)`,
+      params: [found!.next, name, sql],
+    };
+    const statements = forwardStatements([sql], (warning) => onNote(`${name}: warning: ${warning}`));
+    try {
+      await db.batch([...statements, record], call);
+      return true;
+    } catch (error) {
+      // If the number is taken, another program applied a file concurrently.
+      if (!isWalraftError(error, "constraint_failed") || !error.message.endsWith(`${TABLE}.number`)) {
+        throw error;
+      }
+    }
+  }
+}
+
+/** Adds the file name to the error of a numbered migration. */
+export function inMigrationFile(error: unknown, files: readonly MigrationFile[]): unknown {
+  const number = isWalraftError(error) ? error.details.migration : undefined;
+  return typeof number === "number" ? inFile(error, files[number - 1]!) : error;
+}
+
+function inFile(cause: unknown, { name }: MigrationFile): Error {
+  const message = `${name}: ${messageOf(cause)}`;
+  return isWalraftError(cause)
+    ? new WalraftError({ ...cause, message, cause })
+    : new Error(message, { cause });
+}

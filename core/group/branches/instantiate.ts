@@ -1,4 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
+import { isLoweredByBudget } from "../../sql/session_limits.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { toRows } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
@@ -37,7 +38,9 @@ export async function instantiate(
 /** The usual advice for this error is to run VACUUM offline, which does not help here. */
 function explainSize(error: unknown): never {
   if (!(error instanceof NodeError) || error.code !== "transaction_too_large") throw error;
-  const message = `the template exceeds the transaction size limit of ${error.details.limit?.value} bytes; ` +
-    "make it smaller, or use walraft branch, which also copies jobs and deleted data";
+  const { limit } = error.details;
+  const raise = limit !== undefined && isLoweredByBudget(limit) ? "raise the node's --memory, " : "";
+  const message = `the template exceeds the transaction size limit of ${limit?.value} bytes; ` +
+    `make it smaller, ${raise}or use walraft branch, which also copies jobs and deleted data`;
   throw new NodeError(error.code, message, error.details, { cause: error });
 }

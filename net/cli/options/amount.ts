@@ -24,12 +24,18 @@ const SIZE_UNITS: readonly Unit[] = [
 
 /** Returns milliseconds, or undefined for invalid input. Every value except 0 needs a unit. */
 export function parseDuration(text: string): number | undefined {
-  return text === "0" ? 0 : parse(text, TIME_UNITS);
+  const [, count, unit] = /^(\d+)([a-z]+)$/i.exec(text) ?? [];
+  return text === "0" ? 0 : scale(count, unit, TIME_UNITS);
 }
 
-/** Returns bytes, or undefined for invalid input. A number without a unit is in bytes. */
+/**
+ * Returns bytes, or undefined for invalid input. A number without a unit is in bytes. A number with a unit can have
+ * a fraction, and the unit can be written as in Kubernetes: `1.5Gi`.
+ */
 export function parseSize(text: string): number | undefined {
-  return /^\d+$/.test(text) ? exact(Number(text)) : parse(text, SIZE_UNITS);
+  if (/^\d+$/.test(text)) return exact(Number(text));
+  const [, count, prefix] = /^(\d+(?:\.\d+)?)([a-z]i)b?$/i.exec(text) ?? [];
+  return scale(count, `${prefix}B`, SIZE_UNITS);
 }
 
 /** Uses the largest unit that gives a whole number, so the result round-trips through `parseDuration`. */
@@ -41,10 +47,13 @@ export function formatSize(bytes: number): string {
   return format(bytes, SIZE_UNITS);
 }
 
-function parse(text: string, units: readonly Unit[]): number | undefined {
-  const [, digits, name] = /^(\d+)([A-Za-z]+)$/.exec(text) ?? [];
+function scale(
+  count: string | undefined,
+  name: string | undefined,
+  units: readonly Unit[],
+): number | undefined {
   const unit = units.find((each) => each.name.toLowerCase() === name?.toLowerCase());
-  return unit === undefined ? undefined : exact(Number(digits) * unit.factor);
+  return unit === undefined ? undefined : exact(Math.ceil(Number(count) * unit.factor));
 }
 
 function exact(value: number): number | undefined {

@@ -181,7 +181,7 @@ function groupedShape([text, , group, decimal]: RegExpExecArray): number {
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const MONTH = "(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\\.?";
 const TIME = "(?:(?:[ T]|, )(\\d{1,2}):(\\d\\d)(?::(\\d\\d)(\\.\\d{1,9})?)?(?: ?([AaPp])\\.?[Mm]\\.?)?" +
-  "( ?(?:Z|UTC|[+-]\\d\\d:?\\d\\d))?)?$";
+  "( ?(?:Z|UTC|[+-]\\d\\d:?\\d\\d|[+-](?:0\\d|1[0-4])))?)?$";
 const YEAR_FIRST = new RegExp(`^(\\d{4})([-/.])(\\d{1,2})\\2(\\d{1,2})${TIME}`);
 const YEAR_LAST = new RegExp(`^(\\d{1,2})([-/.])(\\d{1,2})\\2(\\d{4}|\\d\\d)${TIME}`);
 const NAMED_MIDDLE = new RegExp(`^(\\d{1,2})[-. ]{1,2}${MONTH}[- ,]{1,2}(\\d{4})${TIME}`, "i");
@@ -201,7 +201,7 @@ const SURE_DATE = new RegExp(
 
 /**
  * Matches the formats that SQLite's date functions accept. Those functions do not accept `PM`, `UTC` or
- * offsets such as `+0100`.
+ * offsets such as `+0100` and `+01`.
  */
 export const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|[+-]\d\d:\d\d))?)?$/;
 
@@ -225,7 +225,10 @@ function timeOf(match: RegExpExecArray, from: number): string | undefined {
   if (half !== undefined && (Number(hour) < 1 || Number(hour) > 12)) return undefined;
   const hours = half === undefined ? Number(hour) : Number(hour) % 12 + (isAfternoon ? 12 : 0);
   if (hours > 23 || Number(minute) > 59 || Number(second ?? 0) > 59) return undefined;
-  const offset = zone.trim().replace("UTC", "Z").replace(/^([+-]\d\d)(\d\d)$/, "$1:$2");
+  const offset = zone.trim().replace("UTC", "Z").replace(
+    /^([+-]\d\d)(\d\d)?$/,
+    (_, whole, minutes = "00") => `${whole}:${minutes}`,
+  );
   const seconds = second === undefined ? "" : `:${second}${fraction}`;
   return ` ${String(hours).padStart(2, "0")}:${minute}${seconds}${offset}`;
 }

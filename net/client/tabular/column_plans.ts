@@ -16,6 +16,9 @@ import {
 import { TargetCells } from "./target_cells.ts";
 import { convertsNothing, findColumn, requiresNumbers } from "./target_table.ts";
 
+/** A REAL preserves every number with at most this many digits. */
+const EXACT_DIGITS_MAX = 15;
+
 interface ColumnsResult {
   readonly columns: readonly ColumnPlan[];
   readonly questions: readonly Question[];
@@ -68,9 +71,12 @@ class Findings {
     found: { text: Place | undefined; coerced: Place | undefined; long: Place | undefined; nulls: number },
   ): void {
     if (found.coerced !== undefined && kind !== "text" && !convertsNothing(kind)) {
+      const mayRound = found.coerced.value.replace(/\D/g, "").length > EXACT_DIGITS_MAX;
       this.note(
         name,
-        `${place(found.coerced)}, which SQLite converts to a number in a column of type ${type}`,
+        `${place(found.coerced)}, which SQLite converts to a number in a column of type ${type}${
+          mayRound ? " and may round" : ""
+        }`,
       );
     }
     if (found.text !== undefined && (requiresNumbers(kind) || kind === "decimal" || kind === "blob")) {
@@ -205,7 +211,7 @@ export class CsvColumns implements ColumnSurvey {
     const { name, profile, cells } = column;
     const target = column.target as TargetColumn;
     if (cells === undefined || target.isGenerated) return {};
-    const { text, blob, boolean, coerced, respelled } = cells.first;
+    const { text, blob, boolean, coerced, respelled, formatted } = cells.first;
     const numbers = decision.type !== "text" || (profile.shapes === 0 && requiresNumbers(target.kind));
     if (requiresNumbers(target.kind) && (text !== undefined || !numbers)) {
       findings.rejectText(
@@ -217,7 +223,8 @@ export class CsvColumns implements ColumnSurvey {
     }
     const nulls = this.#options.empty === "text" && !numbers ? 0 : rowCount - cells.count;
     const long = profile.firstOf(SHAPE.long);
-    const unread = text ?? (numbers ? undefined : profile.firstOf(~0));
+    const unconverted = convertsNothing(target.kind) ? profile.firstOf(~0) : formatted;
+    const unread = text ?? (numbers ? undefined : unconverted);
     findings.checkStorage(target, { text: unread, coerced: numbers ? undefined : coerced, long, nulls });
     const date = decision.type === "text" && hasOnlyDates(profile) ? profile.firstConverted(".") : undefined;
     if (date !== undefined) {

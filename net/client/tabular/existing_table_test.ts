@@ -130,3 +130,19 @@ Deno.test("an INTEGER column accepts the full 64-bit range", async () => {
   assert.equal((await cells("INTEGER", limits)).values, limits.join(" "));
   await assert.rejects(cells("INTEGER", ["9223372036854775808"]), /holds numbers/);
 });
+
+Deno.test("an offset in whole hours is converted", async () => {
+  const { values } = await cells("DATETIME", [
+    "2024-01-02 03:04:05.123+00",
+    "2024-01-02T03:04-05",
+    "31.12.2024 03:04 +14",
+  ]);
+  assert.equal(values, "'2024-01-02 03:04:05.123+00:00' '2024-01-02 03:04-05:00' '2024-12-31 03:04+14:00'");
+  assert.equal((await cells("DATETIME", ["2024-01-02 09:00-17"])).values, "'2024-01-02 09:00-17'");
+});
+
+Deno.test("a long decimal is reported as rounded, not as text", async () => {
+  const values = ["1.5", "12345678901234.123456"];
+  assert.match((await cells("DECIMAL", values)).notes, /^.*converts to a number.* and may round$/);
+  assert.match((await cells("DECIMAL", [...values, "1'000"])).notes, /"1'000", which is stored as text/);
+});

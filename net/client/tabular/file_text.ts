@@ -1,4 +1,5 @@
 /** Detects a file's encoding and compression, and decodes its text. */
+import { each, gunzip } from "./byte_streams.ts";
 import { type FileSource, TabularError } from "./tabular_types.ts";
 import { toHex } from "../../common/value_text.ts";
 
@@ -13,7 +14,7 @@ interface FileEncoding {
 
 /** Reads the first bytes of a file, decompressing them if it is gzipped. */
 export async function readSample(source: FileSource): Promise<{ bytes: Uint8Array; isCompressed: boolean }> {
-  const raw = await takeBytes(source.open(), SAMPLE_BYTES);
+  const raw = await takeBytes(each(source.open()), SAMPLE_BYTES);
   const isCompressed = raw[0] === 0x1f && raw[1] === 0x8b;
   return {
     bytes: isCompressed ? await takeBytes(openContent(source, true), SAMPLE_BYTES) : raw,
@@ -21,10 +22,10 @@ export async function readSample(source: FileSource): Promise<{ bytes: Uint8Arra
   };
 }
 
-async function takeBytes(stream: ReadableStream<Uint8Array>, count: number): Promise<Uint8Array> {
+async function takeBytes(stream: AsyncIterable<Uint8Array>, count: number): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let length = 0;
-  for await (const chunk of each(stream)) {
+  for await (const chunk of stream) {
     chunks.push(chunk);
     length += chunk.length;
     if (length >= count) break;
@@ -38,21 +39,11 @@ async function takeBytes(stream: ReadableStream<Uint8Array>, count: number): Pro
   return all;
 }
 
-/** Iterates over a stream, since not all browsers support that natively. */
-async function* each<T>(stream: ReadableStream<T>): AsyncGenerator<T> {
-  const reader = stream.getReader();
-  try {
-    for (;;) {
-      const { done, value } = await reader.read();
-      if (done) return;
-      yield value;
-    }
-  } finally {
-    await reader.cancel().catch(() => {});
-  }
-}
-
-function openContent(source: FileSource, isCompressed: boolean, onBytes?: (bytes: number) => void) {
+function openContent(
+  source: FileSource,
+  isCompressed: boolean,
+  onBytes?: (bytes: number) => void,
+): AsyncIterable<Uint8Array> {
   let read = 0;
   const counter = new TransformStream<Uint8Array<ArrayBuffer>, Uint8Array<ArrayBuffer>>({
     transform(chunk, controller) {
@@ -61,7 +52,7 @@ function openContent(source: FileSource, isCompressed: boolean, onBytes?: (bytes
     },
   });
   const counted = source.open().pipeThrough(counter);
-  return isCompressed ? counted.pipeThrough(new DecompressionStream("gzip")) : counted;
+  return isCompressed ? gunzip(counted) : each(counted);
 }
 
 /** Magic numbers of binary formats in hex, each with a description and advice. */
@@ -136,7 +127,7 @@ export async function* fileText(
       );
     }
   };
-  for await (const chunk of each(openContent(source, isCompressed, onBytes))) {
+  for await (const chunk of openContent(source, isCompressed, onBytes)) {
     for (let at = 0; at < chunk.length; at += pieceBytes) {
       const text = decode(chunk.subarray(at, at + pieceBytes));
       if (text !== "") yield text;

@@ -1,5 +1,6 @@
 import { equal, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { gzipSync } from "node:zlib";
 import { fileText, WrongEncoding } from "./file_text.ts";
 
 async function decoded(bytes: Uint8Array<ArrayBuffer>, pieceBytes: number): Promise<string> {
@@ -18,5 +19,26 @@ Deno.test("fileText() rejects invalid UTF-8, wherever its pieces end", async () 
     for (let size = 1; size <= 12; size++) {
       await rejects(decoded(Buffer.from(text, "latin1"), size), WrongEncoding);
     }
+  }
+});
+
+Deno.test("fileText() reads every member of a gzip file, and rejects a corrupt one", async () => {
+  const read = async (bytes: Uint8Array, size: number): Promise<string> => {
+    const chunks = Array.from(
+      { length: Math.ceil(bytes.length / size) },
+      (_, i) => Uint8Array.from(bytes.subarray(i * size, (i + 1) * size)),
+    );
+    const source = { name: "t.csv.gz", bytes: bytes.length, open: () => ReadableStream.from(chunks) };
+    return (await Array.fromAsync(fileText(source, { encoding: "utf-8", isCompressed: true }))).join("");
+  };
+  const parts = ["a\n", "", "b".repeat(65_536), "c", ""];
+  const file = Buffer.concat(parts.map((part) => gzipSync(part)));
+  for (const size of [1, 7, 22, 23, file.length]) {
+    equal(await read(file, size), parts.join(""));
+    await rejects(read(file.subarray(0, -25), size), /gzip data cannot be read/);
+    await rejects(
+      read(Buffer.concat([file, Buffer.from("3,uncompressed row")]), size),
+      /gzip data cannot be read/,
+    );
   }
 });

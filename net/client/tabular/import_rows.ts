@@ -1,5 +1,12 @@
 /** Imports a file's rows into a table atomically. */
-import { type CallOptions, type Database, isWalraftError, type SqlStatement } from "../mod.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import {
+  type CallOptions,
+  type Database,
+  isWalraftError,
+  type SqlStatement,
+  type WalraftError,
+} from "../mod.ts";
 import { columnDefinition, columnValue, RowEncoder } from "./row_encoder.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameColumns } from "./csv_layout.ts";
@@ -188,8 +195,6 @@ async function writeRows(
   }
 }
 
-const isTooLarge = (error: unknown): boolean => isWalraftError(error, "transaction_too_large");
-
 class ImportJob {
   /** Whether the import has begun its final step, which makes the rows visible. */
   isCommitting = false;
@@ -330,7 +335,7 @@ class ImportJob {
       const { index, results } = await this.#send();
       return { index, ignored: Math.max(0, rowCount - (results?.at(-2)?.changes ?? rowCount)) };
     } catch (error) {
-      throw isTooLarge(error) ? this.#tooLarge(error) : error;
+      throw isWalraftError(error, "transaction_too_large") ? this.#tooLarge(error) : error;
     }
   }
 
@@ -398,10 +403,14 @@ class ImportJob {
     }, this.#transactionOptions());
   }
 
-  #tooLarge(cause: unknown): TabularError {
+  #tooLarge(cause: WalraftError): TabularError {
+    const bytes = cause.details.limit?.value ?? LIMITS.transactionBytesMax;
+    const raise = bytes < LIMITS.transactionBytesMax ? "raise the node's --memory, " : "";
     return new TabularError(
-      `the rows exceed the 256 MiB that one transaction may add to ${this.#table}; split the file, or import into ` +
-        "a new table, which has no such limit",
+      `the rows exceed the ${
+        Math.floor(bytes / 2 ** 20)
+      } MiB that one transaction may add to ${this.#table}; ` +
+        `split the file, ${raise}or import into a new table, which has no such limit`,
       { cause },
     );
   }

@@ -50,9 +50,12 @@ export class TargetCells {
   /**
    * The first cell of each class. A `coerced` cell is text that SQLite would convert to a number, such as
    * `0049`. A `respelled` cell is a number that would look different once stored, such as `1.10`. Cells count
-   * as `respelled` only in columns that are not meant for numbers.
+   * as `respelled` only in columns that are not meant for numbers. A `formatted` cell is a number or date that
+   * SQLite would not convert, such as `1,234.5`.
    */
-  readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced" | "respelled", Place>> = {};
+  readonly first: Partial<
+    Record<"text" | "blob" | "boolean" | "coerced" | "respelled" | "formatted", Place>
+  > = {};
   /** The number of cells that are not stored as NULL. */
   count = 0;
   readonly #kind: TargetKind;
@@ -81,6 +84,9 @@ export class TargetCells {
     }
     if (isCoerced || shape & NUMBERS || (kind === "date" && shape & DATES)) {
       this.#profile.add(cell, line, shape);
+      if (this.first.formatted === undefined && !SQLITE_NUMBER.test(text)) {
+        this.#remember("formatted", cell, line);
+      }
     } else this.#remember("text", cell, line);
   }
 

@@ -242,6 +242,9 @@ Deno.test("a live procedure call depends on its tables, its module and its calle
   await cluster.until(() => results() === '["new x"],[]');
   strictEqual((await cluster.started("CALL m.luck()")).error?.code, "statement_refused");
   strictEqual((await cluster.started("CALL m.add()")).error?.code, "read_only");
+  await cluster.execute(`CALL cache.set('{"key":"lasting","value":1}')`);
+  strictEqual((await cluster.started(`CALL cache.get('{"key":"lasting"}')`)).rows?.[0]?.[0], "1");
+  await cluster.execute(`CALL cache.set('{"key":"k","value":1,"ttl_ms":60000}')`);
   match((await cluster.started(`CALL cache.get('{"key":"k"}')`)).error!.message, /uses the current time/);
   await cluster.close();
 });

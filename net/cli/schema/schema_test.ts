@@ -138,7 +138,7 @@ Deno.test("migrate records the whole file, and never rejects a file that is alre
   await using node = new SqliteNode();
   const files = {
     "1.sql": `-- +goose Up\n${CREATE}\n-- +goose Down\n${DROP}\n`,
-    "2.sql": "SELECT 1;\n-- Undo\nSELECT 2;",
+    "2.sql": "CREATE TABLE b (id);\n-- Undo\nDROP TABLE b;",
   };
   await using directory = await directoryOf(files);
   const migrate = () => runCommand("migrate", node.url, directory.path, "--database", "shop");

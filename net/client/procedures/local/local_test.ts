@@ -181,3 +181,24 @@ Deno.test("unknown options and unsupported values are errors in modules and thei
   await assert.rejects(calls.cache!(), /value\.by is an instance of Map/);
   await assert.rejects(calls.result!(), /result\.ids is an instance of Set/);
 });
+
+Deno.test("a module and a client can have separate migration lists", async () => {
+  const m = procedures({ one: () => 1 }, { migrations: ["CREATE TABLE b (x)"] });
+  const own = ["CREATE TABLE a (x)"];
+  const path = await Deno.makeTempFile();
+  try {
+    for (const modules of [{}, { m }]) {
+      const db = local(modules, path);
+      await db.migrate(own);
+      db.close();
+    }
+  } finally {
+    await Deno.remove(path);
+  }
+  const db = local({ m });
+  const fix = "ALTER TABLE applied_migration RENAME TO applied_migration_m";
+  await assert.rejects(db.migrate(own), new RegExp(`migrations of the module m.*${fix}`));
+  await db.execute(fix);
+  await db.migrate(own);
+  await assert.rejects(db.migrate(["CREATE TABLE c (x)"]), /restore the original SQL/);
+});

@@ -18,6 +18,7 @@ const AS_IN_MYSQL: Readonly<Record<string, Program>> = {
     ["SELECT id FROM e WHERE ts >= DATE '2026-01-03' OR dt = '2026-01-02 02:00:00+00:00' ORDER BY id", "2;3"],
     ["SELECT DAY(ts), COUNT(*), HOUR(MAX(ts)) FROM e GROUP BY 1 ORDER BY 1", "2|2|4;3|1|1"],
     ["SELECT ts FROM e WHERE id = 1 UNION SELECT dt FROM e WHERE id = 3 ORDER BY ts", "2026-01-02 01:00:00"],
+    ["SELECT ts AS a, -id AS ts FROM e ORDER BY a LIMIT 1", "2026-01-02 01:00:00|-1"],
     ["SELECT ts FROM e GROUP BY ts HAVING ts < '2026-01-02 02:00:00'", "2026-01-02 01:00:00"],
     [
       "SELECT UNIX_TIMESTAMP(ts), UNIX_TIMESTAMP(dt), UNIX_TIMESTAMP(DATE(ts)) FROM e WHERE id = 1",
@@ -36,7 +37,9 @@ const AS_IN_MYSQL: Readonly<Record<string, Program>> = {
     ["UPDATE e a JOIN e b ON b.id = 3 SET a.ts = b.dt, a.dt = b.ts WHERE a.id = 1"],
     ["ALTER TABLE e MODIFY ts TIMESTAMP(3) NULL"],
     ["UPDATE e SET ts = '1970-01-01 01:00:00'", 1292],
+    ["CREATE TABLE c SELECT id, ts FROM e"],
     ["SET time_zone = '+00:00'"],
+    ["SELECT HOUR(ts) FROM c ORDER BY id", "5;3;5"],
     ["SELECT HOUR(ts), HOUR(dt) FROM e ORDER BY id", "5|7;3|5;5|7"],
     ["SET time_zone = 'Mars/Olympus'", 1298],
   ],
@@ -157,6 +160,7 @@ Deno.test("a setting that is not implemented fails only the statements that it a
       ["sql_mode", "PAD_CHAR_TO_FULL_LENGTH", "SELECT * FROM t"],
       ["sql_mode", "REAL_AS_FLOAT", "CREATE TABLE c (n REAL)"],
       ["time_zone", "'+01:00'", "SELECT * FROM v"],
+      ["time_zone", "'+01:00'", "SELECT 1 FROM a JOIN (SELECT ts FROM a) d USING (ts)"],
       ["time_zone", "'+01:00'", "UPDATE t SET c = 'b'"],
     ] as const;
     for (const [name, value, sql] of cases) {

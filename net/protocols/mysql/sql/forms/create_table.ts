@@ -26,6 +26,7 @@ import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { queryOf, rawText } from "./query.ts";
 import { optionsNote } from "../definition/notes.ts";
+import { holdsUtc, toUtc, zoneOf } from "../expressions/session_zone.ts";
 
 /**
  * Emits the table, its indexes, its ON UPDATE triggers and its initial AUTO_INCREMENT value, in that order.
@@ -176,16 +177,22 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
   if (!traits.isMarked || rows.columns?.every(({ column }) => column?.isMarked !== false) !== true) {
     return writer.add(`${head} AS ${rows.text((value) => forSqlite(writer, value))}`);
   }
-  const definitions = rows.columns.map((column) =>
+  // A TIMESTAMP stays one, although the query converts it to the client's time zone.
+  const copied = rows.columns.map((each) =>
+    zoneOf(writer) !== undefined && holdsUtc(each.typedAs) ? { ...each, column: each.typedAs! } : each
+  );
+  const definitions = copied.map((column) =>
     columnOf(readStatement(new MysqlTokens(copiedColumn(column)), false).tokens)
   );
   const targets = definitions.map((column) => newSourceColumn(writer, column, traits)[1].column);
-  const select = rows.text((value, at) => storedIn(writer, value, targets[at]!));
+  const select = rows.text((value, at) =>
+    storedIn(writer, holdsUtc(targets[at]) ? toUtc(writer, value) : value, targets[at]!)
+  );
   const hasOuterRows = /\b(?:(?:LEFT|RIGHT|FULL)(?: OUTER)? JOIN|count\(|sum\(|min\(|max\(|avg\()/i.test(
     select,
   );
   const parts = definitions.map((own, at) => {
-    const { isNullable = true, isId = false, defaultSql } = rows.columns![at]!.column ?? {};
+    const { isNullable = true, isId = false, defaultSql } = copied[at]!.column ?? {};
     return columnText(writer, own, traits).text + (hasOuterRows || (isNullable && !isId) ? "" : " NOT NULL") +
       (defaultSql === undefined ? "" : ` DEFAULT (${toBinary(defaultSql)})`);
   });

@@ -4,11 +4,12 @@ import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { compile } from "../expressions/compiler.ts";
 import type { Source } from "../expressions/scope.ts";
-import { requireNoClock } from "../expressions/session_zone.ts";
+import { holdsUtc, requireNoClock } from "../expressions/session_zone.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
+import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { checkMergedColumns, lateralTable } from "./lateral.ts";
 import { queryOf, sourceColumns } from "./query.ts";
@@ -108,6 +109,13 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
   const named = alias ?? (table.kind === "group" ? undefined : table);
   const name = named && inBackticks(named.kind === "string" ? named.text : plainName(named.text));
   const merged = mergedColumns(writer.scope.sources.slice(first), item, columns);
+  for (const key of merged ?? []) {
+    // SQLite would compare a time in UTC with a local time.
+    if (holdsUtc(columns?.get(key)?.column) === holdsUtc(writer.scope.ownColumn(undefined, key)?.column)) {
+      continue;
+    }
+    requireDefault(writer.facts, "time_zone", "USING instead of ON for this TIMESTAMP column");
+  }
   writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged, first, keys });
   if (merged !== undefined) checkMergedColumns(writer, item, merged);
   return alias === undefined || item.isLateral === true

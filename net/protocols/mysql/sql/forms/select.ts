@@ -191,7 +191,9 @@ export function orderingText(
     ) => [each.name.toLowerCase(), each]),
   );
   const keyText = (expression: Expression, result: Result | undefined): string => {
-    if (result?.value.utc?.column !== undefined) return result.value.utc.sql;
+    // Sort a TIMESTAMP as stored, so that its index applies, unless its name could refer to another result.
+    const stored = result?.position === undefined ? result?.value.utc : undefined;
+    if (stored?.column !== undefined && !byName.has(keyOf(stored.sql))) return stored.sql;
     if (result !== undefined && sortsAsItIs(result.value.type) && result.value.type.kind !== "binary") {
       // Refer to the result instead of repeating its expression, which may be a call such as RAND().
       const own = result.isAliased === true ? inBackticks(result.name) : operand(result.value);

@@ -196,7 +196,7 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
     return columnText(writer, own, traits).text + (hasOuterRows || (isNullable && !isId) ? "" : " NOT NULL") +
       (defaultSql === undefined ? "" : ` DEFAULT (${toBinary(defaultSql)})`);
   });
-  parts.push(...markersOf(traits.ignoresCase).map(partText));
+  for (const marker of markersOf(traits.ignoresCase)) parts.push(partText(marker));
   writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})`);
   writer.add(`INSERT INTO ${writer.table(name.database, name.table).trim()} ${select}`);
 }

@@ -45,7 +45,7 @@ export class LocalSqlite {
     const module = process?.getBuiltinModule?.("node:sqlite");
     if (module === undefined) {
       throw invalidArgument(
-        "Cannot open a local database: it requires node:sqlite; use Deno, or Node.js 24 or later",
+        "Cannot open a local database: it requires node:sqlite; use Deno, or Node.js 22.24 or later",
       );
     }
     // Turn off defensive mode, which would prevent creating system tables with the reserved `sqlite_` prefix.

@@ -154,6 +154,12 @@ async function unzip(
   return Buffer.concat(unzipped);
 }
 
+/**
+ * A body of this length is collected in a resizable buffer, whose memory returns to the operating system. With
+ * ordinary buffers, the allocator keeps hundreds of MiB after a burst of large requests.
+ */
+const RESIZABLE_BYTES_MIN = 1024 * 1024;
+
 /** Reads a body of at most `bytesMax` bytes into memory and passes it to `use`. */
 export async function readAll<T>(
   request: HttpRequest,
@@ -166,20 +172,29 @@ export async function readAll<T>(
   space.expect(body.length ?? 0);
   // Grow the buffer as data arrives, so that a client cannot consume memory merely by declaring a large
   // length.
-  let bytes = new Uint8Array(0);
+  const maxByteLength = body.length ?? bytesMax;
+  let buffer = (body.length ?? 0) < RESIZABLE_BYTES_MIN
+    ? new ArrayBuffer(0)
+    : new ArrayBuffer(0, { maxByteLength });
   let length = 0;
-  for (;;) {
-    const chunk = await body.read();
-    if (chunk === null) return use(bytes.subarray(0, length));
-    if (length + chunk.length > bytesMax) throw tooLarge(bytesMax);
-    if (length + chunk.length > bytes.length) {
-      const capacity = Math.min(Math.max(bytes.length * 2, length + chunk.length), body.length ?? bytesMax);
-      space.take(request, capacity - bytes.length);
-      // Unlike a copy, a transfer frees the old buffer immediately.
-      bytes = new Uint8Array(bytes.buffer.transfer(capacity));
+  try {
+    for (;;) {
+      const chunk = await body.read();
+      if (chunk === null) {
+        return use(new Uint8Array(buffer.resizable ? buffer.slice(0, length) : buffer, 0, length));
+      }
+      if (length + chunk.length > bytesMax) throw tooLarge(bytesMax);
+      if (length + chunk.length > buffer.byteLength) {
+        const capacity = Math.min(Math.max(buffer.byteLength * 2, length + chunk.length), maxByteLength);
+        space.take(request, capacity - buffer.byteLength);
+        if (buffer.resizable) buffer.resize(capacity);
+        else buffer = buffer.transfer(capacity);
+      }
+      new Uint8Array(buffer).set(chunk, length);
+      length += chunk.length;
     }
-    bytes.set(chunk, length);
-    length += chunk.length;
+  } finally {
+    if (buffer.resizable) buffer.resize(0);
   }
 }
 

@@ -50,6 +50,13 @@ export function dateTimeOf(value: SqlValue | undefined): DateTime | undefined {
   return micros < MICROS ? dateTime : dateTimeAt(secondsOf(dateTime) + 1);
 }
 
+/** Whether a value is a date such as February 30, which is invalid only because its month is too short. */
+export function isPastMonthEnd(value: SqlValue): boolean {
+  const [, year = 0, month = 0, day = 0] = (DELIMITED.exec(textOf(value)) ?? PLAIN.exec(textOf(value)) ?? [])
+    .map(Number);
+  return day <= 31 && day > daysIn(year, month);
+}
+
 /** Converts a value to UTC if its text ends with an offset such as `+02:00`. */
 export function inUtc(found: DateTime, text: string): DateTime {
   const [, sign, hours, minutes] = OFFSET.exec(text) ?? [];

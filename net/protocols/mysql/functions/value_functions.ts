@@ -149,6 +149,23 @@ export const VALUE_FUNCTIONS: Functions = {
   reject_null: strict(1, ([column]) => {
     throw nullRejected(textOf(column));
   }),
+  reject_orphan: strict(2, ([parent]) => {
+    throw new MysqlFailure(
+      1452,
+      "23000",
+      `Cannot add or update a child row: a foreign key constraint fails (no such row in table ${
+        textOf(parent)
+      })`,
+    );
+  }),
+  reject_parent: strict(2, ([child]) => {
+    throw new MysqlFailure(
+      1451,
+      "23000",
+      "Cannot delete or update a parent row: a foreign key constraint fails " +
+        `(table ${textOf(child)} references the replaced row; use ON DUPLICATE KEY UPDATE)`,
+    );
+  }),
   too_many_rows: strict(1, () => {
     throw new MysqlFailure(1242, "21000", "Subquery returns more than 1 row");
   }),

@@ -118,6 +118,9 @@ const KEY_NOTE = `${PREFIX}key_note(definition)`;
 const READS_NOTE = new RegExp(`${PREFIX}(?:\\w+_comment|key_note)\\([^)]*\\)`, "g");
 const HAS_NOTE = `instr(definition, '/* ${TABLE_MARKER} ')`;
 const TRIGGER_PARTS = `${PREFIX}trigger_parts(sql, name, tbl_name)`;
+/** A dump recreates triggers in the order in which they are listed. The limit keeps SQLite from dropping the sort. */
+const IN_FIRING_ORDER = `(SELECT * FROM main.sqlite_schema k WHERE type = 'trigger'
+  ORDER BY min(rowid) OVER (PARTITION BY tbl_name, ${TRIGGER_PARTS} ->> 'event'), rowid DESC LIMIT -1)`;
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
 
 const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]>> = {
@@ -285,7 +288,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     COLLATION_CONNECTION: `'${COLLATION}'`,
     DATABASE_COLLATION: `'${COLLATION}'`,
     ...empty("CREATED DEFINER"),
-  }, `main.sqlite_schema k WHERE type = 'trigger' AND NOT (${TIMESTAMP_TRIGGER})`],
+  }, `${IN_FIRING_ORDER} k WHERE NOT (${TIMESTAMP_TRIGGER})`],
   CHECK_CONSTRAINTS: [{
     CONSTRAINT_CATALOG: "'def'",
     CONSTRAINT_SCHEMA: DATABASE,

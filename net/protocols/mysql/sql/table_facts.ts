@@ -42,6 +42,14 @@ export interface TableFacts {
   /** The primary and unique keys in MySQL's order, except for those on expressions. */
   readonly keys: readonly UniqueKey[];
   readonly references: readonly ForeignKey[];
+  /** The foreign keys of other tables that prevent deleting a referenced row. */
+  readonly restrictions?: readonly {
+    readonly child: string;
+    readonly from: readonly string[];
+    readonly to: readonly (string | null)[];
+  }[];
+  /** A hash of the definitions from which these facts were derived. */
+  readonly version?: string;
 }
 
 export interface UniqueKey {

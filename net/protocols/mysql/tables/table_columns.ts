@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
@@ -21,8 +22,8 @@ import {
 } from "../sql/table_facts.ts";
 import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../values/types.ts";
 
-const SCHEMA =
-  `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
+const SCHEMA = `SELECT type, name, sql, tbl_name = ?1 COLLATE NOCASE AS own FROM sqlite_schema
+  WHERE own AND sql IS NOT NULL OR type = 'table' AND instr(replace(lower(sql), char(96), ''), 'references ' || lower(?1))
   ORDER BY type NOT IN ('table', 'view'), type, rowid`;
 const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
     x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k)
@@ -35,13 +36,15 @@ export async function factsOf(
   table: string,
   before?: TableFacts,
 ): Promise<TableFacts> {
-  const schema = (await rowsOf(node, database, SCHEMA, [table], "linearizable"))
+  const related = await rowsOf(node, database, SCHEMA, [table], "linearizable");
+  const version = createHash("sha256").update(JSON.stringify(related)).digest("hex");
+  const schema = related.filter(([, , , isOwn]) => isOwn === 1)
     .map(([type, name, sql]) => ({ type: String(type), name: String(name), sql: String(sql) }));
   const [first] = schema;
   if (first === undefined) return NO_TABLE;
   // The columns of a view depend on other tables.
   const isTable = first.sql.startsWith("CREATE TABLE");
-  if (isTable && JSON.stringify(schema) === JSON.stringify(before?.schema)) return before!;
+  if (isTable && version === before?.version) return before!;
   const rows = await rowsOf(node, database, FACTS, [table], "linearizable");
   // The table may have been dropped since the first query.
   if (rows.length === 0) return NO_TABLE;
@@ -93,7 +96,9 @@ export async function factsOf(
   const references = isTable && /REFERENCES/i.test(first.sql)
     ? await foreignKeysOf(node, database, columns)
     : [];
-  return { columns, source, hasRowid, schema, keys, references };
+  const restrictions = (related.length > schema.length ? await referencesOf(node, database, table) : [])
+    .filter(({ child }) => child !== first.name);
+  return { columns, source, hasRowid, schema, keys, references, restrictions, version };
 }
 
 const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno)

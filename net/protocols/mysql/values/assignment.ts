@@ -3,9 +3,9 @@
  * of any length, words in numeric columns and invalid dates.
  */
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { MysqlFailure } from "../failure.ts";
+import { MysqlFailure, unsupported } from "../failure.ts";
 import { bytesOf, type Given, textOf } from "../functions/arguments.ts";
-import { MICROS, timeOf } from "../functions/date_times.ts";
+import { isPastMonthEnd, MICROS, timeOf } from "../functions/date_times.ts";
 import { foldCase } from "./collation.ts";
 import { convertValue } from "./convert.ts";
 import { decimalOf, digitsOf, fitsNumber, isInt64, numberOfDigits, NUMERIC_PREFIX } from "./decimals.ts";
@@ -39,6 +39,7 @@ export interface Destination {
   readonly isStrict: boolean;
   /** Whether a text column cuts off invalid UTF-8 outside strict mode. Releases before 0.5 kept the bytes. */
   readonly truncatesBytes?: boolean;
+  readonly allowsInvalidDates?: boolean;
   readonly rejectsZeroDate: boolean;
   readonly rejectsZeroInDate: boolean;
   /** Whether excess digits of a second are dropped instead of rounded. */
@@ -438,6 +439,11 @@ function dateTime(type: TemporalType, to: Destination): Rule {
     const converted = from.kind === "json"
       ? convertValue(given, from, type)
       : toTemporal(given, given === local ? from : TEXT, isRounded ? DATETIME : type);
+    if (converted === null && to.allowsInvalidDates && to.isMarked && isPastMonthEnd(value)) {
+      throw unsupported(
+        `Storing the date '${shown(value)}' with ALLOW_INVALID_DATES (use a day that exists)`,
+      );
+    }
     if (typeof converted !== "string") return incorrect(value);
     const own = type.kind === "date" ? converted.slice(0, zeros.length) : converted;
     if (own === zeros) return to.rejectsZeroDate ? incorrect(value) : own;

@@ -118,7 +118,10 @@ export function moved(context: Context, given: Value, count: Value, unit: string
     ? asSqliteNumber(context, count)
     : convert(context, count, BIGINT);
   const isNow = start.constant !== undefined && isSqliteDate(start);
-  if (type === ASCII_TEXT && !isNow && start.constant && amount.constant) {
+  if (
+    type === ASCII_TEXT && !isNow && start.constant && amount.constant !== undefined &&
+    amount.constant !== null
+  ) {
     return constant(context, movedText(start.constant, amount.constant, unit, direction), type);
   }
   const isExact = hasDate(type) && scaleOf(type) === 0 && amount.type.kind === "integer";

@@ -1,11 +1,12 @@
 /** Makes date functions fail in a strict write, where they would otherwise store NULL or a clamped time. */
+import { unsupported } from "../../failure.ts";
 import { isValidAs, type Validity } from "../../functions/date_checks.ts";
-import { dateTimeOf } from "../../functions/date_times.ts";
+import { dateTimeOf, isPastMonthEnd } from "../../functions/date_times.ts";
 import { isTemporal } from "../../values/types.ts";
 import { isAllowedDate } from "../expressions/compared_dates.ts";
-import { added, constant, type Value } from "../expressions/value.ts";
+import { added, builtIn, constant, type Value } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { isSqliteDate } from "./date_arguments.ts";
+import { hasDate, isSqliteDate } from "./date_arguments.ts";
 
 /** The requirement for each argument of each function. */
 const ARGUMENTS: ReadonlyMap<string, readonly (Validity | undefined)[]> = new Map(
@@ -37,6 +38,25 @@ export function checkedArguments(
   if (wanted === undefined) return values;
   return values.map((value, at) => {
     const validity = wanted[at];
+    if (
+      validity !== undefined && isPastMonthEnd(value.constant ?? null) &&
+      writer.hasMode("ALLOW_INVALID_DATES")
+    ) {
+      throw unsupported(
+        `${name} of a day that does not exist with ALLOW_INVALID_DATES (remove it from sql_mode)`,
+      );
+    }
+    if (
+      name === "DATE" && value.column?.isMarked && hasDate(value.type) && !writer.isDefinition &&
+      !isAllowedDate(writer, "0000-00-00")
+    ) {
+      return builtIn(
+        value.type,
+        "nullif",
+        value,
+        value.type.kind === "date" ? "'0000-00-00'" : "'0000-00-00 00:00:00'",
+      );
+    }
     if (validity === undefined || value.type.kind !== "text" || isSqliteDate(value)) return value;
     // Only a cast obeys NO_ZERO_IN_DATE.
     const isBanned = validity === "date" && typeof value.constant === "string" &&

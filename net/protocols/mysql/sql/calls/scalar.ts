@@ -83,6 +83,8 @@ export function implemented(
   if (own === undefined) return plain();
   if (context.isPortable) return type.kind === "binary" ? cast(plain(), "BLOB", type) : plain();
   const exact = added(type, own, ...values);
+  // SQLite receives a whole JavaScript number as an integer.
+  if (type.kind === "double") return cast(exact, "REAL", type);
   const isRepeatable = values.every((value) => value.column !== undefined || isGiven(value));
   if (isExactForAscii !== true || !isRepeatable || values[0]!.type.kind !== "text") return exact;
   // Equal lengths mean that the string is ASCII and has no NUL, which SQLite's functions would treat as the

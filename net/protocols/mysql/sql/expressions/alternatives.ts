@@ -4,6 +4,7 @@ import { textOf } from "../../functions/arguments.ts";
 import { dateTimeOf, timeOf } from "../../functions/date_times.ts";
 import { decimalOf, NUMERIC_PREFIX } from "../../values/decimals.ts";
 import {
+  ASCII_TEXT,
   BIGINT,
   DATE,
   DECIMAL_SCALE_MAX,
@@ -15,7 +16,7 @@ import {
   type TemporalType,
 } from "../../values/types.ts";
 import { unrounded } from "./arithmetic.ts";
-import { commonType, convert, unify } from "./conversions.ts";
+import { asString, commonType, convert, unify } from "./conversions.ts";
 import { hasAnyForm } from "./date_forms.ts";
 import type { Context, Value } from "./value.ts";
 
@@ -30,7 +31,10 @@ export function oneOf(
   choose: (type: MysqlType, values: readonly Value[]) => Value,
 ): Value {
   const values = withTypedParameters(context, given, isBranch);
-  const result = choose(...unify(context, values));
+  let result = choose(...unify(context, values));
+  if (isBranch && result.type.kind === "decimal" && !context.isPortable) {
+    result = { ...result, printed: choose(ASCII_TEXT, values.map((value) => asString(context, value))) };
+  }
   const hasQuotient = !context.isPortable && values.some((value) => unrounded(value) !== value);
   if (!hasQuotient || !isNumeric(result.type)) return result;
   const intermediate = choose(...unify(context, values.map(unrounded)));

@@ -21,15 +21,24 @@ export function comparedDate(context: Context, value: Value, sign: string, { typ
   const { isStrictWrite, isFilter } = context;
   const [isLiteral, isTime] = [value.parameter === undefined, type.kind === "time"];
   const isListed = sign === "IN" || sign === "BETWEEN";
+  const allowsInvalid = context.hasMode("ALLOW_INVALID_DATES");
+  const truncates = context.hasMode("TIME_TRUNCATE_FRACTIONAL");
   const isBanned = isLiteral && !isTime && !isAllowedDate(context, value.constant ?? null);
   return precomputed(context, value, value.type, (given) => {
     if (given === null) return null;
     if (!isBanned && (isTime ? timeOf : dateTimeOf)(given) !== undefined) {
       // A literal is rounded to the precision of a TIME column.
-      return isTime && isLiteral && column !== undefined ? convertValue(given, value.type, type) : given;
+      if (!isTime || !isLiteral || column === undefined) return given;
+      const text = truncates
+        ? textOf(given).replace(/\.\d+/, (fraction) => fraction.slice(0, type.scale + 1))
+        : given;
+      return convertValue(text, value.type, type);
     }
-    // Applications use day 31 for the end of any month, which MySQL accepts only here.
-    if (!isLiteral && !isListed && isFilter && column !== undefined && MONTH_END.test(textOf(given))) {
+    // Applications use day 31 for the end of any month, which MySQL accepts only in these cases.
+    if (
+      (allowsInvalid || (!isLiteral && !isListed && isFilter && column !== undefined)) &&
+      MONTH_END.test(textOf(given))
+    ) {
       return given;
     }
     const message = `Incorrect ${type.kind.toUpperCase()} value: '${textOf(given).slice(0, 128)}'`;

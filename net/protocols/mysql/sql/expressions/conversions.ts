@@ -40,7 +40,7 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
   const value = isNumeric(to) ? withoutLabel(context, given) : given;
   const from = value.type;
   if (from.kind === "null" || to.kind === "unknown" || to.kind === "null") return value;
-  if (isSameForm(from, to)) return { ...value, type: to };
+  if (isSameForm(from, to)) return { ...value, type: to, printed: undefined };
   if (from.kind === "time" && (to.kind === "date" || to.kind === "datetime")) {
     // A time stands for that time on the current day.
     const today = context.isPortable
@@ -232,7 +232,7 @@ export function asSqliteNumber(context: Context, given: Value): Value {
 export function asString(context: Context, value: Value): Value {
   const { kind } = value.type;
   if (kind === "text" || kind === "binary" || kind === "unknown") return value;
-  return convert(context, value, kind === "json" ? JSON_TEXT : ASCII_TEXT);
+  return value.printed ?? convert(context, value, kind === "json" ? JSON_TEXT : ASCII_TEXT);
 }
 
 /** The type of strings that come from JSON. */

@@ -49,6 +49,8 @@ export interface Value {
   readonly intermediate?: Value;
   /** A cheaper form that has the same truth value. */
   readonly condition?: Value;
+  /** The value as a string, if its scale varies from row to row. */
+  readonly printed?: Value | undefined;
   /** SQLite's own form of an extraction from JSON, which schemas and their indexes use. */
   readonly extracted?: Value;
   /** The same instant in UTC, if the value was converted to the client's time zone. */

@@ -15,7 +15,7 @@ const NEW = "walraft_new";
 
 /**
  * Gives the last ids to the rows that are expected to be duplicates, so the ids are unique even if that expectation
- * is wrong. If any row has an explicit id, SQLite generates the others.
+ * is wrong. If a row with an explicit id follows one without, SQLite generates the ids.
  */
 export function withConsecutiveIds(
   writer: SqlWriter,
@@ -24,7 +24,7 @@ export function withConsecutiveIds(
 ): Rows {
   if (rows.count === 1 || replaces || (upsert === undefined && writer.failsOnWarnings)) return rows;
   if (rows.slots.length === 0 || writer.isDefinition || writer.isSqliteDialect) return rows;
-  if (rows.count !== undefined && rows.ids?.includes(false)) return rows;
+  if (rows.count !== undefined && rows.ids?.at(-1) === false) return rows;
   const id = assignableId(facts);
   const keys = facts.keys.filter(({ isPartial, parts }) =>
     !isPartial && !parts.some(({ column }) => column.isId)
@@ -40,8 +40,10 @@ export function withConsecutiveIds(
   const last = `max(coalesce((SELECT max(_rowid_) FROM main.${sqlName(id.table)}), 0), ` +
     `coalesce((SELECT seq FROM sqlite_sequence WHERE name = ${quoted(toBinary(id.table))}), 0))`;
   const given = valueOf(id).sql;
-  const next =
-    `iif(count(${given}) OVER () = 0, ${last} + row_number() OVER (ORDER BY skipped, position), ${given})`;
+  const isLeading = `count(${given}) OVER () = max(iif(${given} IS NULL, 0, position)) OVER ()`;
+  const start = `max(${last}, coalesce(max(CAST(${given} AS INTEGER)) OVER (), 0))`;
+  const rank = `row_number() OVER (ORDER BY ${given} IS NOT NULL, skipped, position)`;
+  const next = `iif(${given} IS NULL AND ${isLeading}, ${start} + ${rank}, ${given})`;
   const slots = rows.ids === undefined ? [...rows.slots, { name: sqlName(id.name), column: id }] : rows.slots;
   const list = slots.map(({ column }, at) =>
     `${column === id ? next : `column${at + 1}`} AS column${at + 1}`

@@ -22,6 +22,7 @@ import {
   sqlName,
 } from "./key_lookups.ts";
 import type { Query } from "./query.ts";
+import { referenceTests } from "./replaced_references.ts";
 import { ColumnValues } from "./stored_values.ts";
 
 type Tokens = readonly Token[];
@@ -204,6 +205,8 @@ function add(writer: SqlWriter, insertion: Insertion, given: Rows): void {
   const keys = canSelect && !writer.isSqliteDialect ? keysWithDates(facts) : [];
   const tests = canSelect && upsert === undefined && writer.skipsOrphans
     ? facts.references.map((reference) => mayHaveParent(reference, valueOf, rows))
+    : canSelect && insertion.replaces
+    ? referenceTests(writer, facts, valueOf, (count ?? 0) > 1 ? from : undefined)
     : [];
   const canReturn = canSelect && count !== undefined && facts.hasRowid && !hasReturning &&
     writer.prefix === "";

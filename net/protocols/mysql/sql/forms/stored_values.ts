@@ -66,8 +66,9 @@ export class ColumnValues {
       isMarked,
       ...isChecked && { isChecked },
       isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
-      // Reject a date such as February 30, which MySQL would store in this mode, instead of storing a zero date.
-      isStrict: isStrict || (/^date/.test(column.declared) && writer.hasMode("ALLOW_INVALID_DATES")),
+      isStrict,
+      ...column.declared.startsWith("date") && writer.hasMode("ALLOW_INVALID_DATES") &&
+        { allowsInvalidDates: true },
       ...!isStrict && { truncatesBytes: writer.isAtLeast("0.5") },
       rejectsZeroDate: /NO_ZERO_DATE|TRADITIONAL/i.test(mode),
       rejectsZeroInDate: /NO_ZERO_IN_DATE|TRADITIONAL/i.test(mode),
@@ -96,6 +97,9 @@ export class ColumnValues {
   /** Returns the form of a value that MySQL assigns, such as an ENUM's position or all digits of a quotient. */
   source(value: Value): Value {
     if (!this.#column.isMarked || this.#conversion.assign === undefined) return value;
+    if (value.printed !== undefined && this.#column.type.kind === "text" && unrounded(value) === value) {
+      return value.printed;
+    }
     const isLabel = value.isHex === true || (value.type.kind === "text" && value.type.members !== undefined);
     return isLabel && isNumeric(this.#column.type) ? asNumber(this.#writer, value) : unrounded(value);
   }

@@ -78,6 +78,12 @@ export function createTrigger(writer: SqlWriter, tokens: Tokens, translate: Tran
   requireIndependent([...others.filter((other) => !isTimestampTrigger(other)), { name: own, sql }]);
   if (sql.includes(SCRATCH)) writer.add(CREATE_SCRATCH);
   writer.add(sql);
+  // SQLite fires the newest trigger first, and MySQL fires it last.
+  for (const other of writer.isAtLeast("0.5") ? others : []) {
+    if (noteOf(other.sql) === undefined || eventOf(other.sql) !== event) continue;
+    writer.add(`DROP TRIGGER ${inBackticks(other.name)}`);
+    writer.add(other.sql);
+  }
   if (event === "UPDATE" || assigns.length > 0) {
     for (const each of guardedTimestamps(others)) writer.add(each);
   }

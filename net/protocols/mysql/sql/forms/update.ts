@@ -1,4 +1,5 @@
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
+import { isGiven } from "../expressions/value.ts";
 import { type Clause, clausesOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
@@ -67,13 +68,13 @@ function single(
   const from = clauses.find(({ name }) => name === "FROM");
   const others = from && fromText(writer, from.body);
   const changes = changesOf(writer, target, assignments, "update");
-  // Skipping unchanged rows also skips their triggers. An UPDATE with a subquery in SET has always fired
-  // them.
+  // Skipping unchanged rows also skips their triggers. Before 0.5, they fired only with a subquery in SET.
+  const firesAlways = writer.isAtLeast("0.5") || changes.some(({ hasQuery }) => hasQuery);
   const isCounted = !writer.facts.countsFound && !has("RETURNING") && from === undefined &&
-    !(changes.some(({ hasQuery }) => hasQuery) && hasTrigger(target.facts, "UPDATE"));
+    !(firesAlways && hasTrigger(target.facts, "UPDATE"));
   const set = setText(writer, target, changes, isCounted);
   const isOrdered = has("ORDER") && verb === "UPDATE" && from === undefined &&
-    needsOrder(writer, target, changes);
+    needsOrder(writer, target, changes, clauses);
   const where = isOrdered || has("LIMIT") ? undefined : whereText(writer, clauses);
   const tables = others === undefined ? table : `${table}, ${others}`;
   const found = where === undefined ? foundText(writer, tables, clauses) : ` FROM ${tables}${where}`;
@@ -123,12 +124,22 @@ function quickChanges(changes: readonly Change[]): readonly Change[] | undefined
 }
 
 /** Whether the update order can cause a unique key violation, and an upsert can be used to enforce the order. */
-function needsOrder(writer: SqlWriter, { facts }: Target, changes: readonly Change[]): boolean {
-  return !writer.isDefinition && facts.hasRowid &&
+function needsOrder(
+  writer: SqlWriter,
+  { facts }: Target,
+  changes: readonly Change[],
+  clauses: readonly Clause[],
+): boolean {
+  const changesKey = !writer.isDefinition && facts.hasRowid &&
     facts.keys.some(({ parts }) =>
       parts.some((part) => changes.some(({ column }) => column === part.column))
-    ) &&
-    !hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i);
+    );
+  if (!changesKey || !hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i)) return changesKey;
+  const isOneRow = clauses.some(({ name, body }) => name === "LIMIT" && body[0]?.text === "1");
+  if (isOneRow || !writer.isAtLeast("0.5") || changes.every(({ value }) => isGiven(value))) return false;
+  throw unsupported(
+    "UPDATE … ORDER BY of a unique key in a table with a BEFORE INSERT trigger (update one row at a time)",
+  );
 }
 
 /** Adds conditions to a WHERE clause, which may be empty. */

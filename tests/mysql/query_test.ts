@@ -137,3 +137,20 @@ Deno.test("a parameter takes the type of the values next to it", async () => {
     }
   });
 });
+
+Deno.test("a write fails if its BEFORE trigger would not run as in MySQL", async () => {
+  await withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE p (id INT PRIMARY KEY)",
+      "CREATE TABLE log (n INT)",
+      "CREATE TABLE t (n INT NOT NULL UNIQUE, p INT, FOREIGN KEY (p) REFERENCES p (id))",
+      "CREATE TRIGGER logged BEFORE INSERT ON t FOR EACH ROW INSERT INTO log VALUES (NEW.n)",
+    );
+    const results = [
+      await client.query("INSERT IGNORE INTO t VALUES (1, 9)"),
+      await client.query("INSERT IGNORE INTO t VALUES (NULL, NULL)"),
+      await client.query("UPDATE t SET n = n + 1 ORDER BY n DESC"),
+    ];
+    deepStrictEqual(results.map(printed), ["error 1452", "error 1048", "error 1235"]);
+  });
+});

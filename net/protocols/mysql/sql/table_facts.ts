@@ -19,6 +19,8 @@ export interface Column {
   /** See `Note.parser`. It is set if a FULLTEXT key contains the column. */
   readonly parser?: string | undefined;
   readonly comment?: string | undefined;
+  /** The events whose BEFORE triggers read the column's new value. */
+  readonly readBefore?: readonly string[];
   /** Whether the column is part of any key. */
   readonly isIndexed: boolean;
   /** The expressions in the functional keys of the column's table. */

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import { eventOf } from "../../../../core/base/mysql_triggers.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { unquote } from "../../../../core/base/sql_tokens.ts";
 import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
@@ -22,8 +23,9 @@ import {
 } from "../sql/table_facts.ts";
 import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../values/types.ts";
 
+/** Selects a table's own objects, and the tables that may reference it. */
 const SCHEMA = `SELECT type, name, sql, tbl_name = ?1 COLLATE NOCASE AS own FROM sqlite_schema
-  WHERE own AND sql IS NOT NULL OR type = 'table' AND instr(replace(lower(sql), char(96), ''), 'references ' || lower(?1))
+  WHERE own AND sql IS NOT NULL OR type = 'table' AND instr(sql, 'REFERENCES') AND instr(sql, ?1)
   ORDER BY type NOT IN ('table', 'view'), type, rowid`;
 const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
     x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k)
@@ -55,12 +57,8 @@ export async function factsOf(
   const note = first.type === "view" ? noteOf(first.sql) : undefined;
   const recorded = new Map(note?.columns?.map((column) => [column.name.toLowerCase(), column]));
   const tableKeys = schema.flatMap(({ type, sql }) => type === "index" ? keyExpressionsOf(sql) : []);
-  const parsers = new Map(schema.flatMap(({ type, sql }) => {
-    const parser = type === "index" ? keyNoteOf(sql)?.parser : undefined;
-    return parser === undefined
-      ? []
-      : keyPartsOf(sql).map(({ text }) => [unquote(text).toLowerCase(), parser] as const);
-  }));
+  const parsers = parsersOf(schema);
+  const early = beforeTriggersOf(schema);
   const columns = rows.map(
     ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed], at): Column => {
       const own = text?.columns[at];
@@ -77,6 +75,9 @@ export async function factsOf(
         parser: parsers.get(String(name).toLowerCase()),
         comment: own?.comment,
         isIndexed: isIndexed === 1,
+        readBefore: early.filter(({ words }) => words.has(`new.${name}`.toLowerCase())).map(({ event }) =>
+          event
+        ),
         tableKeys,
         isMarked,
       };
@@ -99,6 +100,29 @@ export async function factsOf(
   const restrictions = (related.length > schema.length ? await referencesOf(node, database, table) : [])
     .filter(({ child }) => child !== first.name);
   return { columns, source, hasRowid, schema, keys, references, restrictions, version };
+}
+
+/** Returns the parser of each column in a FULLTEXT key, by lowercase name. */
+function parsersOf(schema: TableFacts["schema"]): ReadonlyMap<string, Column["parser"]> {
+  return new Map(schema.flatMap(({ type, sql }) => {
+    const parser = type === "index" ? keyNoteOf(sql)?.parser : undefined;
+    return parser === undefined
+      ? []
+      : keyPartsOf(sql).map(({ text }) => [unquote(text).toLowerCase(), parser] as const);
+  }));
+}
+
+/** Returns the BEFORE triggers, each with its references such as `new.a` in lowercase. */
+function beforeTriggersOf(
+  schema: TableFacts["schema"],
+): readonly { readonly event: string; readonly words: ReadonlySet<string> }[] {
+  return schema.filter(({ type, sql }) =>
+    type === "trigger" && (/ BEFORE \w+ ON /.test(sql) || noteOf(sql)?.assigns?.length)
+  )
+    .map(({ sql }) => ({
+      event: eventOf(sql),
+      words: new Set(sql.toLowerCase().replaceAll("`", "").match(/\bnew\.\w+/g)),
+    }));
 }
 
 const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno)

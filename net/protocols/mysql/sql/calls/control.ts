@@ -12,7 +12,7 @@ import {
   textTypeOf,
   unify,
 } from "../expressions/conversions.ts";
-import { builtIn, type Context, infix, Level, operand, type Value } from "../expressions/value.ts";
+import { added, builtIn, type Context, infix, Level, operand, type Value } from "../expressions/value.ts";
 import { type CallForm, type CallForms, form, typesOf } from "./call_form.ts";
 
 function coalesce(context: Context, given: readonly Value[]): Value {
@@ -36,6 +36,15 @@ function extreme(name: "max" | "min"): CallForm {
     if (isNumeric(common)) {
       const of = (values: readonly Value[]): Value => {
         const own = commonType(typesOf(values));
+        if (
+          isDigits(own) && values.length === 2 && !context.isPortable &&
+          !/rand|sleep/.test(values[0]!.sql + values[1]!.sql)
+        ) {
+          // A double would lose digits.
+          const [a, b] = values.map((value) => convert(context, value, own).sql);
+          const isFirst = `${added(INT, "decimal_compare", ...values).sql} ${name === "max" ? ">" : "<"} 0`;
+          return { sql: `CASE ${isFirst} WHEN 1 THEN ${a} WHEN 0 THEN ${b} END`, type: own };
+        }
         const type: MysqlType = isDigits(own) ? { kind: "decimal", scale: own.scale } : own;
         return builtIn(type, name, ...values.map((value) => asSqliteNumber(context, value)));
       };

@@ -6,7 +6,7 @@ import { isTemporal } from "../../values/types.ts";
 import { isAllowedDate } from "../expressions/compared_dates.ts";
 import { added, builtIn, constant, type Value } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { hasDate, isSqliteDate } from "./date_arguments.ts";
+import { isSqliteDate } from "./date_arguments.ts";
 
 /** The requirement for each argument of each function. */
 const ARGUMENTS: ReadonlyMap<string, readonly (Validity | undefined)[]> = new Map(
@@ -47,14 +47,15 @@ export function checkedArguments(
       );
     }
     if (
-      name === "DATE" && value.column?.isMarked && hasDate(value.type) && !writer.isDefinition &&
+      name === "DATE" && value.column?.isMarked && value.column.declared.startsWith("timestamp") &&
+      !writer.isDefinition &&
       !isAllowedDate(writer, "0000-00-00")
     ) {
       return builtIn(
         value.type,
         "nullif",
         value,
-        value.type.kind === "date" ? "'0000-00-00'" : "'0000-00-00 00:00:00'",
+        "'0000-00-00 00:00:00'",
       );
     }
     if (validity === undefined || value.type.kind !== "text" || isSqliteDate(value)) return value;

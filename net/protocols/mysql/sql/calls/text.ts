@@ -1,4 +1,5 @@
 /** Translates string and pattern functions. */
+import { isUtf8 } from "node:buffer";
 import {
   ASCII_TEXT,
   BIGINT,
@@ -83,12 +84,23 @@ function space(context: Context): Value {
   return constant(context, " ", ASCII_TEXT);
 }
 
+/** Converts arguments to strings. Next to a text column, a hexadecimal literal is text too. */
+function joinable(context: Context, given: readonly Value[]): readonly Value[] {
+  const hasColumn = !context.isDefinition &&
+    given.some(({ type }) => type.kind === "text" && type.coercibility === Coercibility.column);
+  return given.map((value) =>
+    hasColumn && value.isHex && isUtf8(value.constant as Uint8Array)
+      ? convert(context, value, TEXT)
+      : stringArgument(context, value)
+  );
+}
+
 /**
  * Converts the arguments to strings and returns them with the result type, which is binary if any argument is
  * binary.
  */
 function together(context: Context, given: readonly Value[]): readonly [MysqlType, readonly Value[]] {
-  const values = given.map((value) => stringArgument(context, value));
+  const values = joinable(context, given);
   const type = stringTypeOf(typesOf(values));
   return [type, values.map((value) => type.kind === "binary" ? convert(context, value, type) : value)];
 }
@@ -199,7 +211,7 @@ export const TEXT_CALLS: CallForms = {
       type.kind !== "text" ? "binary" : type.collation === "sensitive" ? "utf8mb4_bin" : "utf8mb4_general_ci",
   ),
   CONCAT: form([1, Infinity], (context, given) => {
-    const values = given.map((value) => stringArgument(context, value));
+    const values = joinable(context, given);
     return computed(context, stringTypeOf(typesOf(values)), "concat", values) ?? concatenate(context, values);
   }),
   CONCAT_WS: form([2, Infinity], (context, given) => {

@@ -1,8 +1,8 @@
 /** Types the expressions that return one of several values, such as COALESCE and CASE. */
 import type { SqlValue } from "../../../../../core/sql/values.ts";
-import { textOf } from "../../functions/arguments.ts";
+import { numberOf, textOf } from "../../functions/arguments.ts";
 import { dateTimeOf, timeOf } from "../../functions/date_times.ts";
-import { decimalOf, NUMERIC_PREFIX } from "../../values/decimals.ts";
+import { NUMERIC_PREFIX } from "../../values/decimals.ts";
 import {
   ASCII_TEXT,
   BIGINT,
@@ -93,7 +93,10 @@ function numericType(
   if (scale === undefined && (keepsInvalid || isBranch)) return undefined;
   if (model.kind === "double") return model;
   if (model.kind === "integer" && !scale) {
-    return context.inspect(value.parameter!, isHuge) ? digitsType(0) : BIGINT;
+    const range = context.inspect(value.parameter!, rangeOf);
+    return range === "huge"
+      ? digitsType(0)
+      : { ...BIGINT, isUnsigned: model.isUnsigned && range === "natural" };
   }
   return digitsType(isBranch ? scale! : DECIMAL_SCALE_MAX);
 }
@@ -114,6 +117,7 @@ function decimalPlaces(value: SqlValue): number | undefined {
   return /e/i.test(text) ? DECIMAL_SCALE_MAX : text.split(".")[1]?.length ?? 0;
 }
 
-function isHuge(value: SqlValue): boolean {
-  return decimalOf(value ?? 0).abs().toNumber() >= 2 ** 63;
+function rangeOf(value: SqlValue): "natural" | "negative" | "huge" {
+  const number = numberOf(value);
+  return Math.abs(number) >= 2 ** 63 ? "huge" : number < 0 ? "negative" : "natural";
 }

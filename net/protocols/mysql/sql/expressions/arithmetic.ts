@@ -46,7 +46,7 @@ export function calculate(context: Context, left: Value, sign: string, right: Va
   const [a, given] = [asOperand(context, left, right), asOperand(context, right, left)];
   const b = sign === "/" || sign === "%" ? asDivisor(context, a, given) : given;
   const has = (kind: MysqlType["kind"]): boolean => a.type.kind === kind || b.type.kind === kind;
-  if (has("double") || has("unknown") || has("null")) {
+  if (has("double") || has("unknown") || (has("null") && !has("decimal"))) {
     const [x, y] = [a, b].map((value) => asSqliteNumber(context, unrounded(value)));
     const type = has("double") ? DOUBLE : UNKNOWN;
     // SQLite's `%` truncates its operands to integers.

@@ -282,3 +282,11 @@ export function hasTrigger({ schema }: TableFacts, event: string, timing = /./):
     timing.test(each.sql)
   );
 }
+
+/**
+ * Whether IGNORE may filter out the rows that violate a foreign key. MySQL fires BEFORE triggers for those rows, so
+ * with such a trigger, the statement fails instead.
+ */
+export function filtersOrphans(writer: SqlWriter, facts: TableFacts, event: string): boolean {
+  return writer.skipsOrphans && !(writer.isAtLeast("0.5") && hasTrigger(facts, event, / BEFORE \w+ ON /));
+}

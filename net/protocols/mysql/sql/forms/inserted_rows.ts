@@ -9,7 +9,7 @@ import type { ClientValue } from "../parameter_sources.ts";
 import type { Returned } from "../row_write.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, ForeignKey, TableFacts } from "../table_facts.ts";
-import { type Change, hasTrigger, plainValue } from "./assignments.ts";
+import { type Change, filtersOrphans, hasTrigger, plainValue } from "./assignments.ts";
 import { withConsecutiveIds } from "./consecutive_ids.ts";
 import {
   hasParent,
@@ -203,7 +203,7 @@ function add(writer: SqlWriter, insertion: Insertion, given: Rows): void {
   const from = ` FROM (${rows.numbered}) AS ${NEW}`;
   const canSelect = values.size > 0 && !writer.isDefinition;
   const keys = canSelect && !writer.isSqliteDialect ? keysWithDates(facts) : [];
-  const tests = canSelect && upsert === undefined && writer.skipsOrphans
+  const tests = canSelect && upsert === undefined && filtersOrphans(writer, facts, "INSERT")
     ? facts.references.map((reference) => mayHaveParent(reference, valueOf, rows))
     : canSelect && insertion.replaces
     ? referenceTests(writer, facts, valueOf, (count ?? 0) > 1 ? from : undefined)

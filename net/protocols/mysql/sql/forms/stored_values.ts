@@ -76,12 +76,16 @@ export class ColumnValues {
         { truncatesFraction: writer.hasMode("TIME_TRUNCATE_FRACTIONAL"), zone: zoneOf(writer) },
     };
     const isConverted = !isSqliteDialect && (isMarked || !(isId || writer.isDefinition));
+    // MySQL replaces NULL after the BEFORE triggers, which must not see the replacement.
+    const isWatched = !isStrict && writer.isAtLeast("0.5") &&
+      column.readBefore?.includes(isInsert ? "INSERT" : "UPDATE") === true;
     this.#conversion = {
       column,
       assign: isConverted ? assignerOf(this.#destination) : undefined,
-      replacesNull: isConverted && isMarked && !isStrict && !column.isNullable && !isId &&
+      replacesNull: !isWatched && isConverted && isMarked && !isStrict && !column.isNullable && !isId &&
         (place !== "one row" || !writer.failsOnWarnings),
-      rejectsNull: replaces && isConverted && !column.isNullable && !isId && (isMarked || isStrict) &&
+      rejectsNull: (replaces || isWatched) && isConverted && !column.isNullable && !isId &&
+        (isMarked || isStrict) &&
         !writer.isPortable,
       replacesZero: isId && isInsert && !writer.isDefinition && !/NO_AUTO_VALUE_ON_ZERO/i.test(mode),
     };

@@ -12,6 +12,7 @@ import {
   type Change,
   changedRow,
   changesOf,
+  filtersOrphans,
   hasTrigger,
   setText,
   type Target,
@@ -152,7 +153,7 @@ function filtered(where: string, conditions: readonly (string | undefined)[]): s
 
 /** Returns the conditions that UPDATE IGNORE uses to skip rows that violate a foreign key. */
 function parentTests(writer: SqlWriter, target: Target, changes: readonly Change[]): readonly string[] {
-  if (!writer.skipsOrphans) return [];
+  if (!filtersOrphans(writer, target.facts, "UPDATE")) return [];
   return target.facts.references
     .filter(({ columns }) => changes.some(({ column }) => columns.includes(column!)))
     .map((reference) => hasParent(reference, changedRow(target, changes)));

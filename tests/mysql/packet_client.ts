@@ -299,7 +299,7 @@ const fractionOf = (reader: PayloadReader): string =>
 function dateTimeOf(reader: PayloadReader): string {
   const length = reader.u8();
   if (length === 0) return "0000-00-00";
-  const day = `${reader.u16()}-${two(reader.u8())}-${two(reader.u8())}`;
+  const day = `${String(reader.u16()).padStart(4, "0")}-${two(reader.u8())}-${two(reader.u8())}`;
   if (length === 4) return day;
   const time = [reader.u8(), reader.u8(), reader.u8()].map(two).join(":");
   return `${day} ${time}${length === 11 ? fractionOf(reader) : ""}`;

@@ -52,7 +52,7 @@ export async function compare(options: Options, print: (report: string) => void)
   return counts!;
 }
 
-function reportOf({ counts, total, groups, reasons, mariadbDifferences }: Tester): string {
+function reportOf({ counts, total, groups, reasons }: Tester): string {
   const share = (count: number): string => `${count} (${(100 * count / Math.max(total, 1)).toFixed(2)}%)`;
   const ungrouped = counts.failed - groups.reduce((sum, { count }) => sum + count, 0);
   return [
@@ -62,9 +62,6 @@ function reportOf({ counts, total, groups, reasons, mariadbDifferences }: Tester
     ...(ungrouped === 0 ? [] : [`${ungrouped} more failures were not shrunk; raise --shrink to see them.`]),
     ...[...reasons].sort((a, b) => b[1] - a[1]).map(([reason, count]) => `${count} × ${reason}`),
     `${counts.discarded} generated statements were discarded because they are invalid or plan-dependent in MySQL.`,
-    `MariaDB differs from MySQL in ${
-      share(mariadbDifferences)
-    } statements; MySQL's result is the expected one.`,
     `${total} statements: ${share(counts.equal)} equal, ${share(counts.unsupported)} unsupported, ` +
     `${share(counts.documented)} documented-different, ${share(counts.failed)} failed`,
   ].join("\n");

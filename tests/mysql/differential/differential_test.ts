@@ -1,8 +1,8 @@
 import { ok, strictEqual } from "node:assert/strict";
 import { isMissing } from "../../support/installed_program.ts";
 import { compare } from "./compare.ts";
+import { DOCUMENTED } from "./documented.ts";
 import { CONCURRENCY_ROW } from "./schedules.ts";
-import { DOCUMENTED } from "./verdict.ts";
 
 const isMysqlMissing = await isMissing("mysqld", {
   installer: "micromamba",
@@ -17,7 +17,9 @@ const isMariadbMissing = await isMissing("mariadbd", {
 
 Deno.test("every accepted difference has a row in the manual", async () => {
   const manual = await Deno.readTextFile(new URL("../../../docs/mysql.md", import.meta.url));
-  for (const row of [...Object.keys(DOCUMENTED), CONCURRENCY_ROW]) ok(manual.includes(`\n| ${row} `), row);
+  for (const row of [...Object.keys(DOCUMENTED), CONCURRENCY_ROW]) {
+    ok(manual.includes(`\n| ${row} `), row);
+  }
 });
 
 Deno.test({

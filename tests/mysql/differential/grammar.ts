@@ -34,6 +34,7 @@ export const PATTERNS = templates(
 /** The conditional expressions that exist for every kind. */
 const choices = (kind: string): string => `
   {COALESCE|IFNULL}({@${kind}}, {${kind}}) ;; IF({bool}, {${kind}}, {${kind}})
+  {COALESCE|IFNULL}({@${kind}}, {?${kind}})
   CASE WHEN {bool} THEN {${kind}}[[ ELSE {${kind}}]] END ;; (SELECT {s.@${kind}} FROM u s WHERE s.id = t.parent)`;
 
 const comparisons = (kind: string): string => `
@@ -160,6 +161,7 @@ export const STATEMENTS: readonly (readonly [weight: number, shape: Shape, templ
       SELECT t.id, u.id FROM t, u WHERE {tu.bool} ;; SELECT JSON_ARRAYAGG({member}) FROM t WHERE id = {?int}
       SELECT x.id FROM (SELECT id, {exact} AS v FROM t${WHERE}) x WHERE x.v ${OP} {?exact}
       SELECT t.id, x.v FROM t [[LEFT ]]JOIN LATERAL (SELECT {s.@scalar} AS v FROM u s WHERE s.parent = t.id) x ON TRUE
+      SELECT x.id, t.id, u.id FROM u x, t {LEFT|RIGHT|INNER} JOIN u ON ${ON}
       SELECT x.v FROM (SELECT {@scalar} AS v FROM t${WHERE}) x
       WITH x AS (SELECT id, {text} AS v FROM t) SELECT id FROM x WHERE v ${OP} {?text}
       SELECT {exact} FROM t${WHERE} UNION [[ALL ]]SELECT {u.@exact} FROM u
@@ -203,5 +205,14 @@ export const STATEMENTS: readonly (readonly [weight: number, shape: Shape, templ
       UPDATE t JOIN u ON u.id = t.parent SET t.{qty|price|name} = {u.@exact}[[ WHERE {tu.bool}]]
       DELETE FROM t WHERE {bool} ORDER BY id LIMIT 1 ;; DELETE FROM t WHERE id = {?int} AND ({bool})
       INSERT [[IGNORE ]]INTO t (id, name, price) SELECT id + {0|6}, {u.@scalar}, {u.@num} FROM u ORDER BY id LIMIT 2`),
+    ],
+    [
+      1,
+      { writes: true, hasFixedErrors: true },
+      templates(`
+      DELETE FROM {t|u|u} WHERE id = {#int} ;; UPDATE u SET id = {#int} WHERE id = {#int}
+      {INSERT|REPLACE|REPLACE} INTO u {row} ;; INSERT INTO u {row} ON DUPLICATE KEY UPDATE id = id + {0|1|7}
+      UPDATE [[IGNORE ]]t SET parent = {#int} WHERE id = {#int} ;; TRUNCATE {t|u}
+      {INSERT|INSERT IGNORE|REPLACE} INTO tickets VALUES ({NULL|0|4}, {#int}), (NULL, {#int})[[, (NULL, {#int})]]`),
     ],
   ];

@@ -2,13 +2,10 @@
 import { eventually, ProcessCluster } from "../../cluster/process_cluster.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { PacketClient, type Parameter, type Result } from "../packet_client.ts";
-import { createSql, insertSql, type Row, selectSql, type Table } from "./tables.ts";
+import { RESET } from "./sessions.ts";
+import { createSql, EMPTY_TABLES, insertSql, type Row, selectSql, type Table, triggerSql } from "./tables.ts";
 
 export type Product = "walraft" | "MySQL" | "MariaDB";
-
-/** MySQL 8's default, which MariaDB must be told to use. */
-const SQL_MODE =
-  "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO";
 
 /** A connection to the tester's own database on one server. */
 export class Connection implements Disposable {
@@ -36,13 +33,7 @@ export class Connection implements Disposable {
       client.close();
       throw new Error(`Cannot log in to ${product} on port ${port} as root without a password`);
     }
-    await connection.run(`CREATE DATABASE IF NOT EXISTS ${database}`, `USE ${database}`);
-    // walraft folds case but not accents, so the references use an accent-sensitive collation.
-    if (product === "walraft") return connection;
-    await connection.run(
-      "SET NAMES utf8mb4 COLLATE utf8mb4_0900_as_ci",
-      `SET sql_mode = '${SQL_MODE}', time_zone = '+00:00'`,
-    );
+    await connection.run(`CREATE DATABASE IF NOT EXISTS ${database}`, `USE ${database}`, ...RESET);
     return connection;
   }
 
@@ -86,26 +77,34 @@ export class Connection implements Disposable {
    */
   async load(tables: readonly Table[], isForced = false): Promise<boolean> {
     if (tables === this.#loaded && !isForced) return true;
-    const schema = tables.map(createSql);
+    const schema = [...tables.map(createSql), ...tables.flatMap(triggerSql)];
     if (schema.join() !== this.#schema) {
-      await this.run("DROP TABLE IF EXISTS t", "DROP TABLE IF EXISTS u", ...schema);
+      await this.run("DROP TABLE IF EXISTS t, u, log, tickets", ...schema);
       this.#schema = schema.join();
-      this.#stored.clear();
+      for (const { name } of tables) this.#stored.set(name, "");
     }
-    const first = tables.findIndex((table) =>
-      isForced || this.#stored.get(table.name) !== insertSql(table).join()
-    );
-    const stale = first < 0 ? [] : tables.slice(first);
-    for (const { name } of stale.toReversed()) await this.run(`DELETE FROM ${name}`);
-    let isLoaded = true;
-    for (const table of stale) {
-      // Earlier statements may have stored values that only IGNORE accepts, such as a zero date.
-      for (const sql of insertSql(table)) await this.query(sql.replace("INSERT", "INSERT IGNORE"));
-      await this.read(table);
-      isLoaded &&= this.#stored.get(table.name) === insertSql(table).join();
-    }
+    const isStored = (table: Table): boolean => this.#stored.get(table.name) === insertSql(table).join();
+    for (const table of tables) if (isForced || !isStored(table)) await this.#refill(table);
+    const isLoaded = tables.every(isStored);
     this.#loaded = isLoaded ? tables : undefined;
     return isLoaded;
+  }
+
+  /** Replaces a table's rows without firing its triggers or foreign key actions. */
+  async #refill(table: Table): Promise<void> {
+    const { name, triggers = [] } = table;
+    if (EMPTY_TABLES.includes(table)) {
+      this.#stored.set(name, "");
+      return await this.run(`DELETE FROM ${name}`);
+    }
+    await this.run(
+      ...triggers.map((_, at) => `DROP TRIGGER ${name}${at}`),
+      "SET foreign_key_checks = 0, sql_mode = ''",
+      `DELETE FROM ${name}`,
+    );
+    for (const sql of insertSql(table)) await this.query(sql);
+    await this.run(...RESET, ...triggerSql(table));
+    await this.read(table);
   }
 
   [Symbol.dispose](): void {

@@ -2,6 +2,7 @@
 import type { SeededRandom } from "../../support/seeded_random.ts";
 import type { Parameter } from "../packet_client.ts";
 import { EXPRESSIONS, PATTERNS, type Shape, STATEMENTS, UNIONS } from "./grammar.ts";
+import { generateSession } from "./sessions.ts";
 import { type Column, COLUMNS, kindOf, LITERALS, ODD_LITERALS, type Table } from "./tables.ts";
 
 export interface Tree {
@@ -16,6 +17,16 @@ export interface Tree {
 
 export interface Statement extends Shape {
   readonly tree: Tree;
+  /** The statements that change settings and start a transaction. */
+  readonly before?: readonly string[];
+  /** The statements that end the transaction. */
+  readonly after?: readonly string[];
+}
+
+/** A statement and the database that it runs on. */
+export interface Case {
+  readonly tables: readonly Table[];
+  readonly statement: Statement;
 }
 
 const SLOT = /(\[\[.*?\]\](?!\])|\{[^{}]*\})/;
@@ -39,7 +50,11 @@ export class StatementGenerator {
     this.#isPrepared = this.#random.chance(0.35);
     const template = this.#random.pick(templates);
     const tree = this.#expand("clause", template, "t", this.#random.integer(1, DEPTH_MAX));
-    return { ...shape, tree: shape.hasFixedErrors && !shape.writes ? clause(...tree.parts) : tree };
+    return {
+      ...shape,
+      ...generateSession(this.#random, render(tree)),
+      tree: shape.hasFixedErrors && !shape.writes ? clause(...tree.parts) : tree,
+    };
   }
 
   /** Returns an INSERT that gives every column a valid value. */
@@ -156,26 +171,42 @@ export function render(tree: Tree, parameters: Parameter[] = []): string {
   return "?";
 }
 
+/** Returns a script with the statement, its parameters and the statements around it. */
+export function textOf({ tree, before = [], after = [] }: Statement): string {
+  const parameters: Parameter[] = [];
+  const sql = `${[...before, render(tree, parameters), ...after].join("; ")};`;
+  return parameters.length === 0
+    ? sql
+    : `${sql} -- parameters: ${parameters.map((value) => Deno.inspect(value)).join(", ")}`;
+}
+
 function descendants(tree: Tree): Tree[] {
   return tree.parts.flatMap((part) => typeof part === "string" ? [] : [part, ...descendants(part)]);
 }
 
-export function featuresOf(tree: Tree): string[] {
+export function featuresOf({ statement: { tree, before = [] }, tables }: Case): string[] {
   return [tree, ...descendants(tree)].flatMap(({ feature, parameter }) => [
     ...(feature === undefined ? [] : [feature]),
     ...(parameter === undefined ? [] : ["parameter"]),
-  ]);
+  ]).concat(before, tables.flatMap(({ triggers = [] }) => triggers));
 }
 
 /** Yields statements that are one step simpler, starting with the largest simplifications. */
 export function* simplifications(statement: Statement): Iterable<Statement> {
+  const { before = [] } = statement;
+  if (statement.after?.length) {
+    yield { ...statement, before: before.filter((sql) => !/BEGIN|commit/i.test(sql)), after: [] };
+  }
+  for (const [at, sql] of before.entries()) {
+    if (sql.startsWith("SET")) yield { ...statement, before: before.toSpliced(at, 1) };
+  }
   const length = render(statement.tree).length;
   const alone = descendants(statement.tree)
     .filter(({ kind }) => kind in COLUMNS || kind === "bool")
     .map((tree) => clause("SELECT ", tree, " FROM t"))
     .filter((tree) => render(tree).length < length)
     .sort((a, b) => render(a).length - render(b).length);
-  for (const tree of alone) yield { hasFixedErrors: true, tree };
+  for (const tree of alone) yield { hasFixedErrors: true, before, tree };
   for (const tree of simpler(statement.tree)) yield { ...statement, tree };
 }
 

@@ -1,4 +1,4 @@
-/** Generates the two tables of a round, `t` and `u`. Both have the same column names but different types. */
+/** Generates the tables of a round. `t` and `u` have the same column names but different types. */
 import type { SeededRandom } from "../../support/seeded_random.ts";
 
 export type Row = readonly (string | null)[];
@@ -14,6 +14,8 @@ export interface Table {
   readonly name: string;
   readonly columns: readonly Column[];
   readonly keys: readonly string[];
+  /** Trigger definitions, from BEFORE or AFTER on. */
+  readonly triggers?: readonly string[];
   readonly rows: readonly Row[];
 }
 
@@ -63,7 +65,7 @@ export const ODD_LITERALS: Readonly<Record<string, readonly string[]>> = {
   dbl: list("-0.5e0; 1e-7; 1e10"),
   text: list("'müller@x'; 'MÜLLER@x'; 'Hello World'; '😀'; 'a\\\\b'; '2026-01-31'"),
   bin: list("'abcdefghij'"),
-  date: list("'2026-01-31 10:00:00'; '2026-02-30'; '20260131'"),
+  date: list("'2026-01-31 10:00:00'; '2026-02-30'; '20260131'; '0000-00-00'; '2026-00-10'"),
   datetime: list("'2026-02-01 09:05'; '2026-13-01 00:00:00'"),
   time: list("'-01:30:00'; '100:00:00'; '10:61:00'"),
   enum: list("'none'; 2"),
@@ -103,6 +105,7 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
     "DATETIME; '1970-01-01 00:00:01'",
     "DATETIME(3); '2038-01-19 03:14:08'",
     "DATETIME(6); '1969-12-31'",
+    "TIMESTAMP NULL; '1970-01-02'; '2038-01-18'",
   ],
   time: ["TIME; '-01:30:00'; '838:59:59'", "TIME(3); '100:00:00'"],
   enum: ["ENUM('low','medium','high'); 3", "ENUM('low','medium','high') NOT NULL DEFAULT 'medium'; 1"],
@@ -111,6 +114,33 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
 
 const UNIQUE_KEYS = list("(n); (code(3)); (code); (day); (n, state); (data(4)); (at)");
 const PLAIN_KEYS = list("(qty); (price); (name); (name(2)); (at); (day, qty); (state); (clock); (data(4))");
+
+const ACTIONS = list("CASCADE; CASCADE; SET NULL; RESTRICT; NO ACTION");
+
+/** `$` stands for the table's name. */
+const TRIGGERS: readonly string[] = [
+  ...["BEFORE", "AFTER"].flatMap((timing) =>
+    [["INSERT", "NEW"], ["UPDATE", "OLD"], ["UPDATE", "NEW"], ["DELETE", "OLD"]].map(([event, row]) =>
+      `${timing} ${event} ON $ FOR EACH ROW INSERT INTO log VALUES (${row}.id, '${timing} ${event} $', ${row}.qty)`
+    )
+  ),
+  "AFTER UPDATE ON $ FOR EACH ROW IF NEW.price <> OLD.price THEN INSERT INTO log VALUES (NEW.id, NEW.price, 0); END IF",
+  "AFTER DELETE ON $ FOR EACH ROW UPDATE log SET qty = 0 WHERE id = OLD.id",
+  "BEFORE INSERT ON $ FOR EACH ROW SET NEW.price = COALESCE(NEW.price, 1.5)",
+  "BEFORE UPDATE ON $ FOR EACH ROW SET NEW.ratio = OLD.ratio + 1",
+  "BEFORE DELETE ON $ FOR EACH ROW IF OLD.id = 2 THEN SIGNAL SQLSTATE '45000'; END IF",
+];
+
+function plainTable(name: string, types: Readonly<Record<string, string>>): Table {
+  const columns = Object.entries(types).map(([name, type]) => ({ name, type, edges: [] }));
+  return { name, columns, keys: [], rows: [] };
+}
+
+/** Tables that are empty before each statement. Triggers write to `log`. */
+export const EMPTY_TABLES: readonly Table[] = [
+  plainTable("log", { id: "INT", name: "VARCHAR(40)", qty: "BIGINT" }),
+  plainTable("tickets", { id: "INT PRIMARY KEY AUTO_INCREMENT", n: "INT UNIQUE" }),
+];
 
 export function kindOf(column: string): string {
   return Object.keys(COLUMNS).find((kind) => COLUMNS[kind]!.includes(column))!;
@@ -122,15 +152,21 @@ export function generateTable(random: SeededRandom, name: "t" | "u"): Table {
     const [type, ...edges] = list(fixed ?? random.pick(TYPES[kindOf(column)]!));
     return { name: column, type: type!, edges };
   });
+  const actions = ["DELETE", "UPDATE"].filter(() => random.chance(0.8))
+    .map((event) => ` ON ${event} ${random.pick(ACTIONS)}`);
+  const triggers = (random.chance(0.35) ? TRIGGERS : []).filter(() => random.chance(0.25))
+    .map((trigger) => trigger.replaceAll("$", name));
   const keys = [
     ...UNIQUE_KEYS.filter(() => random.chance(0.12)).map((key) => `UNIQUE ${key}`),
     ...PLAIN_KEYS.filter(() => random.chance(0.25)).map((key) => `KEY ${key}`),
-    ...(name === "t" && random.chance(0.25) ? ["FOREIGN KEY (parent) REFERENCES u (id)"] : []),
+    ...(name === "t" && random.chance(0.4)
+      ? [`FOREIGN KEY (parent) REFERENCES u (id)${actions.join("")}`]
+      : []),
   ];
   // MySQL can index only a prefix of a TEXT column.
   const isValid = (key: string): boolean =>
     !columns.some(({ name, type }) => type.startsWith("TEXT") && key.endsWith(`(${name})`));
-  return { name, columns, keys: keys.filter(isValid), rows: [] };
+  return { name, columns, keys: keys.filter(isValid), triggers, rows: [] };
 }
 
 export function createSql({ name, columns, keys }: Table): string {
@@ -138,10 +174,14 @@ export function createSql({ name, columns, keys }: Table): string {
   return `CREATE TABLE ${name} (${definitions.join(", ")}) COLLATE utf8mb4_0900_as_ci`;
 }
 
+export function triggerSql({ name, triggers = [] }: Table): string[] {
+  return triggers.map((trigger, at) => `CREATE TRIGGER ${name}${at} ${trigger}`);
+}
+
 /** Reads the stored rows in the form that `insertSql` expects. */
 export function selectSql({ name, columns }: Table): string {
   const values = columns.map(({ name }) => name === "data" ? "IF(data IS NULL, NULL, HEX(data))" : name);
-  return `SELECT ${values.join(", ")} FROM ${name} ORDER BY id`;
+  return `SELECT ${values.join(", ")} FROM ${name} ORDER BY ${name === "log" ? "id, name, qty" : "id"}`;
 }
 
 /** Returns the statement that inserts the table's rows, or no statement if the table is empty. */

@@ -1,32 +1,28 @@
 /** Runs generated statements on every server, counts the verdicts, and shrinks the failures. */
 import { SeededRandom } from "../../support/seeded_random.ts";
-import type { Parameter } from "../packet_client.ts";
+import { type Parameter, type Result } from "../packet_client.ts";
+import { documentedRow } from "./documented.ts";
 import { CONCURRENCY_ROW, generateSchedule, isDocumented, linesOf, runSchedule, SETUP } from "./schedules.ts";
 import type { Connection } from "./servers.ts";
-import { featuresOf, render, simplifications, type Statement, StatementGenerator } from "./statement.ts";
-import { createSql, generateTable, insertSql, type Table } from "./tables.ts";
+import { RESET } from "./sessions.ts";
 import {
-  describe,
-  differenceOf,
-  DOCUMENTED,
-  isDefinite,
-  isSame,
-  isUnsupported,
-  type Outcome,
-} from "./verdict.ts";
+  type Case,
+  featuresOf,
+  render,
+  simplifications,
+  type Statement,
+  StatementGenerator,
+  textOf,
+} from "./statement.ts";
+import { createSql, EMPTY_TABLES, generateTable, insertSql, type Table, triggerSql } from "./tables.ts";
+import { describe, differenceOf, isDefinite, isSame, isUnsupported, type Outcome } from "./verdict.ts";
 
 export interface Servers {
   readonly walraft: Connection;
   readonly mysql: Connection;
-  /** A second opinion. MariaDB never decides a verdict. */
+  /** A second opinion on each reported failure. MariaDB never decides a verdict. */
   readonly mariadb: Connection;
   readonly release: Connection | undefined;
-}
-
-/** A statement and the database that it runs on. */
-interface Case {
-  readonly tables: readonly Table[];
-  readonly statement: Statement;
 }
 
 interface Judgment {
@@ -54,7 +50,6 @@ export class Tester {
   /** The number of statements for each kind of failure, missing feature and documented difference. */
   readonly reasons = new Map<string, number>();
   readonly groups: Group[] = [];
-  mariadbDifferences = 0;
   readonly #servers: Servers;
   #shrinksLeft: number;
   #tables: readonly Table[] = [];
@@ -75,7 +70,11 @@ export class Tester {
     const end = this.total + statements;
     while (this.total < end) {
       const random = seeds.fork();
-      const tables = this.#tables = [generateTable(random, "u"), generateTable(random, "t")] as const;
+      const tables = this.#tables = [
+        generateTable(random, "u"),
+        generateTable(random, "t"),
+        ...EMPTY_TABLES,
+      ] as const;
       const generator = new StatementGenerator(random, tables[1]);
       for (let at = 0; at < ROUND_STATEMENTS && this.total < end; at++) {
         if (at < 2 * ROWS_PER_TABLE) {
@@ -87,17 +86,18 @@ export class Tester {
   }
 
   async #test(statement: Statement): Promise<void> {
-    const { walraft, mysql, mariadb } = this.#servers;
+    const { walraft, mysql } = this.#servers;
     const tested = { tables: this.#tables, statement };
-    const [judgment, second] = await Promise.all([this.#judge(tested), outcomeOf(mariadb, tested)]);
+    const judgment = await this.#judge(tested);
     const { verdict, reason, expected } = judgment;
     this.#count(verdict, reason);
     if (verdict === "discarded") return;
-    if (differenceOf(statement, expected, second) !== undefined) this.mariadbDifferences += 1;
     if (verdict === "failed") await this.#report(tested, judgment);
     // Continue with MySQL's rows if both servers can store them, and otherwise with the previous rows.
-    const next = tested.tables.map((table) => table.name === expected.table?.name ? expected.table : table);
-    if (statement.writes && await walraft.load(next) && await mysql.load(next)) this.#tables = next;
+    // An emptied table would weaken the rest of the round.
+    if (expected.tables === undefined || render(statement.tree).startsWith("TRUNCATE")) return;
+    const next = [...expected.tables.slice(0, 2), ...EMPTY_TABLES];
+    if (await walraft.load(next) && await mysql.load(next)) this.#tables = next;
   }
 
   #count(verdict: Judgment["verdict"], reason: string): void {
@@ -123,7 +123,7 @@ export class Tester {
     const difference = differenceOf(statement, expected, actual);
     if (difference === undefined) return judged("equal");
     if ("error" in actual.result && isUnsupported(actual.result)) {
-      if (actual.table !== undefined && !tested.tables.some((table) => isSame(table, actual.table))) {
+      if (!isSame(actual.tables ?? tested.tables, tested.tables)) {
         return judged("failed", "an unsupported statement changed rows");
       }
       const isRegression = release !== undefined &&
@@ -135,8 +135,11 @@ export class Tester {
     if (differenceOf(statement, await outcomeOf(mysql, tested, withoutIndexes), actual) === undefined) {
       return judged("discarded");
     }
-    const comparison = { text: textOf(statement), expected, actual };
-    const row = Object.keys(DOCUMENTED).find((row) => DOCUMENTED[row]!(comparison));
+    const isEqual = async (variant: Case): Promise<boolean> =>
+      await mysql.load(variant.tables) &&
+      differenceOf(statement, await outcomeOf(mysql, variant), await outcomeOf(walraft, variant)) ===
+        undefined;
+    const row = await documentedRow({ ...tested, expected, actual }, isEqual);
     return row === undefined ? judged("failed", difference) : judged("documented", row);
   }
 
@@ -150,7 +153,7 @@ export class Tester {
   }
 
   async #report(failed: Case, judgment: Judgment): Promise<void> {
-    if (this.#join(judgment.reason, featuresOf(failed.statement.tree)) || this.#shrinksLeft <= 0) return;
+    if (this.#join(judgment.reason, featuresOf(failed)) || this.#shrinksLeft <= 0) return;
     this.#shrinksLeft -= 1;
     // Earlier writes can leave a wrong value that reads back correctly. Reloading the rows removes such a value.
     await this.#servers.walraft.load(failed.tables, true);
@@ -158,7 +161,7 @@ export class Tester {
     const [smallest, { reason, expected, actual }] = isReproducible
       ? await this.#shrink(failed, judgment)
       : [failed, judgment];
-    const features = featuresOf(smallest.statement.tree);
+    const features = featuresOf(smallest);
     if (this.#join(reason, features)) return;
     const second = await outcomeOf(this.#servers.mariadb, smallest);
     const agrees = differenceOf(smallest.statement, expected, second) === undefined;
@@ -166,7 +169,8 @@ export class Tester {
       ...(isReproducible
         ? []
         : ["-- Fails only after the earlier writes of this seed, not with freshly inserted rows."]),
-      ...smallest.tables.flatMap((table) => [createSql(table), ...insertSql(table)]).map((sql) => `${sql};`),
+      ...smallest.tables.flatMap((table) => [createSql(table), ...insertSql(table), ...triggerSql(table)])
+        .map((sql) => `${sql};`),
       textOf(smallest.statement),
       `-- walraft: ${describe(actual)}`,
       `-- MySQL:   ${describe(expected)}`,
@@ -178,7 +182,13 @@ export class Tester {
   /** Simplifies the statement, the rows and the schema for as long as the case still fails. */
   async #shrink(smallest: Case, judgment: Judgment): Promise<[Case, Judgment]> {
     for (
-      const candidatesOf of [withSimplerStatement, withFewerRows, withSimplerStatement, withSmallerSchema]
+      const candidatesOf of [
+        withSimplerStatement,
+        withFewerTriggers,
+        withFewerRows,
+        withSimplerStatement,
+        withSmallerSchema,
+      ]
     ) {
       for (let isSmaller = true; isSmaller;) {
         isSmaller = false;
@@ -196,13 +206,12 @@ export class Tester {
   }
 
   async #testSchedule(random: SeededRandom): Promise<void> {
-    const { walraft, mysql, mariadb } = this.#servers;
+    const { walraft, mysql } = this.#servers;
     const schedule = generateSchedule(random);
     const { name, steps } = schedule;
     const expected = await runSchedule(mysql, steps);
     const actual = await runSchedule(walraft, steps);
     const [wanted, got] = [linesOf(expected), linesOf(actual)];
-    if (!isSame(wanted, linesOf(await runSchedule(mariadb, steps)))) this.mariadbDifferences += 1;
     if (isSame(wanted, got)) return this.#count("equal", "");
     if (await isDocumented(mysql, schedule, expected, actual)) {
       return this.#count("documented", CONCURRENCY_ROW);
@@ -233,28 +242,49 @@ async function outcomeOf(
   await server.load(tables);
   const parameters: Parameter[] = [];
   const sql = render(statement.tree, parameters);
-  const result = await server.query(rewrite(sql), parameters);
+  const { before = [], after = [] } = statement;
+  let result: Result | undefined;
+  for (const text of before) {
+    const own = await server.query(text);
+    if ("error" in own) result ??= own;
+  }
+  result ??= await server.query(rewrite(sql), parameters);
+  for (const text of after) {
+    const own = await server.query(text);
+    if ("error" in own && !("error" in result)) result = own;
+  }
+  if (before.length > 0) await server.run(...RESET);
   if (!statement.writes) return { result };
-  const table = tables.find(({ name }) => name === (sql.startsWith("INSERT INTO u") ? "u" : "t"))!;
-  return { result, table: { ...table, rows: await server.read(table) } };
+  const words = new Set(`t ${sql} ${tables.flatMap(triggerSql)}`.split(/\W+/));
+  const stored: Table[] = [];
+  for (const table of tables) {
+    stored.push(words.has(table.name) ? { ...table, rows: await server.read(table) } : table);
+  }
+  return { result, tables: stored };
 }
 
 function withoutIndexes(sql: string): string {
   return sql
-    .replace(/(?<!DELETE )(?:FROM|JOIN|UPDATE|,) (?:t|u s|u)\b(?!\.)/g, "$& USE INDEX ()")
+    .replace(/(?<!DELETE )(?:FROM|JOIN|UPDATE|,) (?:t|u [sx]|u)\b(?!\.)/g, "$& USE INDEX ()")
     .replace(/^DELETE/, "DELETE /*+ NO_INDEX(t) */");
-}
-
-function textOf({ tree }: Statement): string {
-  const parameters: Parameter[] = [];
-  const sql = render(tree, parameters);
-  return parameters.length === 0
-    ? `${sql};`
-    : `${sql}; -- parameters: ${parameters.map((value) => Deno.inspect(value)).join(", ")}`;
 }
 
 function* withSimplerStatement({ tables, statement }: Case): Iterable<Case> {
   for (const simpler of simplifications(statement)) yield { tables, statement: simpler };
+}
+
+function* withFewerTriggers({ tables, statement }: Case): Iterable<Case> {
+  if (tables.some(({ triggers }) => triggers?.length)) {
+    yield { statement, tables: tables.map((table) => ({ ...table, triggers: [] })) };
+  }
+  for (const [at, table] of tables.entries()) {
+    for (const dropped of table.triggers?.keys() ?? []) {
+      yield {
+        statement,
+        tables: tables.with(at, { ...table, triggers: table.triggers!.toSpliced(dropped, 1) }),
+      };
+    }
+  }
 }
 
 function* withFewerRows({ tables, statement }: Case): Iterable<Case> {
@@ -279,8 +309,10 @@ function* withFewerRows({ tables, statement }: Case): Iterable<Case> {
 function* withSmallerSchema({ tables, statement }: Case): Iterable<Case> {
   for (const kept of [/^$/, /^(?:UNIQUE|FOREIGN)/, /./]) {
     const keysOf = (table: Table): string[] => table.keys.filter((key) => kept.test(key));
-    const words = new Set(`id ${render(statement.tree)} ${tables.flatMap(keysOf)}`.split(/\W+/));
+    const text = `id t ${textOf(statement)} ${tables.flatMap(keysOf)} ${tables.flatMap(triggerSql)}`;
+    const words = new Set(text.split(/\W+/));
     const smaller = tables.filter(({ name }) => words.has(name)).map((table) => {
+      if (EMPTY_TABLES.some(({ name }) => name === table.name)) return table;
       const isUsed = (_: unknown, at: number): boolean => words.has(table.columns[at]!.name);
       const rows = table.rows.map((row) => row.filter(isUsed));
       return { ...table, columns: table.columns.filter(isUsed), keys: keysOf(table), rows };

@@ -1,17 +1,19 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { differenceOf, DOCUMENTED, type Outcome } from "./verdict.ts";
+import { strictEqual } from "node:assert/strict";
+import { documentedRow } from "./documented.ts";
+import { clause } from "./statement.ts";
+import { differenceOf, type Outcome } from "./verdict.ts";
 
 const selected = (...values: string[]): Outcome => ({
   result: { columns: [], rows: values.map((value) => [value]) },
 });
 const stored = (type: string, ...values: string[]): Outcome => ({
   result: { changes: 1, insertId: 0 },
-  table: {
+  tables: [{
     name: "t",
     columns: [{ name: "code", type, edges: [] }],
     keys: ["UNIQUE (code)"],
     rows: values.map((value) => [value]),
-  },
+  }],
 });
 
 Deno.test("differenceOf() ignores row order and letter case only where MySQL leaves them open", () => {
@@ -24,15 +26,30 @@ Deno.test("differenceOf() ignores row order and letter case only where MySQL lea
   strictEqual(differenceOf({}, stored("TEXT", "a"), stored("TEXT", "b")), "wrong stored rows");
 });
 
-Deno.test("the documented differences do not cover similar bugs", () => {
-  const rowsFor = (expected: Outcome, actual: Outcome): string[] =>
-    Object.keys(DOCUMENTED).filter((row) => DOCUMENTED[row]!({ text: "", expected, actual }));
+Deno.test("the documented differences do not cover similar bugs", async () => {
+  const rowFor = (
+    expected: Outcome,
+    actual: Outcome,
+    sql = "",
+    isEqual = true,
+  ): Promise<string | undefined> =>
+    documentedRow(
+      { statement: { tree: clause(sql) }, tables: [], expected, actual },
+      () => Promise.resolve(isEqual),
+    );
+  const sql = "name < 'a_b'";
+  strictEqual(await rowFor(selected("0"), selected("1"), sql), "Collations");
+  strictEqual(await rowFor(selected("0"), selected("1"), sql, false), undefined);
+  strictEqual(await rowFor(stored("TEXT", "0"), stored("TEXT", "1"), sql), undefined);
   const outOfRange = { result: { error: 1264, message: "Out of range value" } };
-  deepStrictEqual(rowsFor(selected("12345678901234.56"), outOfRange), ["Large numbers"]);
-  deepStrictEqual(rowsFor(selected("1234567890123.45"), outOfRange), []);
-  deepStrictEqual(rowsFor(selected("12345678901234.56"), selected("12345678901234.6")), []);
+  strictEqual(await rowFor(selected("12345678901234.56"), outOfRange), "Large numbers");
+  strictEqual(await rowFor(selected("1234567890123.45"), outOfRange), undefined);
+  strictEqual(await rowFor(selected("12345678901234.56"), selected("12345678901234.6")), undefined);
   const duplicate = { result: { error: 1062, message: "Duplicate entry" } };
-  deepStrictEqual(rowsFor(duplicate, stored("CHAR(8)", "émile", "Émile")), ["Non-ASCII letters"]);
-  deepStrictEqual(rowsFor(duplicate, stored("CHAR(8)", "émile", "éMILE")), []);
-  deepStrictEqual(rowsFor(duplicate, stored("CHAR(8) COLLATE utf8mb4_0900_bin", "émile", "Émile")), []);
+  strictEqual(await rowFor(duplicate, stored("CHAR(8)", "émile", "Émile")), "Non-ASCII letters");
+  strictEqual(await rowFor(duplicate, stored("CHAR(8)", "émile", "éMILE")), undefined);
+  strictEqual(
+    await rowFor(duplicate, stored("CHAR(8) COLLATE utf8mb4_0900_bin", "émile", "Émile")),
+    undefined,
+  );
 });

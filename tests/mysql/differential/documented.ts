@@ -1,0 +1,255 @@
+/** Recognizes the accepted differences. Each is a row of "Differences from MySQL" in docs/mysql.md. */
+import { type Case, render, textOf, type Tree } from "./statement.ts";
+import { kindOf, type Table } from "./tables.ts";
+import { errorOf, isSame, type Outcome } from "./verdict.ts";
+
+export interface Comparison extends Case {
+  readonly expected: Outcome;
+  readonly actual: Outcome;
+}
+
+/**
+ * Returns whether the difference is the documented one. Alternatively, returns the case without the
+ * documented cause. The difference is then accepted only if the servers agree on that case.
+ */
+type Classifier = (comparison: Comparison, text: string) => boolean | Case;
+
+/** Errors for a value that a column, a constraint or a trigger rejects. */
+const REJECTED_VALUE = [1048, 1062, 1264, 1265, 1292, 1364, 1366, 1406, 1451, 1452, 1644, 3140];
+
+const SORTS = / [<>]=? |BETWEEN|ORDER BY|STRCMP|MIN\(|MAX\(|GREATEST|LEAST/;
+const PUNCTUATED =
+  /^text (?:QUOTE|\w*FORMAT|JSON_UNQUOTE|CONCAT|CAST|[\w.]+->>)|^time \(?(?:COALESCE|IF|CASE).*'\d+:/;
+const WITHOUT_PUNCTUATION = "REGEXP_REPLACE($, '[^[:alnum:]]', 'x')";
+const TEXT_COLUMN = /^text (?:\w\.)?(?:name|code)$/;
+const COPIES_DATES = /UNION|DISTINCT|GROUP BY|OVER|LATERAL|UNIX_TIMESTAMP|CAST|DATE\(|IFNULL|COALESCE/;
+const EXTENDS_DATE = /(?:\bday|\bat|\bclock|'\d+[-:][^']*') \|\||\|\| (?:\w\.)?(?:day|at|clock)\b/;
+const READS_TIME = /\b(?:\w*TIME\w*|HOUR|MINUTE|\w*SECOND|EXTRACT)\(/;
+
+export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
+  "Large numbers": [hasLargeNumber],
+  "Row counts and warnings": [countsUnchangedRows],
+  "`IGNORE`": [
+    ({ tables, actual }, text) =>
+      /IGNORE /.test(text) && errorOf(actual.result) === 1452 &&
+      hasTrigger(tables, /^BEFORE (?:INSERT|UPDATE) ON t/),
+    ({ tables, actual }, text) =>
+      /IGNORE |sql_mode/.test(text) && errorOf(actual.result) === 1048 &&
+      hasTrigger(tables, /^BEFORE .*NEW\.qty/),
+  ],
+  "Choice of error": [
+    // Both servers reject the statement, but they notice different problems first.
+    ({ expected, actual }) =>
+      [expected, actual].every(({ result }) => REJECTED_VALUE.includes(errorOf(result))) &&
+      [expected, actual].some(({ result }) => [1048, 1062, 1451, 1452].includes(errorOf(result))),
+    failsOnUnusedValue,
+    (tested) =>
+      errorOf(tested.actual.result) === 1690 && wrapped(tested, /^dec (?:\w\.)?price$/, "COALESCE($, 1)"),
+  ],
+  "Trailing zeros": [
+    differsInZeros,
+    (tested) => wrapped(tested, /^dbl POW/, "ROUND(LN(1 + $), 9)"),
+    (tested) =>
+      mapped(
+        tested,
+        (tree) => Number.isInteger(tree.parameter) ? { ...tree, parameter: BigInt(tree.parameter!) } : tree,
+      ),
+  ],
+  "Collations": [
+    // These remove the punctuation that MySQL does not sort by its code, from values and from computed strings.
+    (tested, text) =>
+      SORTS.test(text) &&
+      replaced(tested, /(?<=\ba)(?:_|\\+)(?=b\b)/gi, (found) => found === "_" ? "x" : "y"),
+    (tested, text) => SORTS.test(text) && wrapped(tested, PUNCTUATED, WITHOUT_PUNCTUATION),
+    (tested, text) =>
+      SORTS.test(text) && storedTexts(tested).some((value) => /[-:{["]/.test(value)) &&
+      wrapped(tested, TEXT_COLUMN, WITHOUT_PUNCTUATION),
+    (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "REPLACE($, '\\0', 'x')"),
+  ],
+  "Non-ASCII letters": [withoutTextKeys],
+  "Malformed values": [
+    (tested, text) =>
+      READS_TIME.test(text) && replaced(tested, /(?<='2026-02-01)(?:T09:05:00)?'/g, () => " 09:05:00'"),
+    (tested) => errorOf(tested.expected.result) === 3854 && replaced(tested, /ff01/gi, () => "7F01"),
+    (tested, text) =>
+      COPIES_DATES.test(text) && replaced(tested, /^(?:2026|0000)-00-\d0/g, () => "2020-01-10"),
+    (tested) =>
+      replaced(
+        tested,
+        /^(?:2026-13-01|2026-02-30|10:61)/g,
+        (found) => found === "10:61" ? "10:01" : "2020-01-10",
+      ),
+    (tested, text) =>
+      text.includes("PIPES_AS_CONCAT") && EXTENDS_DATE.test(text) && wrapped(tested, /^bool /, "($)"),
+  ],
+  "MySQL quirks": [
+    (tested) => replaced(tested, /EXTRACT\(DAY_MINUTE/g, () => "EXTRACT(HOUR_MINUTE"),
+    (tested) => wrapped(tested, /^text DAYNAME/, "CONCAT($)"),
+    (tested) => wrapped(tested, /^(?:int|dec|dbl) NULL$/, "NULLIF(1, $ IS NULL)"),
+    (tested, text) => text.includes("-0.5") && wrapped(tested, /^dec (?:\w\.)?price$/, "($ + 0)"),
+    (tested, text) =>
+      text.includes("TIMEDIFF") &&
+      wrapped(tested, /^datetime (?:COALESCE|IFNULL).*(?:day|\?)\)$/, "CAST($ AS DATETIME(6))"),
+    (tested, text) =>
+      /day|DATE\b|_DAY/.test(text) &&
+      wrapped(tested, /^datetime \(?(?:CASE|IF|COALESCE).*'20/, "CAST($ AS DATETIME(6))"),
+    (tested, text) =>
+      / \/ |SIGNED/.test(text) &&
+      wrapped(tested, /^dec \(?(?:UNIX_TIMESTAMP|(?:\w\.)?(?:at|clock) \+ 0)/, "CAST($ AS DECIMAL(30,6))"),
+    (tested, text) => text.includes("LEFT JOIN") && wrapped(tested, /^text QUOTE\(u/, "COALESCE($, '')"),
+  ],
+};
+
+/**
+ * Returns the row of the manual that explains a difference, if there is one.
+ * @param isEqual runs another case on both servers
+ */
+export async function documentedRow(
+  comparison: Comparison,
+  isEqual: (variant: Case) => Promise<boolean>,
+): Promise<string | undefined> {
+  const { tables, statement, expected, actual } = comparison;
+  const isRejected = "error" in actual.result && isSame(actual.tables, tables);
+  if (!isRejected && !isSame(expected.tables, actual.tables)) {
+    // Negative zero is the same number as zero.
+    const unsigned = JSON.stringify(expected.tables ?? []).replaceAll('"-0"', '"0"');
+    if (unsigned === JSON.stringify(actual.tables)) return "Trailing zeros";
+    // Unique keys fold only ASCII, so that stock SQLite can maintain them.
+    // A later row of the same statement can remove the duplicate again.
+    const variant = /^(?:INSERT|REPLACE)[^)]*\bcode\b/.test(render(statement.tree)) &&
+      tables.some(({ keys }) => keys.join().includes("UNIQUE (code")) &&
+      replaced(comparison, /[ÉИÜ]/g, (letter) => letter.toLowerCase());
+    return actual.tables?.some(hasUnicodeDuplicate) || (variant && await isEqual(variant))
+      ? "Non-ASCII letters"
+      : undefined;
+  }
+  for (const [row, classifiers] of Object.entries(DOCUMENTED)) {
+    for (const classifier of classifiers) {
+      const found = classifier(comparison, textOf(statement));
+      if (found === true || (found !== false && await isEqual(found))) return row;
+    }
+  }
+  return undefined;
+}
+
+function hasLargeNumber({ expected, actual: { result, tables } }: Comparison, text: string): boolean {
+  if ("error" in result && result.message === "integer overflow") return text.includes("SUM(");
+  if (!("error" in result) || result.error !== 1264) return false;
+  const stored = valuesOf(tables);
+  const values = "rows" in expected.result ? expected.result.rows.flat() : valuesOf(expected.tables);
+  const involved = [text, result.message, ...values.filter((value) => !stored.includes(value))];
+  return /(?:\d\.?){16}|15 (?:significant )?digits/.test(involved.join(" "));
+}
+
+function countsUnchangedRows({ tables, expected, actual }: Comparison, text: string): boolean {
+  if (!("changes" in expected.result && "changes" in actual.result)) return false;
+  const excess = actual.result.changes - expected.result.changes;
+  if (/REPLACE INTO .* VALUES \((\d+),.*\), \(\1,/.test(text)) return excess === 1;
+  const target = /(?:UPDATE|IGNORE|INTO) ([tu]) /.exec(text)?.[1];
+  return excess > 0 && text.includes("UPDATE") && hasTrigger(tables, new RegExp(`^\\w+ UPDATE ON ${target}`));
+}
+
+/** Whether only walraft evaluated a malformed constant, or a part of a filter that fails for some row. */
+function failsOnUnusedValue({ statement, expected, actual: { result } }: Comparison, text: string): boolean {
+  if ("error" in expected.result || !("error" in result)) return false;
+  if (result.error === 3141) return text.includes("{a: 1}");
+  if (/^Incorrect [A-Z]+ value: '(?:10:61|2026-(?:13|00|02-30)|0000)/.test(result.message)) return true;
+  const value = /^Truncated incorrect DOUBLE value: ('.*')$/.exec(result.message)?.[1];
+  if (value !== undefined && text.includes(value)) return true;
+  return !statement.hasFixedErrors && text.includes("WHERE") &&
+    (value !== undefined || result.error === 1365);
+}
+
+function differsInZeros({ expected, actual }: Comparison, text: string): boolean {
+  const trimmed = ({ result }: Outcome): string[] | undefined =>
+    "rows" in result
+      ? result.rows.map((row) =>
+        JSON.stringify(
+          row.map((value) => value?.replace(/\.0+$|(?<=\.\d*[1-9])0+$/, "").replace(/^-0$/, "0")),
+        )
+      ).sort()
+      : undefined;
+  const isPossible = /\bIF\(|\bCASE\b|(?:COALESCE|IFNULL)\([\w.]+, \?\)/.test(text) ||
+    JSON.stringify(expected.result).includes('"-0"');
+  const isReordered = "rows" in expected.result && "rows" in actual.result &&
+    isSame(expected.result.rows.toSorted(), actual.result.rows.toSorted());
+  return isPossible && "rows" in expected.result && !isReordered &&
+    isSame(trimmed(expected), trimmed(actual));
+}
+
+function withoutTextKeys(tested: Comparison, text: string): Case | false {
+  const comparesColumn = /(?:name|code) (?:=|<>|<=>|IN)|(?:[=>]|\(SELECT) (?:\w\.)?(?:name|code)/.test(text);
+  const tables = tested.tables.map((table) => ({
+    ...table,
+    keys: table.keys.filter((key) => !/name|code/.test(key)),
+  }));
+  return comparesColumn && /[ÉИÜ]/.test(storedTexts(tested).join() + text) &&
+    { statement: tested.statement, tables };
+}
+
+function hasTrigger(tables: readonly Table[], pattern: RegExp): boolean {
+  return tables.some(({ triggers }) => triggers?.some((sql) => pattern.test(sql)));
+}
+
+function storedTexts({ tables }: Case): string[] {
+  return tables.flatMap(({ columns, rows }) =>
+    rows.flatMap((row) => row.flatMap((value, at) => kindOf(columns[at]!.name) === "text" ? value ?? [] : []))
+  );
+}
+
+function valuesOf(tables: readonly Table[] = []): (string | null)[] {
+  return tables.flatMap(({ rows }) => rows.flat());
+}
+
+/** Changes each expression and stored value. Returns false if the case stays the same. */
+function mapped(
+  tested: Case,
+  change: (tree: Tree) => Tree,
+  changeValue = (value: string): string => value,
+): Case | false {
+  const inTree = (tree: Tree): Tree =>
+    change({ ...tree, parts: tree.parts.map((part) => typeof part === "string" ? part : inTree(part)) });
+  const statement = { ...tested.statement, tree: inTree(tested.statement.tree) };
+  const tables = tested.tables.map((table) => ({
+    ...table,
+    rows: table.rows.map((row) => row.map((value) => value && changeValue(value))),
+  }));
+  return (textOf(statement) !== textOf(tested.statement) || !isSame(tables, tested.tables)) &&
+    { statement, tables };
+}
+
+/** Replaces text in the statement, its parameters and the stored values. Only the latter two lack quotes. */
+function replaced(tested: Case, pattern: RegExp, replace: (found: string) => string): Case | false {
+  const inText = (text: string): string => text.replace(pattern, replace);
+  return mapped(tested, (tree) => ({
+    ...tree,
+    parts: tree.parts.map((part) => typeof part === "string" ? inText(part) : part),
+    ...typeof tree.parameter === "string" && { parameter: inText(tree.parameter) },
+  }), inText);
+}
+
+/**
+ * Substitutes expressions for the `$` in a template.
+ * @param pattern matches an expression's kind, followed by a space and its SQL
+ */
+function wrapped(tested: Case, pattern: RegExp, template: string): Case | false {
+  const [start, end] = template.split("$");
+  return mapped(
+    tested,
+    (tree) =>
+      pattern.test(`${tree.kind} ${render(tree)}`) ? { kind: tree.kind, parts: [start!, tree, end!] } : tree,
+  );
+}
+
+/** Whether a unique key holds two strings that differ only in the case of non-ASCII letters. */
+function hasUnicodeDuplicate({ columns, keys, rows }: Table): boolean {
+  return columns.some(({ name, type }, at) => {
+    const key = keys.find((key) => key.startsWith(`UNIQUE (${name}`));
+    if (key === undefined || kindOf(name) !== "text" || type.includes("_bin")) return false;
+    const values = rows.flatMap((row) => row[at]?.slice(0, Number(/\d+/.exec(key) ?? Infinity)) ?? []);
+    const asciiFolded = new Set(
+      values.map((value) => value.replace(/[A-Z]/g, (letter) => letter.toLowerCase())),
+    );
+    return new Set(values.map((value) => value.toLowerCase())).size < asciiFolded.size;
+  });
+}

@@ -124,6 +124,7 @@ Deno.test("a parameter takes the type of the values next to it", async () => {
       "SELECT CASE WHEN n THEN clock ELSE ? END = '9:05' FROM t": { "1:00": "1" },
       "SELECT IFNULL(?, day) FROM t": { "2020-1-2": "2020-01-02", "2020-1-2 3:04": "2020-01-02 03:04:00" },
       "SELECT GREATEST(n, ?) = 10 FROM t": { "9": "1", "10.2": "0" },
+      "SELECT n + ? FROM t": { "9007199254740993": "9007199254741003" },
       "SELECT IF(n, ?, n) < '10' FROM t": { "9": "1" },
       "SELECT n FROM t WHERE day <= ?": { "2018-02-31": "10", "2018-13-01": "no rows" },
       "SELECT at BETWEEN ? AND NOW() FROM t": { "never": "NULL" },

@@ -64,10 +64,17 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested, text) =>
       SORTS.test(text) && storedTexts(tested).some((value) => /[-:{["]/.test(value)) &&
       wrapped(tested, TEXT_COLUMN, WITHOUT_PUNCTUATION),
-    (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "REPLACE($, '\\0', 'x')"),
+    (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "HEX($)"),
+    (tested) =>
+      storedTexts(tested).some((value) => value.includes("\0")) &&
+      mapped(tested, (tree) => tree, (value) => value.replaceAll("\0", "x")),
+    (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
   ],
   "Non-ASCII letters": [withoutTextKeys],
   "Malformed values": [
+    (tested, text) =>
+      /COALESCE|IFNULL|IF\(|CASE/.test(text) &&
+      replaced(tested, /'(?:2026-(?:13-01|02-30|00-10)|0000-00-00)/g, () => "'2020-01-10"),
     (tested, text) =>
       READS_TIME.test(text) && replaced(tested, /(?<='2026-02-01)(?:T09:05:00)?'/g, () => " 09:05:00'"),
     (tested) => errorOf(tested.expected.result) === 3854 && replaced(tested, /ff01/gi, () => "7F01"),
@@ -169,7 +176,7 @@ function differsInZeros({ expected, actual }: Comparison, text: string): boolean
         )
       ).sort()
       : undefined;
-  const isPossible = /\bIF\(|\bCASE\b|(?:COALESCE|IFNULL)\([\w.]+, \?\)/.test(text) ||
+  const isPossible = /\bIF\(|\bCASE\b|(?:COALESCE|IFNULL)\([\w.]+, \?\)|[-+*] \?|\? [-+*]/.test(text) ||
     JSON.stringify(expected.result).includes('"-0"');
   const isReordered = "rows" in expected.result && "rows" in actual.result &&
     isSame(expected.result.rows.toSorted(), actual.result.rows.toSorted());

@@ -15,7 +15,15 @@ import {
   textOf,
 } from "./statement.ts";
 import { createSql, EMPTY_TABLES, generateTable, insertSql, type Table, triggerSql } from "./tables.ts";
-import { describe, differenceOf, isDefinite, isSame, isUnsupported, type Outcome } from "./verdict.ts";
+import {
+  describe,
+  differenceOf,
+  errorOf,
+  isDefinite,
+  isSame,
+  isUnsupported,
+  type Outcome,
+} from "./verdict.ts";
 
 export interface Servers {
   readonly walraft: Connection;
@@ -131,6 +139,8 @@ export class Tester {
       if (isRegression) return judged("failed", "unsupported, but correct in the older release");
       return judged("unsupported", actual.result.message);
     }
+    // After a failed write to a table with triggers, MySQL can report a NULL that belongs to that earlier write.
+    if (errorOf(expected.result) === 1048) await mysql.run("FLUSH TABLES t, u");
     // An index lookup in MySQL can round the value that it searches for, so a table scan may find other rows.
     if (differenceOf(statement, await outcomeOf(mysql, tested, withoutIndexes), actual) === undefined) {
       return judged("discarded");

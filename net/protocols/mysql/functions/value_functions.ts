@@ -5,7 +5,7 @@ import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, nullRejected } from "../failure.ts";
 import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
-import { type Decimal, decimalOf, digitsOf, isInt64 } from "../values/decimals.ts";
+import { type Decimal, decimalOf, digitsOf, isInt64, NUMERIC_PREFIX } from "../values/decimals.ts";
 import type { MysqlType } from "../values/types.ts";
 import {
   bitsOf,
@@ -69,7 +69,7 @@ function checkedInteger(value: Given, isUnsigned: boolean): SqlValue {
     ? !isInt64(BigInt(value))
     : typeof value === "number" && Math.abs(value) >= 2 ** 63;
   if (!hasOverflowed && !(isUnsigned && isNegative)) return typeof value === "string" ? BigInt(value) : value;
-  if (isUnsigned && !isNegative && Number(value) < 2 ** 64) {
+  if (isUnsigned && !isNegative && Number(value) <= 2 ** 64) {
     throw new MysqlFailure(
       1235,
       "42000",
@@ -112,10 +112,16 @@ export const VALUE_FUNCTIONS: Functions = {
     }),
     countsRows: true,
   },
+  /** With `check` 1, a string must be a number. With 2, it must start with one. */
   convert: lenient(
     [3, 4],
-    ([value = null, from, to, isStrict]) =>
-      convertValue(value, typeOfArgument(from), typeOfArgument(to), isStrict === 1),
+    ([value = null, from, to, check]) =>
+      convertValue(
+        value,
+        typeOfArgument(from),
+        typeOfArgument(to),
+        check === 1 || (check === 2 && !NUMERIC_PREFIX.test(textOf(value))),
+      ),
   ),
   decimal_add: exact((a, b) => a.plus(b)),
   decimal_subtract: exact((a, b) => a.minus(b)),

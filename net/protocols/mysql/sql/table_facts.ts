@@ -50,8 +50,6 @@ export interface TableFacts {
     readonly from: readonly string[];
     readonly to: readonly (string | null)[];
   }[];
-  /** A hash of the definitions from which these facts were derived. */
-  readonly version?: string;
 }
 
 export interface UniqueKey {

@@ -3,7 +3,7 @@ import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { type TableFacts, TableNeeded } from "../sql/table_facts.ts";
-import { factsOf } from "./table_columns.ts";
+import { factsOf, withRestrictions } from "./table_columns.ts";
 
 /**
  * How long a table definition is cached. A schema change invalidates the entry sooner, unless this node is a
@@ -75,7 +75,10 @@ export class KnownTables {
     const key = `${database}/${table}`;
     const index = this.#node.schemaIndex(database);
     const valid = this.#valid(key, index);
-    const facts = valid ?? await factsOf(this.#node, database, table, this.#cache.get(key)?.facts);
+    const known = this.#cache.get(key);
+    const own = valid ?? await factsOf(this.#node, database, table, known?.facts);
+    const isCurrent = own === known?.facts && index === known.index && index !== null;
+    const facts = isCurrent ? own : await withRestrictions(this.#node, database, own);
     this.#loaded.set(key, facts);
     if (valid !== undefined) return;
     // A missing table is not cached, because another client may create it at any moment.

@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { eventOf } from "../../../../core/base/mysql_triggers.ts";
@@ -23,9 +22,8 @@ import {
 } from "../sql/table_facts.ts";
 import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../values/types.ts";
 
-/** Selects a table's own objects, and the tables that may reference it. */
-const SCHEMA = `SELECT type, name, sql, tbl_name = ?1 COLLATE NOCASE AS own FROM sqlite_schema
-  WHERE own AND sql IS NOT NULL OR type = 'table' AND instr(sql, 'REFERENCES') AND instr(sql, ?1)
+const SCHEMA =
+  `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
   ORDER BY type NOT IN ('table', 'view'), type, rowid`;
 const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
     x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k)
@@ -38,15 +36,13 @@ export async function factsOf(
   table: string,
   before?: TableFacts,
 ): Promise<TableFacts> {
-  const related = await rowsOf(node, database, SCHEMA, [table], "linearizable");
-  const version = createHash("sha256").update(JSON.stringify(related)).digest("hex");
-  const schema = related.filter(([, , , isOwn]) => isOwn === 1)
+  const schema = (await rowsOf(node, database, SCHEMA, [table], "linearizable"))
     .map(([type, name, sql]) => ({ type: String(type), name: String(name), sql: String(sql) }));
   const [first] = schema;
   if (first === undefined) return NO_TABLE;
   // The columns of a view depend on other tables.
   const isTable = first.sql.startsWith("CREATE TABLE");
-  if (isTable && version === before?.version) return before!;
+  if (isTable && JSON.stringify(schema) === JSON.stringify(before?.schema)) return before!;
   const rows = await rowsOf(node, database, FACTS, [table], "linearizable");
   // The table may have been dropped since the first query.
   if (rows.length === 0) return NO_TABLE;
@@ -97,9 +93,17 @@ export async function factsOf(
   const references = isTable && /REFERENCES/i.test(first.sql)
     ? await foreignKeysOf(node, database, columns)
     : [];
-  const restrictions = (related.length > schema.length ? await referencesOf(node, database, table) : [])
-    .filter(({ child }) => child !== first.name);
-  return { columns, source, hasRowid, schema, keys, references, restrictions, version };
+  return { columns, source, hasRowid, schema, keys, references };
+}
+
+/** Updates `restrictions`, which depends on other tables. Returns the same object if they are unchanged. */
+export async function withRestrictions(node: Sql, database: string, facts: TableFacts): Promise<TableFacts> {
+  if (facts.keys.length === 0) return facts;
+  const table = facts.schema[0]!.name;
+  const restrictions = (await referencesOf(node, database, table)).filter(({ child }) => child !== table);
+  return JSON.stringify(restrictions) === JSON.stringify(facts.restrictions ?? [])
+    ? facts
+    : { ...facts, restrictions };
 }
 
 /** Returns the parser of each column in a FULLTEXT key, by lowercase name. */
@@ -231,7 +235,7 @@ export interface Reference {
 const REFERENCES =
   `SELECT s.name, json_group_array(f."from"), f."table", json_group_array(f."to"), s.sql, f.id
   FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) f
-  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%'
+  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND instr(lower(s.sql), lower(?1))
     AND (s.name = ?1 COLLATE NOCASE OR (f."table" = ?1 COLLATE NOCASE AND f.on_delete IN ('NO ACTION', 'RESTRICT')))
   GROUP BY s.name, f.id ORDER BY s.rowid, f.id DESC`;
 

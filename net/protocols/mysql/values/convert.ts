@@ -51,10 +51,10 @@ function numeric(value: Given, from: MysqlType, isStrict: boolean, target: strin
   if (typeof value === "number" || typeof value === "bigint") return value;
   if (isTemporal(from)) return temporalDigits(textOf(value), from);
   const text = textOf(value);
+  if (isStrict && target === "DECIMAL" && !NUMERIC_PREFIX.test(text)) {
+    throw new MysqlFailure(1366, "HY000", `Incorrect DECIMAL value: '${text.slice(0, 128)}'`);
+  }
   if (isStrict && text.slice(NUMERIC_PREFIX.exec(text)?.[0].length ?? 0).trim() !== "") {
-    if (target === "DECIMAL" && !NUMERIC_PREFIX.test(text)) {
-      throw new MysqlFailure(1366, "HY000", `Incorrect DECIMAL value: '${text.slice(0, 128)}'`);
-    }
     throw new MysqlFailure(1292, "22007", `Truncated incorrect ${target} value: '${text.slice(0, 128)}'`);
   }
   return text;

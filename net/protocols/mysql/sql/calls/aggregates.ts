@@ -102,7 +102,8 @@ function average(call: Aggregate): Value {
   const value = asNumber(context, call.values[0]!);
   if (value.type.kind !== "integer" && value.type.kind !== "decimal") return over(DOUBLE, "avg", value);
   // The sum of 64-bit integers could overflow in SQLite, so add those up as decimals.
-  const isWide = value.type.kind === "integer" && value.type.bits > 32 && value.column?.isMarked === true;
+  const isWide = value.type.kind === "integer" && value.type.bits > 32 &&
+    (value.column ?? value.typedAs)?.isMarked === true;
   const total = sum({
     ...call,
     values: [isWide ? { sql: operand(value), type: { kind: "decimal", scale: 0 } } : value],

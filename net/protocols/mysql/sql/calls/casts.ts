@@ -7,13 +7,13 @@ import {
   DATE,
   digitsType,
   DOUBLE,
-  TEXT,
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
+import { stringLiteral } from "../expressions/literal_values.ts";
 import { added, builtIn, type Context, isGiven, Level, type Value } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { unsupportedMode } from "../setting_effects.ts";
@@ -86,7 +86,9 @@ function toDecimal(context: Context, value: Value, precision: number, scale: num
 function toString(context: SqlWriter, given: Value, isBinary: boolean, size: string | undefined): Value {
   const string = asString(context, given);
   const isAscii = string.type.kind === "text" && string.type.isAscii === true;
-  const type = isBinary ? BINARY : { ...TEXT, coercibility: Coercibility.column, isAscii };
+  const type = isBinary
+    ? BINARY
+    : { ...stringLiteral(context, "").type, coercibility: Coercibility.column, isAscii };
   const { sql, level = Level.atom, constant } = isBinary && !isGiven(string)
     ? cast(string, "BLOB", type)
     : !isBinary && string.type.kind === "binary" && !context.isPortable && context.facts.hasVersion8

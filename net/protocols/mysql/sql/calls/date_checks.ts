@@ -79,8 +79,9 @@ export function checkedResult(
   values: readonly Value[],
   result: Value,
 ): Value {
-  if (!isChecked(writer) || !isTemporal(result.type) || values.some(isSqliteDate)) return result;
+  if (!isChecked(writer) || result.constant || values.some(isSqliteDate)) return result;
   const isInterval = /^(?:ADDDATE|SUBDATE|DATE_ADD|DATE_SUB|TIMESTAMPADD)$/.test(name);
+  if (!isInterval && !isTemporal(result.type)) return result;
   if (!isInterval && !/^(?:ADDTIME|SUBTIME|TIMESTAMP|TIMEDIFF|SEC_TO_TIME)$/.test(name)) return result;
   // The usual `NOW() - INTERVAL 30 DAY` stays built-in SQL, which can run inline.
   if (/^CURRENT_\w+$/.test(values[0]!.sql) && Math.abs(Number(values[1]?.constant)) < 1_000) return result;

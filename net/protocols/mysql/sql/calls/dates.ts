@@ -300,7 +300,11 @@ function unixTime(context: Context, given: Value): Value {
   }
   // The result is 0 for a zero date, and for any date outside the range of Unix times.
   const limited = `min(max(${asDateTime(context, value).sql}, '1970-01-01'), '3001-01-19')`;
-  return { sql: `unixepoch(${limited}) % ${UNIX_SECONDS_END}`, type, level: Level.product };
+  const seconds = { sql: `unixepoch(${limited}) % ${UNIX_SECONDS_END}`, type, level: Level.product };
+  // SQLite returns NULL for a zero month or day.
+  return given.column?.isMarked && !context.isDefinition
+    ? builtIn(type, "coalesce", seconds, `0 * ${given.sql}`)
+    : seconds;
 }
 
 function fromUnixTime(context: Context, given: Value): Value {

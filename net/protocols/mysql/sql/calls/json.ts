@@ -206,8 +206,10 @@ export const JSON_CALLS: CallForms = {
   ),
   JSON_VALID: form(
     [1, 2],
-    (_, values) =>
-      isNumeric(values[0]!.type)
+    (context, values) =>
+      isNumeric(values[0]!.type) ||
+        (values[0]!.type.kind === "binary" && values.length === 1 && !context.isDefinition &&
+          context.isAtLeast("0.5"))
         ? builtIn(BOOLEAN, "iif", `${operand(values[0]!)} IS NULL`, "NULL", 0)
         : builtIn(BOOLEAN, "json_valid", ...values),
   ),

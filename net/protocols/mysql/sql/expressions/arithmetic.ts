@@ -12,6 +12,7 @@ import {
   UNSIGNED,
 } from "../../values/types.ts";
 import { settingOf } from "../setting_effects.ts";
+import { withTypedParameters } from "./alternatives.ts";
 import { asNumber, asSqliteNumber, cast, convert } from "./conversions.ts";
 import {
   added,
@@ -43,7 +44,7 @@ const DECIMAL_FUNCTIONS: Readonly<Record<string, string>> = {
 
 /** Translates `+`, `-`, `*`, `/` or `%`. */
 export function calculate(context: Context, left: Value, sign: string, right: Value): Value {
-  const [a, given] = [asOperand(context, left, right), asOperand(context, right, left)];
+  const [a, given] = [asOperand(context, left, sign, right), asOperand(context, right, sign, left)];
   const b = sign === "/" || sign === "%" ? asDivisor(context, a, given) : given;
   const has = (kind: MysqlType["kind"]): boolean => a.type.kind === kind || b.type.kind === kind;
   if (has("double") || has("unknown") || (has("null") && !has("decimal"))) {
@@ -70,8 +71,12 @@ export function calculate(context: Context, left: Value, sign: string, right: Va
     : result;
 }
 
-/** Drivers bind decimals as strings. Next to a DECIMAL, MySQL reads such a parameter exactly, unlike a string literal. */
-function asOperand(context: Context, value: Value, other: Value): Value {
+/** Drivers bind numbers as strings. Next to an exact number, MySQL reads such a parameter exactly, unlike a string literal. */
+function asOperand(context: Context, value: Value, sign: string, other: Value): Value {
+  if (value.parameter !== undefined && other.type.kind === "integer" && sign !== "/") {
+    const [typed] = withTypedParameters(context, [value, other], true);
+    if (typed!.type.kind === "integer") return typed!;
+  }
   const isExact = value.parameter !== undefined && value.type.kind === "text" &&
     other.type.kind === "decimal";
   return isExact && !context.isPortable

@@ -48,16 +48,24 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
       : added(ASCII_TEXT, "timestamp", withLocalClock(context, undefined, "CURRENT_DATE"), value);
     return convert(context, today, to);
   }
-  // MySQL never reports that a TEXT or BLOB column does not hold a number.
+  // MySQL rejects the value of a TEXT or BLOB column only as a DECIMAL, and only if it has no leading number.
+  const isLong = /^\w*(?:text|blob)\b/.test(value.column?.declared ?? "");
   const isStrict = context.isStrictWrite && isNumeric(to) && value.isLenient !== true &&
     (from.kind === "text" || from.kind === "binary") &&
-    !/^\w*(?:text|blob)\b/.test(value.column?.declared ?? "");
+    (to.kind === "decimal" || !isLong);
   const known = precomputed(context, value, to, (each) => convertValue(each, from, to, isStrict));
   if (known !== undefined) return known;
   const exact = isStrict && !context.isPortable ? undefined : exactSql(value, to);
   if (exact !== undefined) return exact;
   if (context.isPortable) return approximateSql(value, to);
-  return added(to, "convert", value, typeArgument(from), typeArgument(to), ...isStrict ? [1] : []);
+  return added(
+    to,
+    "convert",
+    value,
+    typeArgument(from),
+    typeArgument(to),
+    ...isStrict ? [isLong ? 2 : 1] : [],
+  );
 }
 
 /** Encodes a type as a SQL string for one of walraft's functions. `typeOfArgument` decodes it. */

@@ -1,6 +1,7 @@
 /** Converts between JSON and SQL values, and compares them. */
 import { JSON_COLLATION } from "../../functions/mysql_functions.ts";
 import { BOOLEAN, isNumeric, isTemporal, JSON_TYPE, TEXT, UNKNOWN } from "../../values/types.ts";
+import { unrounded } from "./arithmetic.ts";
 import { asNumber, asSqliteNumber, asString, convert, forSqlite, textTypeOf } from "./conversions.ts";
 import { added, builtIn, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
 
@@ -25,7 +26,13 @@ export function asMember(context: Context, value: Value): Value {
   if (
     type.kind === "integer" && type.isBoolean !== true && (!type.isUnsigned || value.column !== undefined)
   ) return value;
-  if (type.kind !== "text") return builtIn(JSON_TYPE, "json", convert(context, value, JSON_TYPE));
+  if (type.kind !== "text") {
+    return builtIn(
+      JSON_TYPE,
+      "json",
+      convert(context, context.isPortable ? value : unrounded(value), JSON_TYPE),
+    );
+  }
   // SQLite would embed a string as JSON if it came from one of its JSON functions. Concatenation hides the origin.
   return isGiven(value) ? value : infix(type, value, "||", { sql: "''", type }, Level.concatenation);
 }

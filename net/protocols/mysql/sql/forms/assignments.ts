@@ -114,7 +114,7 @@ export function changesOf(
   for (const assignment of assignments) {
     const change = changeOf(writer, target, assignment, place);
     const key = keyOf(assignment.column.text);
-    changes.set(assignment.column.kind === "group" ? assignment : key, change);
+    changes.set(assignment.column.kind === "group" ? assignment : key, overriding(changes.get(key), change));
     // Each use of an earlier value can double the length.
     if ((length += change.value.sql.length) > LIMITS.statementBytesMax) throw tooLong();
     if (change.isSame) continue;
@@ -129,6 +129,14 @@ export function changesOf(
   }
   for (const [at, source] of original.entries()) sources[at] = source;
   return [...changes.values()];
+}
+
+/** MySQL rejects an invalid value even if a later assignment replaces it, so the earlier value is still evaluated. */
+function overriding(earlier: Change | undefined, change: Change): Change {
+  if (earlier?.column?.isMarked !== true || earlier.value.constant !== undefined) return change;
+  const { sql, type } = change.value;
+  const value = { sql: `iif(typeof(${earlier.value.sql}) <> '', ${sql}, NULL)`, type };
+  return { ...change, value, hasQuery: change.hasQuery || earlier.hasQuery };
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Translates queries: SELECT, UNION, WITH and VALUES. */
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { type MysqlType, UNKNOWN } from "../../values/types.ts";
+import { unrounded } from "../expressions/arithmetic.ts";
 import { groupKey } from "../expressions/comparisons.ts";
 import { commonType, forSqlite, toCommonType } from "../expressions/conversions.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
@@ -155,7 +156,10 @@ function combined(
   const text: Query["text"] = (map = (value) => value) => {
     const common: ColumnMap = (value, at) => {
       const type = columns?.[at]?.type ?? UNKNOWN;
-      const own = map(toCommonType(writer, value, type), at);
+      const own = map(
+        toCommonType(writer, type.kind === "decimal" && !writer.isPortable ? unrounded(value) : value, type),
+        at,
+      );
       return isDistinct
         ? groupKey(writer, own.type.kind === "text" ? { sql: `(${own.sql})`, type: own.type } : own)
         : own;

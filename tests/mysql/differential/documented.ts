@@ -49,10 +49,12 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   "Trailing zeros": [
     differsInZeros,
     (tested) => wrapped(tested, /^dbl POW/, "ROUND(LN(1 + $), 9)"),
+    // With a fraction, walraft also treats the parameter as a DOUBLE.
     (tested) =>
       mapped(
         tested,
-        (tree) => Number.isInteger(tree.parameter) ? { ...tree, parameter: BigInt(tree.parameter!) } : tree,
+        (tree) =>
+          Number.isInteger(tree.parameter) ? { ...tree, parameter: Number(tree.parameter) + 2 ** -20 } : tree,
       ),
   ],
   "Collations": [

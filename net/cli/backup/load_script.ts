@@ -4,9 +4,12 @@ import type { CommandContext } from "../command.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
 import { isSent, rejectOtherFiles, type ScriptBatch, ScriptBatches } from "./script_batches.ts";
-import type { Source } from "./source.ts";
+import { readChunks } from "./file_stream.ts";
+import { type Source, spool } from "./source.ts";
 import { adviceForError } from "../scripts/script_origin.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
+import { CommittedEarly } from "../scripts/private_transactions.ts";
+import { findRolledBack } from "../scripts/rolled_back.ts";
 import { ScriptReader } from "../scripts/read_script.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
@@ -26,7 +29,7 @@ async function eachStatement(
         if (statement.text.startsWith(".")) throw new Error('near ".": syntax error');
         await onStatement(statement);
       } catch (cause) {
-        if (isWalraftError(cause)) throw cause;
+        if (isWalraftError(cause) || cause instanceof CommittedEarly) throw cause;
         throw script.failure(statement, messageOf(cause), cause);
       }
       count++;
@@ -35,18 +38,43 @@ async function eachStatement(
   return count;
 }
 
-/** Runs a script in a new SQLite file and returns the number of statements. */
+/**
+ * Runs a script in a new SQLite file and returns the number of statements. If the script rolls back changes that
+ * had to be committed early, it runs a second time without the statements that it rolls back.
+ */
 export async function buildNativeFile(
+  source: Source,
+  path: string,
+  context: CommandContext,
+): Promise<number> {
+  using copy = source.path === undefined ? await spool(source) : undefined;
+  const script: Source = copy === undefined ? source : {
+    ...source,
+    bytes: (await copy.stat()).size,
+    open: (onBytes) => ReadableStream.from(readChunks(copy, onBytes)),
+  };
+  try {
+    return await runScript(script, path, context, () => false);
+  } catch (error) {
+    if (!(error instanceof CommittedEarly)) throw error;
+  }
+  await Deno.remove(path);
+  const statements = new ScriptReader(script.name, script.open(() => {})).statements();
+  return await runScript(script, path, context, await findRolledBack(statements, context.signal));
+}
+
+async function runScript(
   script: Source,
   path: string,
   context: CommandContext,
+  isSkipped: (statement: StatementText) => boolean,
 ): Promise<number> {
   using bar = new ProgressBar(context.output, "running", script.bytes);
   using db = new PrivateDatabase(path);
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
   const count = await eachStatement(reader, context.signal, (statement) => {
     rejectOtherFiles(statement);
-    return db.runAny({ sql: statement.text }, statement.keyword);
+    return isSkipped(statement) ? undefined : db.runAny({ sql: statement.text }, statement.keyword);
   });
   try {
     const warnings = db.finish();

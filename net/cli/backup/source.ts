@@ -2,7 +2,8 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { standardStreamOf } from "../../common/special_files.ts";
 import type { CommandContext } from "../command.ts";
-import { openStream } from "./file_stream.ts";
+import { createUnlinkedFile } from "../tables/spool.ts";
+import { openStream, writeChunks } from "./file_stream.ts";
 import { HEADER_BYTES } from "./sqlite_file.ts";
 
 export interface Source {
@@ -103,4 +104,17 @@ async function openPipe(name: string, pipe: ReadableStream<Uint8Array<ArrayBuffe
     open: (onBytes) => ReadableStream.from(chunks(onBytes)),
     checkUnchanged: () => Promise.resolve(),
   };
+}
+
+/** Copies a pipe to a temporary file, so that it can be read repeatedly. */
+export async function spool(source: Source): Promise<Deno.FsFile> {
+  let file: Deno.FsFile | undefined;
+  try {
+    file = createUnlinkedFile();
+    await writeChunks(file, source.open(() => {}));
+    return file;
+  } catch (cause) {
+    file?.close();
+    throw new Error(`Cannot copy ${source.name} to a temporary file: ${messageOf(cause)}`, { cause });
+  }
 }

@@ -7,7 +7,7 @@ import { keywordOf } from "../../common/sql_text.ts";
 import { visible } from "../../common/table_format.ts";
 import { NativeConnection } from "./native_connection.ts";
 import { PrivateForeignKeys } from "./private_foreign_keys.ts";
-import { PrivateTransactions, TRANSACTION_CONTROL } from "./private_transactions.ts";
+import { CommittedEarly, PrivateTransactions, TRANSACTION_CONTROL } from "./private_transactions.ts";
 import { PythonDump } from "./python_dump.ts";
 import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 
@@ -58,9 +58,7 @@ export class PrivateDatabase implements Disposable {
     }
     const { runAsNode } = await import("./node_statement.ts");
     this.#foreignKeys.write(statement.sql, keyword, () => this.#createFirstPage());
-    using _suspended = this.#transactions.suspend(
-      "that contains CALL or ALTER COLUMN; remove the transaction",
-    );
+    using _suspended = this.#transactions.suspend();
     await runAsNode(this.#path, statement.sql, this.#foreignKeys.areOn);
   }
 
@@ -71,6 +69,7 @@ export class PrivateDatabase implements Disposable {
       if (instead === undefined) this.#run(statement, keyword ?? keywordOf(statement.sql));
       else for (const sql of instead) this.#run({ sql }, keywordOf(sql));
     } catch (cause) {
+      if (cause instanceof CommittedEarly) throw cause;
       // Deno's message quotes the whole statement, which may be megabytes long.
       throw new Error(messageOf(cause).replace(` in ${statement.sql} at offset `, " at offset "), { cause });
     }

@@ -6,6 +6,7 @@ import { inspectFile } from "../../client/tabular/inspect_file.ts";
 import type { ReadOptions } from "../../client/tabular/tabular_types.ts";
 import { statementsOf } from "../../common/sql_text.ts";
 import { PrivateDatabase } from "./private_database.ts";
+import { CommittedEarly } from "./private_transactions.ts";
 
 const CSV = "i,r,d,t\n" + [
   '-9223372036854775808,-0.0,31.12.2024,"a\0b"',
@@ -124,5 +125,5 @@ Deno.test("a script can use ALTER COLUMN, CALL, REGEXP and vector indexes", asyn
     INSERT INTO t (a) SELECT id FROM vector_top_k('i', '[1,1]', 1) WHERE 'abc' REGEXP 'b+';
     INSERT INTO t (a) SELECT count(*) FROM sqlite_walraft_jobs WHERE name = 'mail';`;
   deepEqual((await loaded(`${script} COMMIT`, "SELECT a FROM t")).values, [7, 1, 2]);
-  await rejects(loaded(`${script} ROLLBACK`), /cannot undo a transaction that contains CALL/);
+  await rejects(loaded(`${script} ROLLBACK`), CommittedEarly);
 });

@@ -17,8 +17,6 @@ const MISSING_PARENT = /^no such table: (?:main|temp)\.|^foreign key mismatch/;
  * rows that precede their parents can take quadratic time.
  */
 const CHECKED_LENGTH_MAX = 256 * 1024;
-const SWITCHED =
-  "in which foreign keys had to be turned on or off; start the script with PRAGMA foreign_keys = ON or OFF";
 
 /**
  * Applies foreign keys to a script that runs in a private file. Without `PRAGMA foreign_keys`, the setting is
@@ -52,7 +50,6 @@ export class PrivateForeignKeys {
   set(to: "on" | "off"): void {
     const isLenient = to === "on" && this.#setting !== "on" && this.#transactions.isExplicit;
     this.#setting = isLenient ? "lenient" : to;
-    if (!isLenient) this.#enforce(to === "on");
   }
 
   /** Call this before the script opens a transaction. */
@@ -68,7 +65,8 @@ export class PrivateForeignKeys {
       this.#hasReferences ||= /\bREFERENCES\b/i.test(sql);
       this.#sideEffects.clear();
     }
-    if (this.#setting === "lenient" && this.#hasReferences) {
+    if (this.#setting !== "lenient") this.#enforce(this.areOn);
+    else if (this.#hasReferences) {
       this.#needsCheck = true;
       this.#enforce(changesSchema ? this.#isEnforced && !REBUILDS.test(sql) : this.#shouldEnforce(sql));
       if (this.#isEnforced && this.#runIgnoringViolations(run)) return;
@@ -108,7 +106,7 @@ export class PrivateForeignKeys {
 
   #enforce(on: boolean): void {
     if (on === this.#isEnforced) return;
-    using _suspended = this.#transactions.suspend(SWITCHED);
+    using _suspended = this.#transactions.suspend();
     this.#db.exec(`PRAGMA foreign_keys = ${on}`);
     this.#isEnforced = on;
     this.#insertedLength = 0;

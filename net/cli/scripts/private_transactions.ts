@@ -15,8 +15,16 @@ interface Level {
   readonly sql: string;
   readonly savepoint: string | undefined;
   hasChanges: boolean;
-  /** Why the level can no longer be rolled back, with a fix. */
-  committedFor?: string;
+  isCommitted?: boolean;
+}
+
+/** A ROLLBACK failed because its changes were committed early. The script must be rerun without them. */
+export class CommittedEarly extends Error {}
+
+/** Returns the savepoint that a statement with a keyword in `TRANSACTION_CONTROL` names, if any. */
+export function savepointOf(sql: string, keyword: string): string | undefined {
+  const words = [...tokensOf(sql)].map((token) => foldCase(nameOf(token)));
+  return keyword === "SAVEPOINT" || keyword === "RELEASE" || words.includes("to") ? words.at(-1) : undefined;
 }
 
 /**
@@ -51,26 +59,23 @@ export class PrivateTransactions {
   control(sql: string, keyword: string): void {
     this.endGroup();
     this.#db.exec(sql);
-    const words = [...tokensOf(sql)].map((token) => foldCase(nameOf(token)));
-    const isNamed = keyword === "SAVEPOINT" || keyword === "RELEASE" || words.includes("to");
-    const savepoint = isNamed ? words.at(-1) : undefined;
+    const savepoint = savepointOf(sql, keyword);
+    const isNamed = savepoint !== undefined;
     if (keyword === "BEGIN" || keyword === "SAVEPOINT") {
       this.#levels.push({ sql, savepoint, hasChanges: false });
       return;
     }
     const at = isNamed ? this.#levels.findLastIndex((level) => level.savepoint === savepoint) : 0;
-    const reason = keyword === "ROLLBACK" ? this.#levels[at]?.committedFor : undefined;
-    if (reason !== undefined) throw new Error(`ROLLBACK cannot undo a transaction ${reason}`);
+    if (keyword === "ROLLBACK" && this.#levels[at]?.isCommitted) {
+      throw new CommittedEarly("ROLLBACK cannot undo changes that were committed early");
+    }
     this.#levels.length = keyword === "ROLLBACK" && isNamed ? at + 1 : at;
   }
 
-  /**
-   * Commits all changes. Disposing the result reopens the script's transaction and savepoints.
-   * @param reason completes the message "ROLLBACK cannot undo a transaction"
-   */
-  suspend(reason: string): Disposable {
+  /** Commits all changes. Disposing the result reopens the script's transaction and savepoints. */
+  suspend(): Disposable {
     if (this.#db.isTransaction) this.#db.exec("COMMIT");
-    for (const level of this.#levels) if (level.hasChanges) level.committedFor ??= reason;
+    for (const level of this.#levels) level.isCommitted = level.hasChanges;
     return { [Symbol.dispose]: () => this.#levels.forEach(({ sql }) => this.#db.exec(sql)) };
   }
 }

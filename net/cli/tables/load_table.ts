@@ -1,5 +1,4 @@
 /** Loads the rows of a file into one table, for `walraft load` and the shell's `.import`. */
-import { messageOf } from "../../../core/base/thrown.ts";
 import { type ImportOptions, type ImportResult, importRows } from "../../client/tabular/import_rows.ts";
 import { encodingOf } from "../../client/tabular/file_text.ts";
 import { inspectFile } from "../../client/tabular/inspect_file.ts";
@@ -8,12 +7,11 @@ import { readTable } from "../../client/tabular/target_table.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
 import type { Database } from "../../client/mod.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
-import { openStream, readChunks, writeChunks } from "../backup/file_stream.ts";
-import type { Source } from "../backup/source.ts";
+import { openStream, readChunks } from "../backup/file_stream.ts";
+import { type Source, spool } from "../backup/source.ts";
 import type { CommandContext } from "../command.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 import { askQuestions } from "./ask_questions.ts";
-import { createUnlinkedFile } from "./spool.ts";
 
 interface TableLoad {
   /** The target table. Defaults to the file name. */
@@ -171,16 +169,4 @@ async function withTableFile<T>(source: Source, use: (file: FileSource) => Promi
   using file = await spool(source);
   const size = (await file.stat()).size;
   return await use({ name, bytes: size, open: () => ReadableStream.from(readChunks(file)) });
-}
-
-async function spool(source: Source): Promise<Deno.FsFile> {
-  let file: Deno.FsFile | undefined;
-  try {
-    file = createUnlinkedFile();
-    await writeChunks(file, source.open(() => {}));
-    return file;
-  } catch (cause) {
-    file?.close();
-    throw new Error(`Cannot copy ${source.name} to a temporary file: ${messageOf(cause)}`, { cause });
-  }
 }

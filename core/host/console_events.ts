@@ -88,6 +88,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   peer_refused: "warn",
   access_refused: "warn",
   cors_origin_ignored: "warn",
+  idempotency_key_ignored: "warn",
+  mysql_account_ambiguous: "warn",
   few_files: "warn",
   host_unidentified: "warn",
   permission_missing: "warn",

@@ -162,6 +162,7 @@ class App {
   readonly #deps: AppDeps;
   readonly #access: Access;
   readonly #events: EventSink | undefined;
+  #hasReportedEmptyKey = false;
   readonly #crossOrigin: CrossOrigin;
   readonly #allowsProxies: boolean;
   readonly #extensions: readonly HttpExtension[];
@@ -174,6 +175,14 @@ class App {
       clock: options.clock,
       metrics,
       jobWaits: options.jobWaits ?? new JobWaits(options.clock),
+      onEmptyKey: () => {
+        if (this.#hasReportedEmptyKey) return;
+        this.#hasReportedEmptyKey = true;
+        options.events?.event("idempotency_key_ignored", {
+          advice:
+            "an administrative request had an empty Idempotency-Key; send a unique key to make retries safe",
+        });
+      },
       streams: options.streams ?? new EventStreams(options.clock, options.events),
       changeWaits: options.changeWaits ?? new ChangeWaits(options.clock),
       version: options.version,

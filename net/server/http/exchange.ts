@@ -52,6 +52,8 @@ export interface AppDeps {
   readonly space: BodySpace;
   readonly requestBodyBytesMax: number;
   readonly uploadBytesMax: number;
+  /** Called when an admin request has an empty `Idempotency-Key`. */
+  readonly onEmptyKey: () => void;
 }
 
 /** A matched route and the authenticated caller. */
@@ -222,12 +224,24 @@ export class Exchange {
   }
 
   /**
+   * The `Idempotency-Key` header of an admin request. Release 0.3 accepted any value here, so a malformed key is
+   * replaced with its hash. An empty value cannot identify a request, and is ignored with a warning.
+   */
+  get adminKey(): string | undefined {
+    const key = this.request.headers.get("idempotency-key");
+    if (key === undefined || IDEMPOTENCY_KEY.test(key)) return key;
+    if (key !== "") return sha256(key).toHex();
+    this.deps.onEmptyKey();
+    return undefined;
+  }
+
+  /**
    * Identifies an admin request by hashing its `Idempotency-Key` and its arguments. Returns undefined if the
    * request has no key.
    * @param request the operation and its arguments, without the timeout
    */
   keyed(request: readonly unknown[], timeoutMs: Milliseconds): KeyedRequest | undefined {
-    const key = this.idempotencyKey;
+    const key = this.adminKey;
     if (key === undefined) return undefined;
     const text = JSON.stringify(request, (_, value) => typeof value === "bigint" ? String(value) : value);
     return { database: "", key: sha256(key).toHex(), request: sha256(text).toHex(), timeoutMs };

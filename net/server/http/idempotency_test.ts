@@ -7,18 +7,23 @@ import { RollbackCluster } from "../../../tests/support/rollback_cluster.ts";
 async function start(size: number) {
   const cluster = await RollbackCluster.start(size);
   const { clock } = cluster.network;
+  const events: string[] = [];
   const apps = cluster.members.map(({ node }) =>
-    appFixture({ clock, access: openAccess(node, clock, "admin") })
+    appFixture({
+      clock,
+      access: openAccess(node, clock, "admin"),
+      events: { event: (name) => void events.push(name) },
+    })
   );
   let count = 0;
   /** Each request goes to the next node. */
   const ask = async (method: string, path: string, body?: object, key?: string, token = "admin") => {
-    const headers = { authorization: `Bearer ${token}`, ...key && { "idempotency-key": key } };
+    const headers = { authorization: `Bearer ${token}`, ...key !== undefined && { "idempotency-key": key } };
     const parts = { method, target: `/v1/${path}`, headers, ...body && { body: JSON.stringify(body) } };
     const { status, text } = await cluster.finish(send(apps[count++ % size]!, parts));
     return { status, ...JSON.parse(text) };
   };
-  return { cluster, ask };
+  return { cluster, ask, events };
 }
 
 Deno.test("a retry gets the first response and does not undo later changes", async () => {
@@ -74,5 +79,27 @@ Deno.test("a retry returns the same token, which is not stored and stays revoked
   assert.deepEqual([(await revoke()).status, (await revoke()).status], [200, 200]);
   assert.deepEqual(await ask("POST", "tokens", tokenRequest, "create"), first);
   assert.deepEqual((await ask("GET", "tokens")).tokens, []);
+  await cluster.close();
+});
+
+Deno.test("an admin request uses a malformed key, and ignores an empty key with one warning", async () => {
+  const { cluster, ask, events } = await start(1);
+  for (const prefix of ["\xe9", "k".repeat(300)]) {
+    for (
+      const [method, path, body] of [
+        ["POST", "databases", { name: "new" }],
+        ["DELETE", "databases/new"],
+        ["POST", "quotas", { database: "main", size_bytes: 1 << 20 }],
+        ["POST", "tokens", { role: "admin" }],
+      ] as const
+    ) {
+      const first = await ask(method, path, body, prefix + path);
+      assert.ok(first.status < 300, path);
+      assert.deepEqual(await ask(method, path, body, prefix + path), first);
+    }
+  }
+  const create = () => ask("POST", "databases", { name: "new" }, "");
+  assert.deepEqual([(await create()).status, (await create()).error.code], [201, "database_exists"]);
+  assert.deepEqual(events, ["idempotency_key_ignored"]);
   await cluster.close();
 });

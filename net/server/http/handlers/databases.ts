@@ -33,7 +33,7 @@ export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
 /** `POST /v1/databases` */
 export async function createDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { name, from, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
-  const { node, idempotencyKey } = exchange;
+  const { node, adminKey: idempotencyKey } = exchange;
   const { index } = from === undefined
     ? await node.createDatabase(name, true, timeoutMs, idempotencyKey)
     : await node.branch(from, { name, isTemplate: true, idempotencyKey, timeoutMs });
@@ -48,7 +48,7 @@ export async function describeDatabase(exchange: Exchange): Promise<HttpResponse
 
 /** `DELETE /v1/databases/{database}` */
 export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
-  const { node, database, timeoutMs, idempotencyKey } = exchange;
+  const { node, database, timeoutMs, adminKey: idempotencyKey } = exchange;
   const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
   return exchange.respond(200, { index } satisfies ResponseBody<"DropDatabaseAnswer">, index);
 }
@@ -121,7 +121,7 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
 
 /** `PUT /v1/databases/{database}` */
 export async function restore(exchange: Exchange): Promise<HttpResponse> {
-  const { node, database: name, idempotencyKey } = exchange;
+  const { node, database: name, adminKey: idempotencyKey } = exchange;
   const { timeout_ms: timeoutMs, if_unchanged_since: unchangedSince, undone } = exchange.query(RestoreQuery);
   const type = mediaType(exchange.request.headers.get("content-type"));
   if (!UPLOAD_TYPES.has(type)) {

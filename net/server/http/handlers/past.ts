@@ -22,7 +22,7 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
     from,
     asOf: toAsOf(pointInTime),
     replace,
-    idempotencyKey: exchange.idempotencyKey,
+    idempotencyKey: exchange.adminKey,
     timeoutMs,
   };
   return restoredResponse(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
@@ -32,7 +32,7 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
 export async function branch(exchange: Exchange): Promise<HttpResponse> {
   const { name, as_of: pointInTime, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
   const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
-  const options = { name, asOf, idempotencyKey: exchange.idempotencyKey, timeoutMs };
+  const options = { name, asOf, idempotencyKey: exchange.adminKey, timeoutMs };
   return restoredResponse(exchange, 201, await exchange.node.branch(exchange.database, options));
 }
 
@@ -65,7 +65,7 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
   const { as_of: pointInTime, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
     RollbackRequestBody,
   );
-  const { node, database, idempotencyKey, deps: { clock } } = exchange;
+  const { node, database, adminKey: idempotencyKey, deps: { clock } } = exchange;
   if ((pointInTime === undefined) === (to === undefined)) {
     const message =
       `Cannot roll back ${database}: specify either \`as_of\` (a point in time) or \`to\` (a database)`;

@@ -30,7 +30,7 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
   const tokenRequest = { role, grants, note, expiresMs };
   const request = ["create_token", exchange.principal.id, role, grants, note, lifetimeMs];
   const keyed = exchange.keyed(request, LIMITS.requestMsDefault);
-  const secret = `${bearerToken(exchange.request) ?? ""} ${exchange.idempotencyKey}`;
+  const secret = `${bearerToken(exchange.request) ?? ""} ${exchange.adminKey}`;
   const { id, token } =
     await (keyed === undefined
       ? tokens.create(tokenRequest)

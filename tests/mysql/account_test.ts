@@ -138,7 +138,7 @@ Deno.test("REVOKE on all databases removes the admin role only if it takes a per
 
 for (const isNew of [true, false]) {
   Deno.test(`hosts, TRIGGER and PASSWORD EXPIRE on ${isNew ? "a new" : "an upgraded"} cluster`, async () => {
-    await withServer(TOKEN, async (port, access) => {
+    await withServer(TOKEN, async (port, access, events) => {
       access.compatibility.release = () => isNew ? "0.5" : "0.4";
       const admin = (await logIn(port, "admin", TOKEN))!;
       const warningsOf = async (sql: string): Promise<string> => {
@@ -166,6 +166,8 @@ for (const isNew of [true, false]) {
         isNew ? undefined : "a@%",
         undefined,
       ]);
+      strictEqual(events.length, isNew ? 0 : 1);
+      if (!isNew) match(JSON.stringify(events.pop()), /mysql_account_ambiguous.*"a@%".*"a@127\.%\.1"/);
       match(await warningsOf("CREATE USER c@'web.example'"), /No client can log in/);
       strictEqual(await errorOf(admin, "CREATE USER e PASSWORD EXPIRE"), isNew ? 1235 : undefined);
 

@@ -8,16 +8,16 @@ import { openAccess } from "../support/open_access.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { PacketClient } from "./packet_client.ts";
 
-/** Runs a MySQL server on a single node, and fails if the server logs an internal error. */
+/** Runs a MySQL server on a single node, and fails if the server logs an event that `use` leaves in `events`. */
 export async function withServer(
   token: string | undefined,
-  use: (port: number, access: ReturnType<typeof openAccess>) => Promise<void>,
+  use: (port: number, access: ReturnType<typeof openAccess>, events: unknown[]) => Promise<void>,
   connectionCountMax = 100,
   engine: EngineName = "sqlite-wasm",
   options: Pick<MysqlServerOptions, "mysqlSnapshotIsolation"> = {},
 ): Promise<void> {
   await using wire = await WireNode.start({}, engine);
-  const failures: unknown[] = [];
+  const events: unknown[] = [];
   const clock = new SystemClock();
   const access = openAccess(wire.node, clock, token);
   const server = new MysqlServer({
@@ -28,11 +28,11 @@ export async function withServer(
     clock,
     random: new SeededRandom(2),
     limits: { connectionCountMax },
-    events: { event: (name, facts) => void failures.push([name, facts]) },
+    events: { event: (name, facts) => void events.push([name, facts]) },
   });
-  await use(server.port, access);
+  await use(server.port, access, events);
   await server.stop(1_000);
-  deepStrictEqual(failures, []);
+  deepStrictEqual(events, []);
 }
 
 /** Connects one client to a server that requires no token. */

@@ -1,3 +1,4 @@
+import type { EventSink } from "../../../core/base/ports.ts";
 import type { Access } from "../../server/service/access.ts";
 import {
   type Grant,
@@ -28,6 +29,8 @@ const MINOR_PRIVILEGES: ReadonlySet<string> = new Set([
 /** Every user has these privileges. */
 const UNRESTRICTED: ReadonlySet<string> = new Set(["USAGE", "LOCK TABLES"]);
 const NEW_RULES = "walraft compat --release 0.5";
+/** Limits the memory and log lines for ambiguous logins. One command fixes all accounts. */
+const REPORTED_ACCOUNTS_MAX = 1_000;
 const NOTE = "user of MySQL's clients";
 const PRIVILEGES: Readonly<Record<Grant["right"], readonly string[]>> = {
   call: ["EXECUTE"],
@@ -251,6 +254,21 @@ export class Accounts {
   }
 }
 
+/** Called when a login on an upgraded cluster uses another account than MySQL would. */
+export type OnAmbiguousLogin = (account: string, mostSpecific: string) => void;
+
+/** Returns a function that logs one warning per account. */
+export function ambiguousLoginReporter(events: EventSink): OnAmbiguousLogin {
+  const reported = new Set<string>();
+  const advice =
+    `MySQL would use the most specific account; review both with SHOW GRANTS, then run "${NEW_RULES}"`;
+  return (account, mostSpecific) => {
+    if (reported.has(account) || reported.size >= REPORTED_ACCOUNTS_MAX) return;
+    reported.add(account);
+    events.event("mysql_account_ambiguous", { account, mostSpecific, advice });
+  };
+}
+
 /**
  * Returns the account that matches the client's user name, address and password, if any.
  * @param proof see `isPassword`
@@ -262,6 +280,7 @@ export async function accountOf(
   proof: Uint8Array,
   nonce: Uint8Array,
   address: string,
+  onAmbiguousLogin: OnAmbiguousLogin,
 ): Promise<Principal | undefined> {
   // If the first attempt fails, retry with a linearizable read, because this node may not have the latest
   // password yet.
@@ -270,14 +289,17 @@ export async function accountOf(
     const hostOf = ({ id }: KeptToken): string => splitId(id)[1];
     const accepts = ({ digest }: KeptToken): boolean => isPassword(proof, digest, nonce);
     // As in MySQL, only the account with the most specific host applies, even if its password is different.
-    let [found] = accounts.filter((each) => matchesHost(hostOf(each), address))
-      .sort((a, b) => bySpecificity(hostOf(a), hostOf(b))).slice(0, 1).filter(accepts);
+    const [mostSpecific] = accounts.filter((each) => matchesHost(hostOf(each), address))
+      .sort((a, b) => bySpecificity(hostOf(a), hostOf(b)));
+    let found = mostSpecific !== undefined && accepts(mostSpecific) ? mostSpecific : undefined;
     const inRelease04 = accounts.find((each) => matchesHostPrefix(hostOf(each), address) && accepts(each));
     if (found !== inRelease04) {
       await access.compatibility.refresh();
       if (!access.compatibility.isAtLeast("0.5")) found = inRelease04;
     }
-    if (found !== undefined) return principalOf(found);
+    if (found === undefined) continue;
+    if (mostSpecific !== undefined && found !== mostSpecific) onAmbiguousLogin(found.id, mostSpecific.id);
+    return principalOf(found);
   }
   return undefined;
 }

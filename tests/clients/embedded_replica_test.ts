@@ -237,8 +237,21 @@ Deno.test("the client runs some scripts only locally and ignores encryptionKey, 
   await write(cluster, CREATE);
   const [path, url] = [`${cluster.directory}/replica.db`, urlOf(cluster.nodes[0]!)];
   const lost = "SELECT count(*) FROM item WHERE name = 'lost'";
-  const pragmas = ["optimize", "FOREIGN_KEYS = ON", "journal_mode = WAL", "busy_timeout = 1", "synchronous = OFF"];
-  for (const sql of ["VACUUM", "ANALYZE", "CREATE TEMP TABLE t (a)", ...pragmas.map((each) => `PRAGMA ${each}`)]) {
+  const pragmas = [
+    "optimize",
+    "FOREIGN_KEYS = ON",
+    "journal_mode = WAL",
+    "busy_timeout = 1",
+    "synchronous = OFF",
+  ];
+  for (
+    const sql of [
+      "VACUUM",
+      "ANALYZE",
+      "CREATE TEMP TABLE t (a)",
+      ...pragmas.map((each) => `PRAGMA ${each}`),
+    ]
+  ) {
     {
       using replica = open(path, url, ADMIN_TOKEN);
       await replica.sync();

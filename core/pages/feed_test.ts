@@ -80,7 +80,7 @@ Deno.test("a large transaction is delivered in chunks", () => {
   strictEqual(chunks.reduce((sum, length) => sum + length, 0), count + 1);
   const follower = new Follower(bench.database, "published");
   follower.follow();
-  deepStrictEqual([follower.pages.locate(7, 2), follower.pages.locate(7, 3)], [undefined, 3_000_007]);
+  deepStrictEqual([follower.pages.locate(7, 2), follower.pages.locate(7, 3)], [2_000_007, 3_000_007]);
 });
 
 Deno.test("a feed holds only the versions that are not checkpointed", () => {

@@ -1,12 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
-import { Field, FIELDS } from "./feed.ts";
-
-/** The log position and expected CRC-32 of a page version. */
-interface PageVersion {
-  readonly position: LogPosition;
-  readonly checksum: number;
-}
+import { Field, FIELDS, type PageVersions } from "./feed.ts";
+import { newVersions, PageRun, type PageVersion, withPagesOf } from "./page_run.ts";
 
 /**
  * A special position for a page that reads as zeros. This happens when the database shrank past the page and
@@ -30,6 +25,8 @@ const CLEANED_PER_VERSION = 2;
 export class PageIndex {
   /** Maps each page number to flattened (index, position, checksum) triples in index order. */
   readonly #versions = new Map<PageNumber, number[]>();
+  /** Most versions of large transactions, in index order. They are not in `#versions`. */
+  #runs: PageRun[] = [];
   /** Flattened (index, page count) pairs in index order. Never empty. */
   #sizes: number[];
   /**
@@ -57,6 +54,7 @@ export class PageIndex {
    * discarded
    */
   add(versions: Float64Array, keepFrom: LogIndex): void {
+    if (this.#addToRun(versions)) return;
     for (let at = 0; at < versions.length; at += FIELDS) {
       const index = versions[at + Field.index] as number;
       const pageNumber = versions[at + Field.pageNumber] as number;
@@ -69,9 +67,18 @@ export class PageIndex {
     while (sizes.length > 2 && (sizes[2] as number) <= keepFrom) sizes.splice(0, 2);
   }
 
+  #addToRun(versions: Float64Array): boolean {
+    const index = PageRun.indexOf(versions);
+    if (index === undefined) return false;
+    if (this.#runs.at(-1)?.index !== index) this.#runs.push(new PageRun(index));
+    this.#resize(index, versions[Field.pageCount] as number);
+    return this.#runs.at(-1)!.add(versions);
+  }
+
   /** Records a checkpoint at `index`. Older states can no longer be read. */
   checkpointed(index: LogIndex, pageCount: number): void {
     this.#fileIndex = index;
+    this.#runs = this.#runs.filter((run) => run.index > index);
     dropThrough(this.#shrinks, index);
     dropThrough(this.#sizes, index);
     this.#sizes.unshift(index, pageCount);
@@ -88,14 +95,18 @@ export class PageIndex {
    */
   find(pageNumber: PageNumber, at: LogIndex): PageVersion | undefined {
     const versions = this.#versions.get(pageNumber) ?? [];
-    for (let i = versions.length - VERSION_LENGTH; i >= 0; i -= VERSION_LENGTH) {
-      const index = versions[i] as number;
-      if (index > at) continue;
-      if (index <= this.#fileIndex) break;
-      if (this.#shrankBelow(pageNumber, index, at)) return ZEROS;
-      return { position: versions[i + 1] as number, checksum: versions[i + 2] as number };
+    let i = versions.length - VERSION_LENGTH;
+    while (i >= 0 && (versions[i] as number) > at) i -= VERSION_LENGTH;
+    const index = i >= 0 && (versions[i] as number) > this.#fileIndex ? versions[i] as number : 0;
+    for (let number = this.#runs.length - 1; number >= 0; number--) {
+      const run = this.#runs[number]!;
+      const version = run.index > index && run.index <= at ? run.find(pageNumber) : undefined;
+      if (version !== undefined) return this.#shrankBelow(pageNumber, run.index, at) ? ZEROS : version;
     }
-    return this.#shrankBelow(pageNumber, 0, at) ? ZEROS : undefined;
+    if (this.#shrankBelow(pageNumber, index, at)) return ZEROS;
+    return index === 0
+      ? undefined
+      : { position: versions[i + 1] as number, checksum: versions[i + 2] as number };
   }
 
   /**
@@ -119,20 +130,22 @@ export class PageIndex {
   }
 
   /** Returns the latest logged version of each page that exists at `at`, in page order. */
-  newestAt(
-    at: LogIndex,
-  ): { pageNumbers: Uint32Array; positions: Float64Array; checksums: Uint32Array } {
+  newestAt(at: LogIndex): PageVersions {
     const pageCount = this.pageCountAt(at);
-    const found: [PageNumber, PageVersion][] = [];
-    for (const pageNumber of this.#versions.keys()) {
+    const pages = withPagesOf(this.#runs, [...this.#versions.keys()]);
+    const { pageNumbers, positions, checksums } = newVersions(pages.length);
+    let count = 0;
+    for (const pageNumber of pages) {
       const version = pageNumber <= pageCount ? this.find(pageNumber, at) : undefined;
-      if (version !== undefined && version !== ZEROS) found.push([pageNumber, version]);
+      if (version === undefined || version === ZEROS) continue;
+      pageNumbers[count] = pageNumber;
+      positions[count] = version.position;
+      checksums[count++] = version.checksum;
     }
-    found.sort((a, b) => a[0] - b[0]);
     return {
-      pageNumbers: Uint32Array.from(found, ([pageNumber]) => pageNumber),
-      positions: Float64Array.from(found, ([, version]) => version.position),
-      checksums: Uint32Array.from(found, ([, version]) => version.checksum),
+      pageNumbers: pageNumbers.subarray(0, count),
+      positions: positions.subarray(0, count),
+      checksums: checksums.subarray(0, count),
     };
   }
 
@@ -144,10 +157,10 @@ export class PageIndex {
       while (at >= 0 && (versions[at] as number) > to) at -= VERSION_LENGTH;
       if (at >= 0 && (versions[at] as number) > from) pages.push(pageNumber);
     }
-    return pages;
+    return Array.from(withPagesOf(this.#runs.filter(({ index }) => index > from && index <= to), pages));
   }
 
-  /** The number of indexed pages, including checkpointed ones that await cleanup. */
+  /** The number of pages indexed outside runs, including checkpointed ones that await cleanup. */
   get size(): number {
     return this.#versions.size;
   }

@@ -53,6 +53,13 @@ export interface Disk {
   freeBytes(): number;
 }
 
+/** Creates the files to which an executor spills data. They have no name, and closing one deletes it. */
+export interface TemporaryDisk {
+  /** @throws NodeError `disk_full` */
+  open(): DiskFile;
+  freeBytes(): number;
+}
+
 export interface Clock {
   /** Returns monotonic time. */
   nowMs(): Milliseconds;

@@ -3,7 +3,7 @@ import { unpackFile } from "../archive/files/unpack_file.ts";
 import { assertDefined } from "../base/assert.ts";
 import { type ErrorCode, NodeError, toErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, Milliseconds } from "../base/ids.ts";
-import type { Clock, Disk, Random } from "../base/ports.ts";
+import type { Clock, Disk, Random, TemporaryDisk } from "../base/ports.ts";
 import { SegmentReader } from "../log/segment_reader.ts";
 import { copyBranch, copyPages } from "../pages/checkpoint_file.ts";
 import { planCheckpoint } from "../pages/checkpoint_plan.ts";
@@ -56,6 +56,7 @@ export interface ExecutorCoreOptions {
   readonly engineFor: EngineFor;
   /** Returns the disk that holds a group's files. */
   readonly diskOf: (groupId: GroupId) => Disk;
+  readonly temporaryDisk?: TemporaryDisk | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** If these counters are omitted, elapsed time is used in place of CPU time. */
@@ -176,6 +177,7 @@ export class ExecutorCore {
       code: this.#code,
       counts: this.#counts,
       onLoading: (isLoading: boolean) => this.#onLoading(isLoading),
+      onSpilled: (bytes: number) => this.#options.post({ kind: "spilled", jobId: this.#runningJobId, bytes }),
       cancel,
       disk,
       segments,
@@ -381,12 +383,13 @@ export class ExecutorCore {
       shared?.guard.begin(countStatements(requests));
       this.#checkCount = 0;
       this.#cpu.start();
-      const { results, responses, replayed, bodies, systemTables, lackingCode, diedAt } = writers.runBatch(
-        databaseId,
-        requests,
-        batchNumber,
-        shared && isRequestError,
-      );
+      const { results, responses, replayed, bodies, parts, systemTables, lackingCode, diedAt } = writers
+        .runBatch(
+          databaseId,
+          requests,
+          batchNumber,
+          shared && isRequestError,
+        );
       const usedMs = this.#cpu.usedMs();
       const cpuMs = shared === undefined && results.every(({ ok }) => ok)
         ? this.#seen.costMs(requests.flatMap(({ statements }) => statements), this.#checkCount, usedMs)
@@ -402,13 +405,14 @@ export class ExecutorCore {
         responses,
         replayed,
         bodies,
+        parts,
         systemTables,
         lackingCode,
         runMs,
         cpuMs,
         diedAt,
         unfinished: isDone ? undefined : [...requests.keys()].slice(results.length),
-        inlineSql: shared === undefined ? this.#findInline(writers, message, results) : undefined,
+        inlineSql: shared === undefined && !parts ? this.#findInline(writers, message, results) : undefined,
         isSessionLost: diedAt === undefined && !writers.has(databaseId),
       };
     } catch (error) {

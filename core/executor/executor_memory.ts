@@ -28,10 +28,12 @@ export function executorBudget(shares: MemoryShares): ExecutorBudget {
   return {
     limits: {
       // A temporary b-tree fills its own page cache of about 16 MiB before it spills to a temporary file.
-      heapBytesMax: part(1 / 3, 24 * MIB, LIMITS.engineHeapBytesMax),
+      // The heap also holds the WAL index, which takes 2 MiB for each GiB that a transaction changes.
+      heapBytesMax: part(2 / 3, 24 * MIB, LIMITS.engineHeapBytesMax),
       temporaryBytesMax: part(2 / 3, 16 * MIB, LIMITS.temporaryBytesMax),
       // Changed pages and results are each copied twice on their way out of the executor.
       transactionBytesMax: part(1 / 4, 8 * MIB, LIMITS.transactionBytesMax),
+      spillAfterBytes: part(1 / 16, 2 * MIB, LIMITS.spillAfterBytes),
       resultBytesMax: part(1 / 8, 4 * MIB, LIMITS.resultBytesMax),
       walBytesMax: clamp(openBytes / 32, MIB / 2, LIMITS.walBytesMax),
     },

@@ -95,8 +95,13 @@ export class ExecutorLost extends Error {
   }
 }
 
+interface Spilling {
+  /** The size of the job's temporary files, as last reported. */
+  spilledBytes?: number;
+}
+
 /** A waiting or running query. */
-export interface QueryJob {
+export interface QueryJob extends Spilling {
   readonly kind: "query";
   readonly lane: ReadLane;
   /** The estimated CPU time of a long query. If it is undefined, a long query must run alone. */
@@ -114,7 +119,7 @@ export interface QueryJob {
 }
 
 /** Waiting or running work for a writer session. */
-export interface WriterJob {
+export interface WriterJob extends Spilling {
   readonly kind: "writer";
   readonly jobId: number;
   readonly database: Database;

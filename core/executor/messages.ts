@@ -21,6 +21,7 @@ import type { SystemTableUpdate } from "../sql/procedures/system_table_changes.t
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 import type { WriteJob } from "../sql/writer/writer_session.ts";
+import type { PartsSummary } from "./transaction_parts.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;
 
@@ -125,6 +126,8 @@ interface WriterMessage extends GroupMessage {
   /** If set, the reason why the session must not create system tables in this database. */
   readonly systemTablesRejection?: string | undefined;
   readonly moduleRejection?: ModuleRejection | undefined;
+  /** If set, the reason why transactions cannot be replicated in parts. */
+  readonly partsRejection?: string | undefined;
 }
 
 export interface WriteMessage extends WriterMessage {
@@ -146,8 +149,10 @@ export type TransactionStep =
     /** The time limit, measured from when the statement starts running. */
     readonly runMsMax: Milliseconds;
   }
-  | { readonly kind: "commit" }
-  | { readonly kind: "rollback" };
+  | { readonly kind: "commit"; readonly runMsMax?: Milliseconds }
+  | { readonly kind: "rollback" }
+  /** Returns one entry of a batch or transaction that spilled and committed. */
+  | { readonly kind: "part"; readonly part: number };
 
 export function beginsTransaction(step: TransactionStep): boolean {
   return step.kind === "begin" || (step.kind === "run" && step.begin !== undefined);
@@ -269,6 +274,8 @@ export interface WriteResults {
   readonly replayed: readonly number[];
   /** The bodies of the entries to propose, in order. Empty if nothing changed. */
   readonly bodies: readonly Uint8Array[];
+  /** Replaces `bodies` for a spilled transaction. The session then accepts only `part` steps. */
+  readonly parts?: PartsSummary | undefined;
   /** The time from the batch's arrival at the executor until its results were sent. */
   readonly runMs: Milliseconds;
   /** The CPU time of the batch's statements. */
@@ -303,6 +310,8 @@ export interface TransactionResults {
   readonly isOpen: boolean;
   /** After `commit`, the bodies of the entries to propose, in order. Empty if nothing changed. */
   readonly bodies: readonly Uint8Array[];
+  /** Replaces `bodies` for a spilled transaction. The session then accepts only `part` steps. */
+  readonly parts?: PartsSummary | undefined;
   /** Set only after `commit`. See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;
   /** Whether the session was lost (promise 7). */
@@ -339,6 +348,13 @@ interface CpuUsed {
   readonly cpuMs: Milliseconds;
 }
 
+/** Reports the size of the running job's temporary files as they grow. */
+export interface Spilled {
+  readonly kind: "spilled";
+  readonly jobId: number;
+  readonly bytes: number;
+}
+
 /** Reports that the executor holds more memory than its budget allows, and cannot release it. */
 interface ExecutorOversized {
   readonly kind: "oversized";
@@ -367,6 +383,7 @@ export type MessageFromExecutor =
     | CorruptPageReport
     | ModuleLoading
     | CpuUsed
+    | Spilled
     | ExecutorOversized
     | ExecutorReady
     | ExecutorFatal

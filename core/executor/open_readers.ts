@@ -17,8 +17,9 @@ import { ReaderSession } from "../sql/reader_session.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
+import type { SpillOptions } from "../sql/spill_space.ts";
 
-interface OpenReadersOptions extends ProcedureOptions {
+interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
   readonly engineFor: EngineFor;
   readonly disk: Disk;
   readonly random: Random;

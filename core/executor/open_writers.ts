@@ -15,10 +15,12 @@ import { packResponses } from "./packed_results.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
-import { runTransactionStep, type StepResults } from "./transaction_step.ts";
-import { type WriteBatch, type WriteJob, WriterSession } from "../sql/writer/writer_session.ts";
+import { type Encoded, partStep, runTransactionStep, type StepResults } from "./transaction_step.ts";
+import { type Changes, type WriteBatch, type WriteJob, WriterSession } from "../sql/writer/writer_session.ts";
+import type { SpillOptions } from "../sql/spill_space.ts";
+import { TransactionParts } from "./transaction_parts.ts";
 
-interface OpenWritersOptions extends ProcedureOptions {
+interface OpenWritersOptions extends ProcedureOptions, SpillOptions {
   readonly engineFor: EngineFor;
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
@@ -40,12 +42,14 @@ interface OpenWriter extends OpenSession {
   /** The index of the last entry that appeared in the feed. */
   index: LogIndex;
   hasTransaction: boolean;
+  /** Set after a spilled commit, until the main thread closes the session. */
+  parts?: TransactionParts;
 }
 
 type BatchResults =
   & Pick<
     WriteResults,
-    "responses" | "replayed" | "bodies" | "diedAt" | "systemTables" | "lackingCode"
+    "responses" | "replayed" | "bodies" | "parts" | "diedAt" | "systemTables" | "lackingCode"
   >
   & {
     /** The results before packing. */
@@ -99,7 +103,7 @@ export class OpenWriters {
       index: 0,
       hasTransaction: false,
       memoryBytes: () => session.memoryBytes,
-      isPinned: () => writer.hasTransaction,
+      isPinned: () => writer.hasTransaction || writer.parts !== undefined,
       close: () => this.close(databaseId),
     };
     this.#writers.set(databaseId, writer);
@@ -124,13 +128,14 @@ export class OpenWriters {
 
   /** Sets the session's size quota, its WAL size and whether it may create system tables. */
   limit(
-    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection }: Pick<
+    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection }: Pick<
       WriteMessage,
-      "databaseId" | "sizeBytesMax" | "systemTablesRejection" | "moduleRejection"
+      "databaseId" | "sizeBytesMax" | "systemTablesRejection" | "moduleRejection" | "partsRejection"
     >,
   ): void {
     const { session } = this.#writer(databaseId);
     session.limitSize(sizeBytesMax);
+    session.allowSpills(partsRejection);
     session.limitWal(this.#options.sessions.walBytesMax(this.#writers.size));
     session.rejectSystemTables(systemTablesRejection, moduleRejection);
   }
@@ -158,21 +163,23 @@ export class OpenWriters {
       this.close(databaseId);
       return { results, responses, replayed, bodies: [], diedAt: batch.diedAt ?? -1 };
     }
-    const bodies = this.#encode(writer, databaseId, batchNumber, batch);
+    const encoded = this.#encode(writer, databaseId, batchNumber, batch);
     this.#options.sessions.use(writer);
     const lackingCode = findLackingCode(results);
-    return { results, responses, replayed, bodies, systemTables: batch.systemTables, lackingCode };
+    return { results, responses, replayed, ...encoded, systemTables: batch.systemTables, lackingCode };
   }
 
   runStep(message: TransactionMessage): StepResults {
-    const { databaseId } = message;
+    const { databaseId, step } = message;
     const writer = this.#writer(databaseId);
+    if (step.kind === "part") return partStep(writer.parts?.encode(step.part, this.#options.clock.wallMs()));
     const results = runTransactionStep(
       writer.session,
       message,
       (batch) => this.#encode(writer, databaseId, message.batchNumber, batch),
     );
     writer.hasTransaction = results.isOpen;
+    if (!results.isOpen) writer.session.afterTransaction();
     if (!results.died) this.#options.sessions.use(writer);
     return results;
   }
@@ -236,17 +243,20 @@ export class OpenWriters {
     writer: OpenWriter,
     databaseId: DatabaseId,
     batchNumber: number,
-    { pages, pageCount }: Pick<WriteBatch, "pages" | "pageCount">,
-  ): Uint8Array[] {
-    if (pages.length === 0) return [];
+    { pages, spilled, pageCount }: Changes,
+  ): Encoded {
+    if (pages.length === 0 && spilled === undefined) return { bodies: [] };
     writer.unlocated.push(batchNumber);
-    return encodePages(pages, {
+    const options = {
       wallMs: this.#options.clock.wallMs(),
       databaseId,
       pageSize: writer.source.pageSize,
       pageCount,
       entryBytesMax: this.#options.limits?.entryBytesMax ?? LIMITS.entryBytesMax,
-    });
+    };
+    if (spilled === undefined) return { bodies: encodePages(pages, options) };
+    writer.parts = new TransactionParts(spilled, options);
+    return { bodies: [], parts: writer.parts.summary };
   }
 }
 

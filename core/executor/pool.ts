@@ -56,6 +56,7 @@ import { ExecutorShares } from "./executor_shares.ts";
 import { ShortSlice } from "./short_slice.ts";
 import { ExecutorSlot, ExecutorSlots, EXTRA_MAX } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
+import { onSpilled } from "./spilled_bytes.ts";
 
 /** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */
 export function executorCountMax(executorCount: number): number {
@@ -520,6 +521,12 @@ export class SqlPool {
       case "cpu_used":
         this.#executors.onCpuUsed(slot, message.cpuMs);
         return this.#dispatch();
+      case "spilled":
+        return onSpilled(slot, message, {
+          slots: this.#executors.all,
+          sizeQuota: this.#options.sizeQuota,
+          closeWriter: (database) => this.closeWriter(database),
+        });
       case "oversized":
         slot.isOversized = true;
         return this.#dispatch();

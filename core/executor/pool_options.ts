@@ -26,6 +26,8 @@ export interface PoolOptions {
   readonly segments: (groupId: GroupId) => Segments;
   /** Returns a database's executor quota, or undefined if it has none. */
   readonly executorPercent?: (database: Database) => number | undefined;
+  /** Returns a database's size quota, which also limits its temporary files. */
+  readonly sizeQuota?: ((database: Database) => number | undefined) | undefined;
   /** Looks up shared module code. If omitted, each database must store its own code. */
   readonly findCode?: FindCode;
   /**

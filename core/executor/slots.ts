@@ -193,6 +193,10 @@ export class ExecutorSlot {
     return jobs[0]?.kind === "writer" ? [jobs[0]] : jobs;
   }
 
+  job(jobId: number): Job | undefined {
+    return this.#jobs.get(jobId)?.job;
+  }
+
   runs(jobId: number): boolean {
     return this.#jobs.has(jobId);
   }

@@ -1,14 +1,16 @@
-import { toErrorRecord } from "../base/errors.ts";
+import { NodeError, toErrorRecord } from "../base/errors.ts";
 import type { TransactionMessage, TransactionResults } from "./messages.ts";
 import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
-import type { WriteBatch, WriterSession } from "../sql/writer/writer_session.ts";
+import type { Changes, WriterSession } from "../sql/writer/writer_session.ts";
 
 /** The result of a step, without the fields that identify the message. */
 export type StepResults = Pick<
   TransactionResults,
-  "responses" | "isOpen" | "bodies" | "systemTables" | "died"
+  "responses" | "isOpen" | "bodies" | "parts" | "systemTables" | "died"
 >;
+
+export type Encoded = Pick<StepResults, "bodies" | "parts">;
 
 /**
  * Runs one step of an interactive transaction.
@@ -18,7 +20,7 @@ export type StepResults = Pick<
 export function runTransactionStep(
   session: WriterSession,
   { step, batchNumber }: Pick<TransactionMessage, "step" | "batchNumber">,
-  encode: (batch: Pick<WriteBatch, "pages" | "pageCount">) => Uint8Array[],
+  encode: (changes: Changes) => Encoded,
 ): StepResults {
   try {
     if (step.kind === "run" && step.begin !== undefined) session.beginTransaction(step.begin.client);
@@ -27,7 +29,7 @@ export function runTransactionStep(
   }
   // The buffer is allocated on every call because it is transferred to another thread.
   let fields: EncodedFields = { format: "json", count: 0, bytes: new Uint8Array(0) };
-  let bodies: Uint8Array[] = [];
+  let encoded: Encoded = { bodies: [] };
   let systemTables: StepResults["systemTables"];
   try {
     switch (step.kind) {
@@ -39,7 +41,7 @@ export function runTransactionStep(
         break;
       case "commit": {
         const batch = session.commitTransaction(batchNumber);
-        bodies = encode(batch);
+        encoded = encode(batch);
         systemTables = batch.systemTables;
         break;
       }
@@ -48,10 +50,18 @@ export function runTransactionStep(
         break;
     }
     const responses = packResponses([{ ok: true, value: fields }]);
-    return { responses, isOpen: session.hasTransaction, bodies, systemTables, died: false };
+    return { responses, isOpen: session.hasTransaction, ...encoded, systemTables, died: false };
   } catch (error) {
     return { ...failedStep(error), isOpen: session.hasTransaction, died: session.isDead };
   }
+}
+
+/** Returns the result of a `part` step. */
+export function partStep(body: Uint8Array | undefined): StepResults {
+  if (body !== undefined) return { responses: packResponses([]), isOpen: true, bodies: [body], died: false };
+  return failedStep(
+    new NodeError("engine_failed", "Cannot commit: the executor was lost; nothing was changed"),
+  );
 }
 
 /** Returns the result for a step that could not run. The session must be closed. */

@@ -31,15 +31,16 @@ class Steps {
     let committed: Pick<WriteBatch, "pages" | "pageCount"> = { pages: [], pageCount: 0 };
     const results = runTransactionStep(writer, { step, batchNumber: ++this.#number }, (batch) => {
       committed = batch;
-      if (batch.pages.length === 0) return [];
+      if (batch.pages.length === 0) return { bodies: [] };
       const entryBytesMax = 4_096;
-      return encodePages(batch.pages, {
+      const bodies = encodePages(batch.pages, {
         wallMs: 0,
         databaseId: 1,
         pageSize: 4_096,
         pageCount: batch.pageCount,
         entryBytesMax,
       });
+      return { bodies };
     });
     if (committed.pages.length > 0) pages.append(pages.tip + 1, committed.pages, committed.pageCount);
     this.isOpen = results.isOpen;

@@ -267,8 +267,8 @@ export class WriterPool {
     const { groupId, id: databaseId } = database;
     const isNew = known === undefined;
     const schemaCookie = isNew ? session.schemaCookie : undefined;
-    const { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection } = work;
-    const forSession = { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection };
+    const { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection } = work;
+    const forSession = { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection };
     const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, ...forSession };
     if (work.kind === "write") slot.post({ kind: "write", requests: work.requests, ...message });
     else slot.post({ kind: "transaction", step: work.step, ...message });
@@ -314,6 +314,7 @@ export class WriterPool {
     const { local } = this.#deps;
     this.#killCounts.delete(database);
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
+    if (results.parts !== undefined && this.#isCurrent(slot, job)) slot.transactions.add(database);
     if (slot === local?.slot) {
       this.inlineCount += requests.length - unfinished.length;
       if (unfinished.length > 0) {
@@ -330,7 +331,7 @@ export class WriterPool {
   onTransactionResults(slot: ExecutorSlot, results: TransactionResults): void {
     const job = this.#ended(slot, results.jobId);
     if (job === undefined) return;
-    if (!results.isOpen) {
+    if (!results.isOpen && results.parts === undefined) {
       slot.transactions.delete(job.database);
       this.#killCounts.delete(job.database);
     }
@@ -405,5 +406,5 @@ function sqlOf(work: WriterWork): string[] {
 
 function runMsOf(work: WriterWork): Milliseconds {
   if (work.kind === "write") return work.requests.reduce((sum, { runMsMax }) => sum + runMsMax, 0);
-  return work.step.kind === "run" ? work.step.runMsMax : LIMITS.statementMsMax;
+  return ("runMsMax" in work.step ? work.step.runMsMax : undefined) ?? LIMITS.statementMsMax;
 }

@@ -140,6 +140,7 @@ export class Group implements DriverListener {
     this.live.tick();
     this.archive.tick();
     if (this.driver.role !== "leader") return;
+    this.writes.voidAbandoned();
     this.systemTables.tick();
     this.retirement.tick();
   }

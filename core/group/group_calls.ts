@@ -77,6 +77,8 @@ export interface GroupMethods extends WriteMethods {
   /** Creates a database from a template. It is a separate method because older nodes would ignore `isTemplate`. */
   copy_template: { request: BranchRequest; response: RestoreAsOfResponse | null };
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
+  /** Returns the node's free disk space, or null if it is unknown. */
+  free_bytes: { request: Record<string, never>; response: number | null };
   /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; response: null };
   /**

@@ -12,8 +12,8 @@ const REVOKED = ["net", "env", "run", "sys", "write"] as const;
  * Revokes the permissions that a child process inherits from the binary but does not need. Deno cannot narrow a
  * permission to one directory at run time, so file access is either kept or revoked as a whole.
  */
-export function revokePermissions(kept: "write" | "net" | undefined): void {
-  for (const name of REVOKED) if (name !== kept) Deno.permissions.revokeSync({ name });
+export function revokePermissions(...kept: readonly typeof REVOKED[number][]): void {
+  for (const name of REVOKED) if (!kept.includes(name)) Deno.permissions.revokeSync({ name });
 }
 
 let copies: string | undefined;

@@ -35,6 +35,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   short_session_failed: "debug",
   snapshot_announced: "debug",
   snapshot_begun: "debug",
+  large_commit_begun: "debug",
+  large_commit_voided: "info",
   snapshot_fetched: "debug",
   snapshot_wanted: "debug",
   standing_down: "debug",

@@ -129,6 +129,7 @@ export class NodeRuntime implements TransportHandler {
       slow,
       quarantine,
       segments: (groupId) => groupOf(groupId).options.log.segments(),
+      sizeQuota: (database) => groupOf(database.groupId).quotas.of(database.name).sizeBytes,
       executorPercent: (database) => groupOf(database.groupId).quotas.of(database.name).executorPercent,
       findCode: (groupId, hash) => groupOf(groupId).systemTables.code.read(hash),
       onCorruptPage: ({ groupId, databaseId, corruption }) =>

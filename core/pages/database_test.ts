@@ -119,10 +119,8 @@ Deno.test("Database: a checkpoint in the middle of a multi-entry transaction los
   });
   const [first, last] = parts.map((part) => decodeEntryBody(part) as PagesBody);
   database.append(5, first!, 500);
-  deepStrictEqual([4, 5].map((index) => database.transactionAt(index)), [undefined, 5]);
   database.append(6, last!, 600);
   deepStrictEqual([...pageIndexOf(database).newestAt(6).pageNumbers], [1, 2]);
-  deepStrictEqual([4, 5, 6].map((index) => database.transactionAt(index)), [undefined, 5, undefined]);
 });
 
 Deno.test("Database: truncation restores a transaction that the lost entries completed, replaced or aborted", () => {
@@ -145,12 +143,10 @@ Deno.test("Database: truncation restores a transaction that the lost entries com
     database.append(5, first!, 500);
     database.publish(5);
     tail(database);
-    strictEqual(database.transactionAt(5), 5, `${what}, but not committed`);
     database.dropFrom(6);
     database.append(6, last!, 650);
     const { positions } = pageIndexOf(database).newestAt(6);
     deepStrictEqual([...positions], [500, 650].map((at) => at + 40 + 16), what);
     database.publish(6);
-    strictEqual(database.transactionAt(6), undefined, what);
   }
 });

@@ -161,7 +161,7 @@ export function encodeBranch(body: Omit<BranchBody, "kind">): Uint8Array {
   return bytes;
 }
 
-interface PagesBodyOptions {
+export interface PagesBodyOptions {
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
   readonly pageSize: number;
@@ -173,20 +173,28 @@ interface PagesBodyOptions {
 /** Encodes the frames of one transaction, or of several coalesced transactions, in as few entries as possible. */
 export function encodePages(frames: readonly Frame[], options: PagesBodyOptions): Uint8Array[] {
   assert(frames.length > 0, "An entry without pages");
-  const frameBytes = FRAME_HEADER_BYTES + options.pageSize;
-  const framesPerEntry = Math.max(1, Math.floor((options.entryBytesMax - PAGES_HEADER_BYTES) / frameBytes));
+  const count = framesPerEntry(options.pageSize, options.entryBytesMax);
   const bodies: Uint8Array[] = [];
-  for (let start = 0; start < frames.length; start += framesPerEntry) {
-    const part = frames.slice(start, start + framesPerEntry);
+  for (let start = 0; start < frames.length; start += count) {
+    const part = frames.slice(start, start + count);
     const last = start + part.length === frames.length;
     bodies.push(encodePart(part, options, start === 0, last));
   }
   return bodies;
 }
 
-function encodePart(
+export function framesPerEntry(pageSize: number, entryBytesMax: number): number {
+  return Math.max(1, Math.floor((entryBytesMax - PAGES_HEADER_BYTES) / (FRAME_HEADER_BYTES + pageSize)));
+}
+
+/** Encodes a transaction without pages. Like any transaction, it voids the database's unfinished one. */
+export function encodeVoid(options: Omit<PagesBodyOptions, "entryBytesMax">): Uint8Array {
+  return encodePart([], options, true, true);
+}
+
+export function encodePart(
   frames: readonly Frame[],
-  options: PagesBodyOptions,
+  options: Omit<PagesBodyOptions, "entryBytesMax">,
   first: boolean,
   last: boolean,
 ): Uint8Array {

@@ -22,8 +22,20 @@ export class OpenViews {
     return oldest;
   }
 
-  open(database: Database, index: LogIndex, namedAt: LogIndex): View {
-    const view = database.holdLog(new OpenView(database, index, namedAt, (closed) => this.#remove(closed)));
+  /** The oldest index of a view whose `presentAt` is at least `position`, or Infinity. */
+  oldestSince(position: LogPosition): LogIndex {
+    let oldest = Infinity;
+    for (const [index, views] of this.#byIndex) {
+      if (index < oldest && views.values().some(({ presentAt }) => presentAt >= position)) oldest = index;
+    }
+    return oldest;
+  }
+
+  /** @param presentAt the end of the log, if the view shows the present */
+  open(database: Database, index: LogIndex, namedAt: LogIndex, presentAt: LogPosition = -Infinity): View {
+    const view = database.holdLog(
+      new OpenView(database, index, namedAt, presentAt, (closed) => this.#remove(closed)),
+    );
     const views = this.#byIndex.get(index);
     if (views === undefined) this.#byIndex.set(index, new Set([view]));
     else views.add(view);
@@ -31,7 +43,7 @@ export class OpenViews {
   }
 
   /** Expires the matching views and returns how many there were. */
-  expire(isInTheWay: (view: View & LogHold) => boolean): number {
+  expire(isInTheWay: (view: OpenView) => boolean): number {
     const expired = [...this.#byIndex.values()].flatMap((views) => [...views]).filter(isInTheWay);
     for (const view of expired) {
       view.isExpired = true;
@@ -60,6 +72,7 @@ class OpenView implements View, LogHold {
     readonly database: Database,
     readonly index: LogIndex,
     readonly namedAt: LogIndex,
+    readonly presentAt: LogPosition,
     onClose: (view: OpenView) => void,
   ) {
     this.holdsFrom = database.oldestPosition ?? Infinity;

@@ -191,11 +191,11 @@ Deno.test("PageStore.dropFrom() restores an incomplete transaction that only a n
   bench.store.publish(bench.append(parts[1]!));
   strictEqual(bench.store.find("a")?.pageCount, 2);
   strictEqual(bench.store.snapshotIndex, bench.index);
-  // This part of a transaction is followed by an entry for another database, so the transaction was
-  // abandoned.
-  bench.append(parts[0]!);
+  // Another database's entry does not end a transaction.
+  const again = bench.append(parts[0]!);
   bench.store.publish(bench.create("b"));
-  strictEqual(bench.store.snapshotIndex, bench.index);
+  strictEqual(bench.store.snapshotIndex, again - 1);
+  deepStrictEqual(bench.store.catalog().databases.map(({ name }) => name), ["a"]);
 });
 
 Deno.test("PageStore: truncated and abandoned transactions do not hold the log", () => {

@@ -4,6 +4,7 @@ import { DEFAULT_SESSION_LIMITS } from "./session_limits.ts";
 import { SqlSession } from "./sql_session.ts";
 import { ViewFiles } from "./view_files.ts";
 import { loadEngineModule } from "./wasm/load_engine.ts";
+import { TemporarySpace } from "./temporary_file.ts";
 
 /**
  * An expression that overflows the stack in SQLite's compiler. About 4,000 terms suffice on a fresh instance;
@@ -120,7 +121,7 @@ Deno.test("every kind of deep nesting causes an error without killing the instan
 
 Deno.test("a failure in a nested guard reports its own cause (promise 7)", async () => {
   const { pages, clock, random } = await SqlDatabase.open();
-  const fileSystem = new ViewFiles(pages.source(), 0);
+  const fileSystem = new ViewFiles(pages.source(), new TemporarySpace(0));
   fileSystem.moveTo(0);
   const cancel = { isCancelled: () => false };
   const options = { module: loadEngineModule(), clock, random, cancel, limits: DEFAULT_SESSION_LIMITS };

@@ -24,8 +24,10 @@ import { type CancelFlag, SqlSession } from "./sql_session.ts";
 import { describeStatement } from "./statement_description.ts";
 import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "./values.ts";
 import { ViewFiles } from "./view_files.ts";
+import type { SpillOptions } from "./spill_space.ts";
+import { TemporarySpace } from "./temporary_file.ts";
 
-export interface ReaderSessionOptions extends ProcedureOptions {
+export interface ReaderSessionOptions extends ProcedureOptions, SpillOptions {
   readonly module: EngineModule;
   readonly source: ViewSource;
   readonly random: Random;
@@ -73,7 +75,7 @@ export class ReaderSession {
   /** Opens a connection (see `EngineModule.createInstance` for the cost). No pages are read yet. */
   static async open(options: ReaderSessionOptions): Promise<ReaderSession> {
     const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
-    const files = new ViewFiles(options.source, limits.temporaryBytesMax);
+    const files = new ViewFiles(options.source, TemporarySpace.ofSession(options, limits));
     const session = await SqlSession.open({ ...options, limits, fileSystem: files }, "read_only");
     return new ReaderSession(session, files, limits, options);
   }

@@ -2,7 +2,11 @@ import { LIMITS } from "../base/limits.ts";
 
 /** The limits of one session. `--memory`, inline statements and tests lower the defaults. */
 export interface SessionLimits {
+  /** The maximum size of a transaction in memory. */
   readonly transactionBytesMax: number;
+  /** The maximum size of a transaction, including the part on disk. */
+  readonly spilledTransactionBytesMax: number;
+  readonly spillAfterBytes: number;
   /** The maximum size of a Raft log entry. A larger transaction is split across several entries. */
   readonly entryBytesMax: number;
   readonly walBytesMax: number;
@@ -36,6 +40,8 @@ export interface SessionLimits {
 
 export const DEFAULT_SESSION_LIMITS: SessionLimits = {
   transactionBytesMax: LIMITS.transactionBytesMax,
+  spilledTransactionBytesMax: Infinity,
+  spillAfterBytes: LIMITS.spillAfterBytes,
   entryBytesMax: LIMITS.entryBytesMax,
   walBytesMax: LIMITS.walBytesMax,
   temporaryBytesMax: LIMITS.temporaryBytesMax,

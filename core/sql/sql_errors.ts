@@ -9,13 +9,20 @@ const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
 /** A vector index created by 0.4.0 raises its errors as invalid JSON paths. */
 const VECTOR_INDEX_ERROR = /^bad JSON path: '(vector index.*)'$/;
 
+export interface ExceededLimit {
+  readonly name: string;
+  readonly value: number;
+  /** Why the limit applied, and the fix. It replaces the usual advice. */
+  readonly reason?: string | undefined;
+}
+
 /** Session state that explains why SQLite failed. */
 interface FailureContext {
   /** The reason why the statement policy denied an access, if it did. */
   readonly rejection: string | undefined;
   readonly stopped: "timeout" | "cancelled" | undefined;
   /** The limit that caused SQLite to report "full" or "out of memory", if any. */
-  readonly exceeded: { readonly name: string; readonly value: number } | undefined;
+  readonly exceeded: ExceededLimit | undefined;
 }
 
 /**
@@ -117,14 +124,12 @@ function interrupted(context: FailureContext): NodeError {
   );
 }
 
-function exceeded(limit: { name: string; value: number }, details: ErrorDetails): NodeError {
+function exceeded({ reason, ...limit }: ExceededLimit, details: ErrorDetails): NodeError {
   const isBudget = isLoweredByBudget(limit);
   if (limit.name === "transaction_bytes") {
     const message =
-      `Cannot run the statement: its transaction changes more than ${limit.value} bytes of pages; split it into smaller ones` +
-      `${isBudget ? ", or raise the node's --memory" : ""}. ` +
-      "VACUUM and CREATE INDEX cannot be split: stop all writers, run walraft backup, run the statement on that file " +
-      "with sqlite3, then run walraft restore --replace. Free pages are reused without VACUUM, which only shrinks the file";
+      `Cannot run the statement: its transaction changes more than ${limit.value} bytes of pages` +
+      (reason === undefined ? "; split it into smaller ones" : `, and ${reason}`);
     return new NodeError("transaction_too_large", message, { ...details, limit });
   }
   if (limit.name === "size_bytes") {
@@ -133,7 +138,9 @@ function exceeded(limit: { name: string; value: number }, details: ErrorDetails)
     return new NodeError("database_full", message, { ...details, limit });
   }
   const message = `Cannot run the statement: it needs more than ${limit.value} bytes (limit ${limit.name})` +
-    (isBudget
+    (reason !== undefined
+      ? ` of memory, and ${reason}`
+      : isBudget
       ? "; process fewer rows at a time, add an index that avoids the sort, or raise the node's --memory"
       : "");
   return new NodeError("sql_error", message, { ...details, limit });

@@ -24,7 +24,13 @@ import { canBeDeeperThan, expressionDepth } from "./policy/expression_depth.ts";
 import { bindParameters } from "./parameters.ts";
 import { settledPragma } from "./policy/pragma_policy.ts";
 import type { SessionLimits } from "./session_limits.ts";
-import { isQuotedTextOfSchema, missingFunction, rejected, toSqlError } from "./sql_errors.ts";
+import {
+  type ExceededLimit,
+  isQuotedTextOfSchema,
+  missingFunction,
+  rejected,
+  toSqlError,
+} from "./sql_errors.ts";
 import { StatementCache } from "./statement_cache.ts";
 import { StatementPolicy } from "./policy/statement_policy.ts";
 import { isSamePlan, type TriggerPlan, TriggerRules } from "./policy/trigger_rules.ts";
@@ -91,7 +97,7 @@ export class SqlSession {
   volatileInput: string | undefined;
   hasReadRawPages = false;
   /** Returns the limit that made the WAL reject a frame. Set by the writer. */
-  exceededByWrite: () => { readonly name: string; readonly value: number } | undefined = () => undefined;
+  exceededByWrite: () => ExceededLimit | undefined = () => undefined;
 
   static async open(options: SqlSessionOptions, mode: "read_only" | "read_write"): Promise<SqlSession> {
     const { fileSystem, clock, random, limits, module } = options;
@@ -172,6 +178,7 @@ export class SqlSession {
       if (failure === undefined && error instanceof SqliteError) throw this.toNodeError(error);
       this.#isDead = true;
       this.connection.abandon();
+      this.#options.fileSystem.temporarySpace.spill?.closeAll();
       throw engineFailed(failure ?? error);
     }
   }
@@ -184,7 +191,7 @@ export class SqlSession {
     });
   }
 
-  #exceededLimit(error: SqliteError): { name: string; value: number } | undefined {
+  #exceededLimit(error: SqliteError): ExceededLimit | undefined {
     const { limits, fileSystem } = this.#options;
     if (error.primaryCode === ResultCode.noMemory) {
       return { name: "engine_heap_bytes", value: limits.heapBytesMax };
@@ -193,7 +200,11 @@ export class SqlSession {
     const exceeded = this.exceededByWrite();
     if (exceeded !== undefined) return exceeded;
     if (!fileSystem.temporarySpace.wasExceeded) return undefined;
-    return { name: "temporary_bytes", value: limits.temporaryBytesMax };
+    return {
+      name: "temporary_bytes",
+      value: limits.temporaryBytesMax,
+      reason: fileSystem.temporarySpace.shortage,
+    };
   }
 
   /**

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
+import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import { MemoryTemporaryDisk } from "../../tests/support/temporary_disk.ts";
+import { DEFAULT_SESSION_LIMITS } from "./session_limits.ts";
+import { Buffer } from "node:buffer";
 
 Deno.test("reads return the written data across chunk boundaries and stop at the end of the file", () => {
   const file = new TemporaryFile(new TemporarySpace(2 ** 20));
@@ -31,4 +35,42 @@ Deno.test("all files share one limit, and closing a file frees its space", () =>
   assert.equal(space.wasExceeded, true);
   files[0]!.close();
   assert.equal(files[1]!.write(new Uint8Array(65_000), 65_000), true);
+});
+
+const SPILLING = { ...DEFAULT_SESSION_LIMITS, spillAfterBytes: 100_000, transactionBytesMax: 0 };
+
+Deno.test("a file keeps its contents while its chunks spill and disk writes fail at random", () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const random = new SeededRandom(seed);
+    const temporaryDisk = new MemoryTemporaryDisk();
+    temporaryDisk.failsWrite = () => random.chance(seed % 2 / 5);
+    const file = new TemporaryFile(TemporarySpace.ofSession({ temporaryDisk }, SPILLING));
+    const expected = new Uint8Array(700_000);
+    for (let step = 1; step <= 60; step++) {
+      const offset = random.integer(0, 600_000);
+      if (random.chance(0.2)) {
+        file.truncate(offset);
+        expected.fill(0, offset);
+      } else {
+        const bytes = new Uint8Array(random.integer(1, 100_000)).fill(step);
+        assert.ok(file.write(bytes, offset));
+        expected.set(bytes, offset);
+      }
+      const actual = new Uint8Array(expected.length);
+      file.read(actual, 0);
+      assert.ok(Buffer.from(actual).equals(expected), `seed ${seed}, step ${step}`);
+    }
+    file.close();
+    assert.deepEqual([temporaryDisk.writtenBytes > 0, temporaryDisk.files.size], [true, 0]);
+  }
+});
+
+Deno.test("a growing file leaves the disk reserve free, then uses memory, and then reports the space it needed", () => {
+  const temporaryDisk = new MemoryTemporaryDisk(() => 29 * 2 ** 20);
+  const space = TemporarySpace.ofSession({ temporaryDisk }, { ...SPILLING, temporaryBytesMax: 2 ** 20 });
+  const file = new TemporaryFile(space);
+  while (file.write(new Uint8Array(4_096), file.size()));
+  assert.equal(Math.round(temporaryDisk.freeBytes() / 2 ** 20), 25);
+  assert.equal(file.size(), temporaryDisk.writtenBytes + 2 ** 20);
+  assert.match(space.shortage!, /need more than 30\d{6} bytes of free disk space, and the node had 30408704/);
 });

@@ -10,7 +10,7 @@ import {
 } from "./engine.ts";
 import type { PageCopies } from "./page_copies.ts";
 import type { ViewSource } from "./page_source.ts";
-import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
+import { TemporaryFile, type TemporarySpace } from "./temporary_file.ts";
 
 /** In a header filled with this byte, the freelist would be as large as the whole database. */
 const IMPOSSIBLE_VERSION_BYTE = 0xfe;
@@ -28,8 +28,8 @@ export class ViewFiles implements EngineFileSystem {
   readonly temporarySpace: TemporarySpace;
   readonly #database: ViewDatabaseFile;
 
-  constructor(source: ViewSource, temporaryBytesMax: number) {
-    this.temporarySpace = new TemporarySpace(temporaryBytesMax);
+  constructor(source: ViewSource, temporarySpace: TemporarySpace) {
+    this.temporarySpace = temporarySpace;
     this.#database = new ViewDatabaseFile(source);
   }
 

@@ -48,6 +48,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     retainMs: 0,
     logBytes: 1_073_741_824,
     checkpointBytes: undefined,
+    transactionBytes: undefined,
     checkpointAgeMs: 300_000,
     cacheBytes: 8_388_608,
     archive: undefined,

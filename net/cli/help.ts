@@ -34,7 +34,10 @@ const NODE_GROUPS: OptionGroups = [
     "Identity provider options:",
     "jwks-url jwks-file jwks-issuer jwks-audience jwks-audience-claim jwks-database jwks-call",
   ],
-  ["Storage options:", "create-databases retain log-bytes checkpoint-bytes checkpoint-age cache-bytes"],
+  [
+    "Storage options:",
+    "create-databases retain log-bytes transaction-bytes checkpoint-bytes checkpoint-age cache-bytes",
+  ],
   [
     "Archive options:",
     "archive archive-every archive-keep archive-requests archive-instance-role archive-key-file archive-kms-key",

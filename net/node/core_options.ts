@@ -46,6 +46,7 @@ export async function nodeOptions(
   const { readerCount, cacheBytes } = poolSizes(options, containerBytes);
   const sessionBytesMax = sessionBytesOf(options, { readerCount, cacheBytes }, containerBytes);
   const cacheKib = Math.floor(cacheBytes / 1024);
+  const spilledTransactionBytesMax = options.transactionBytes ?? Number.MAX_SAFE_INTEGER;
   const disk = new DenoDisk(options.dataDirectory);
   await recognizeFirstRelease(disk, events);
   const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
@@ -72,7 +73,7 @@ export async function nodeOptions(
       program: entry,
       file,
       dataDirectory: options.dataDirectory,
-      limits: { ...budget?.limits, cacheKib },
+      limits: { ...budget?.limits, cacheKib, spilledTransactionBytesMax },
       sessionBytesMax,
       budget,
       engine,

@@ -33,6 +33,7 @@ export interface NodeTuning {
   readonly retainMs: Milliseconds;
   readonly logBytes: number;
   readonly checkpointBytes: number | undefined;
+  readonly transactionBytes?: number | undefined;
   readonly checkpointAgeMs: Milliseconds;
   readonly cacheBytes: number;
   readonly archive: string | undefined;

@@ -22,7 +22,7 @@ async function stillServes(node: NodeProcess): Promise<void> {
 }
 
 Deno.test("invalid input gets a clear error and does not affect other requests", async (test) => {
-  await using cluster = await ProcessCluster.start(1, ["--readers", "1"]);
+  await using cluster = await ProcessCluster.start(1, ["--readers", "1", "--transaction-bytes", "256MiB"]);
   const node = cluster.nodes[0]!;
   await node.execute("CREATE TABLE alive (id INTEGER PRIMARY KEY)");
 

@@ -11,15 +11,17 @@ Deno.test("under --memory, a statement that does not fit gets an error that name
   await node.execute("CREATE TABLE small (v)");
   const failures = [
     await node.query("SELECT length(randomblob(50000000))"),
-    await node.query(`SELECT count(v) FROM (${rows(700)} ORDER BY -i LIMIT -1 OFFSET 1)`),
     await node.query(rows(200)),
-    await node.execute(`CREATE TABLE t AS ${rows(300)}`),
   ].map(({ body }) => body.error);
   deepStrictEqual(
     failures.map((error) => error?.limit?.name),
-    ["engine_heap_bytes", "temporary_bytes", "result_bytes", "transaction_bytes"],
+    ["engine_heap_bytes", "result_bytes"],
   );
   for (const { message } of failures) match(message, /raise the node's --memory/);
+  // These statements exceed the memory for changed pages and for temporary files, so they spill.
+  strictEqual((await node.execute(`CREATE TABLE t AS ${rows(700)}`)).status, 200);
+  const spilled = await node.query("SELECT count(v) FROM (SELECT v FROM t ORDER BY -i LIMIT -1 OFFSET 1)");
+  deepStrictEqual(spilled.body.rows, [[699]]);
   // The temporary b-tree of this query outgrows its page cache, and must spill rather than exhaust the heap.
   const numbers = "WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 5000)";
   for (let i = 0; i < 4; i++) {

@@ -10,6 +10,7 @@ import {
   encodeDrop,
   encodePages,
   encodeRollback,
+  encodeVoid,
 } from "../../core/pages/entry_body.ts";
 import { PageSumReader } from "../../core/pages/page_sums.ts";
 import { SimDisk } from "../support/sim_disk.ts";
@@ -155,4 +156,9 @@ Deno.test("the entry that activates an undone database matches its golden file",
   const body = { wallMs: WALL_MS, databaseId: 2, isUndone: true } as const;
   deepStrictEqual(encodeActivate(body), kept);
   deepStrictEqual(decodeEntryBody(kept), { kind: "activate", ...body });
+});
+
+Deno.test("the entry that voids an unfinished transaction is a version 1 entry without pages", () => {
+  const body = encodeVoid({ wallMs: WALL_MS, databaseId: 2, pageSize: 512, pageCount: 9 });
+  deepStrictEqual(body.toHex(), Deno.readTextFileSync(new URL("pages_void.hex", DIRECTORY)).trim());
 });

@@ -147,7 +147,7 @@ export class LogModel {
       }
       case "pages":
         write(database, body, data);
-        if (hasName && body.last) show(name, database);
+        if (hasName && body.last && body.pageNumbers.length > 0) show(name, database);
         return;
       default:
         body satisfies never;
@@ -163,7 +163,7 @@ function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void
     const offset = body.offsets[at] as number;
     unfinished.set(pageNumber, new Uint8Array(data.subarray(offset, offset + pageSize)));
   });
-  if (!body.last) return;
+  if (!body.last || unfinished.size === 0) return;
   // Treat pages that were never written as zeros. SQLite skips writing a page if one transaction both
   // allocates and frees it.
   const zeros = new Uint8Array(pageSize);

@@ -127,6 +127,8 @@ export interface Plan {
    * page, a few pages, or enough pages that transactions are rarely split.
    */
   readonly entryBytesMax: number;
+  /** A larger transaction spills, and other entries can come between its parts. */
+  readonly spillAfterBytes?: number;
   /** Whether write transactions may begin on a follower, which forwards them to the leader. */
   readonly hasRemoteTransactions: boolean;
   /** Whether executors may stall or crash. */
@@ -192,6 +194,7 @@ export function drawPlan(random: SeededRandom): Plan {
     operations: { ...first, ...later, ...operations, ...drawWeights(random, ["write_first"]) },
     ...archive === undefined ? {} : { archive },
     hasLiveQueries: random.chance(0.3),
+    spillAfterBytes: random.pick([8 * KIB, 16 * KIB]),
   };
 }
 

@@ -26,6 +26,7 @@ import { MemoryNetwork, MemoryTransport } from "./memory_transport.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { CaseFoldingDisk } from "./case_folding_disk.ts";
 import { SimDisk } from "./sim_disk.ts";
+import { MemoryTemporaryDisk } from "./temporary_disk.ts";
 
 export const INLINE_WORK = inlineWork(enginesOf());
 
@@ -420,6 +421,7 @@ export function startExecutor(
       ...SQL_ADDITIONS,
       engineFor,
       diskOf: (groupId) => site.groupDisks?.get(groupId) ?? site.disk,
+      temporaryDisk: new MemoryTemporaryDisk(() => site.disk.freeBytes()),
       clock,
       limits,
       sessionBytesMax: site.sessionBytesMax,

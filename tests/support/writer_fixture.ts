@@ -52,7 +52,9 @@ export class WriterFixture {
     quarantine: { admit: () => false, exonerate: () => {} },
     nextBatchNumber: () => ++this.#batchNumber,
     commits: this.commits,
-    versions: { keyTable: undefined },
+    versions: { keyTable: undefined, partsRejection: () => undefined },
+    events: { event: () => {} },
+    largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
     systemTables: {
       rejection: () => undefined,
       moduleRejection: () => undefined,
@@ -75,6 +77,8 @@ export class WriterFixture {
     },
     log: {
       hasSpace: true,
+      proposePart: noParts,
+      requireSpaceFor: noParts,
       appendProposed: () => {
         this.appends++;
         this.onAppend();
@@ -216,4 +220,8 @@ export class WriterFixture {
   names(batch: number): string[] {
     return this.sent[batch]!.requests.map((request) => request.statements[0]!.sql);
   }
+}
+
+function noParts(): never {
+  throw new Error("This fixture's transactions never spill");
 }

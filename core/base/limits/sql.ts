@@ -42,7 +42,13 @@ export const SQL_LIMITS = {
   /** Maximum size of a text or blob value shown in a diff. Longer values are truncated so that even the widest row fits in a response. */
   diffValueBytesMax: 4 * KIB,
 
-  /** Maximum total size of the pages that one transaction changes. The leader holds them in memory. */
+  /** Size above which a transaction's changed pages, and separately its temporary files, spill to disk. */
+  spillAfterBytes: 8 * MIB,
+  /** Maximum size of one log entry of a spilled transaction. Writes to other databases wait behind a few of them. */
+  transactionPartBytesMax: MIB,
+  /** Maximum number of such entries that wait for a majority. */
+  transactionPartsInFlightMax: 4,
+  /** Maximum size of a transaction that is held in memory, because it comes from a mount or cannot spill. */
   transactionBytesMax: 256 * MIB,
 
   /** Maximum idle time between the statements of an interactive transaction while it blocks other writers. */
@@ -105,7 +111,7 @@ export const SQL_LIMITS = {
 
   /** Maximum heap size of one SQLite instance. A larger sort spills to temporary files or fails. */
   engineHeapBytesMax: 512 * MIB,
-  /** Maximum size of one SQLite instance's temporary files, which are kept in memory. Sorts, statement journals and VACUUM use them. */
+  /** Maximum size of one SQLite instance's temporary files in memory, if the disk lacks space for them. Sorts, statement journals and VACUUM use them. */
   temporaryBytesMax: 512 * MIB,
   /** Maximum size of a text or blob value. A larger value would not fit in a result. */
   valueBytesMax: 64 * MIB,

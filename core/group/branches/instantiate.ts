@@ -1,5 +1,3 @@
-import { NodeError } from "../../base/errors.ts";
-import { isLoweredByBudget } from "../../sql/session_limits.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { toRows } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
@@ -31,16 +29,6 @@ export async function instantiate(
     if (indexes.length > 0) await run("batch", ...indexes.map(toSql));
   };
   await forEachIndex(({ name, table }) => `CREATE INDEX ${name} ON ${table} (0) WHERE 0`);
-  await run("execute", "VACUUM").catch(explainSize);
+  await run("execute", "VACUUM");
   await forEachIndex(({ name }) => `DROP INDEX ${name}`);
-}
-
-/** The usual advice for this error is to run VACUUM offline, which does not help here. */
-function explainSize(error: unknown): never {
-  if (!(error instanceof NodeError) || error.code !== "transaction_too_large") throw error;
-  const { limit } = error.details;
-  const raise = limit !== undefined && isLoweredByBudget(limit) ? "raise the node's --memory, " : "";
-  const message = `the template exceeds the transaction size limit of ${limit?.value} bytes; ` +
-    `make it smaller, ${raise}or use walraft branch, which also copies jobs and deleted data`;
-  throw new NodeError(error.code, message, error.details, { cause: error });
 }

@@ -100,10 +100,10 @@ Deno.test("the file of a copy of a template contains no deleted data, and its ro
 });
 
 Deno.test("a template that is too large for VACUUM is not copied", async () => {
-  const cluster = await BranchCluster.start(1, { limits: { transactionBytesMax: 30 * 4_096 } });
+  const cluster = await BranchCluster.start(1, { limits: { spilledTransactionBytesMax: 30 * 4_096 } });
   await rejects(cluster.branch("main", "team", 1, TEMPLATE), {
     code: "transaction_too_large",
-    message: /^Cannot create database team from main: .* limit of 122880 bytes; .* use walraft branch/,
+    message: /^Cannot create database team from main: .* 122880 bytes .* --transaction-bytes/,
   });
   strictEqual(cluster.store(1).findAtTip("team"), undefined);
   await cluster.close();

@@ -88,7 +88,7 @@ export class HistoryHolds {
     const { clock, log, logBytesMax, store } = this.#deps;
     if (this.#holds.size > 0 || this.#local.size > 0 || this.#unreadFrom < Infinity) {
       const { list } = log.segments();
-      const startMin = log.endPosition - logBytesMax * HELD_SHARE;
+      const startMin = store.spans.startOfLast(logBytesMax * HELD_SHARE, log.endPosition);
       const oldest = list.find(({ startPosition }) => startPosition >= startMin) ?? list.at(-1);
       this.#limit = (oldest?.firstIndex ?? 1) - 1;
     }

@@ -17,6 +17,8 @@ export const READS_GATED_ENTRIES = 6;
  * expressions.
  */
 const HAS_SQL_ADDITIONS = 7;
+/** The first protocol version that sends correct snapshots when other entries come between a transaction's parts. */
+const INTERLEAVES_PARTS = 8;
 /** The peer protocol version that `version7Rejection` requires. */
 const VERSION_7 = 7;
 
@@ -97,6 +99,11 @@ export class MemberVersions {
    */
   version7Rejection(features: string, isInUse = false): string | undefined {
     return this.#rejection(features, VERSION_7, isInUse);
+  }
+
+  /** Returns the reason why a transaction's parts must be consecutive, or undefined if they need not be. */
+  partsRejection(): string | undefined {
+    return this.#rejection("larger transactions", INTERLEAVES_PARTS, false);
   }
 
   /**

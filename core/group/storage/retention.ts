@@ -46,6 +46,8 @@ const KEPT_SHARE = 1 / 4;
  * checkpoint.
  */
 const FORCED_SHARE = 3 / 4;
+/** A read of the present survives forced compaction until the log has grown by this fraction of its limit. */
+const RECENT_SHARE = 1 / 16;
 /** On a full disk, the current segment is closed once it reaches this size, so that it can be deleted too. */
 const FILE_BYTES_MIN = 1024 * 1024;
 const FILE_PAUSE_MS = 1_000;
@@ -78,12 +80,17 @@ export class Retention {
   /** Call on every tick. */
   tick(): void {
     this.#moveWindow();
-    if (this.#trimming !== undefined) return;
-    const { log, logBytesMax, checkpoints, reserve } = this.#deps;
+    if (this.#trimming !== undefined || this.#deps.store.isBehindFiles) return;
+    const { log, logBytesMax, checkpoints, reserve, store } = this.#deps;
     if (reserve.isFull) return this.#makeSpace();
     const { list } = log.segments();
-    const wanted = Math.max(this.#lastToGo(list, logBytesMax * KEPT_SHARE), this.#withGatedEntries(list));
-    const forced = this.#lastToGo(list, logBytesMax * FORCED_SHARE);
+    const startOfLast = (share: number): LogPosition =>
+      store.spans.startOfLast(logBytesMax * share, log.endPosition);
+    const wanted = Math.max(
+      countBefore(list, log.endPosition - logBytesMax * KEPT_SHARE),
+      this.#withGatedEntries(list),
+    );
+    const forced = countBefore(list, startOfLast(FORCED_SHARE));
     this.#setForced(forced > 0);
     if (wanted === 0) return checkpoints.releaseBefore({ position: 0, keep: "history" });
     const count = Math.max(this.#forcible(list, forced), this.#unneeded(list, wanted));
@@ -91,6 +98,7 @@ export class Retention {
     checkpoints.releaseBefore({
       position: goal.startPosition,
       keep: forced > 0 ? "nothing" : "history",
+      recentFrom: startOfLast(RECENT_SHARE),
     });
     if (count > 0) this.#trim(list[count] as SegmentInfo);
   }
@@ -163,19 +171,6 @@ export class Retention {
   }
 
   /**
-   * Returns how many of the oldest segments must be deleted to leave at most `bytes`. The newest segment is
-   * always kept.
-   */
-  #lastToGo(list: readonly SegmentInfo[], bytes: number): number {
-    const { endPosition } = this.#deps.log;
-    let count = 0;
-    while (count + 1 < list.length && endPosition - (list[count] as SegmentInfo).startPosition > bytes) {
-      count++;
-    }
-    return count;
-  }
-
-  /**
    * Returns how many of the oldest `count` segments can be deleted now if the needs of lagging nodes are
    * ignored.
    */
@@ -197,7 +192,7 @@ export class Retention {
     let allowed = 0;
     while (allowed < count) {
       const next = list[allowed + 1] as SegmentInfo;
-      if (next.firstIndex > neededFrom || next.firstIndex - 1 > store.publishedIndex) break;
+      if (next.firstIndex > neededFrom || next.firstIndex - 1 > store.snapshotIndex) break;
       // Most ticks stop here, which avoids visiting every database.
       if (allowed === 0 && store.needsLogBefore(next.startPosition)) break;
       oldest ??= store.neededPosition;
@@ -267,4 +262,11 @@ export class Retention {
       this.#trimming = undefined;
     });
   }
+}
+
+/** Returns how many segments start before `position`. The newest segment is always kept, so it does not count. */
+function countBefore(list: readonly SegmentInfo[], position: LogPosition): number {
+  let count = 0;
+  while (count + 1 < list.length && (list[count] as SegmentInfo).startPosition < position) count++;
+  return count;
 }

@@ -1,6 +1,6 @@
 import { assertDefined } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
-import type { DatabaseId } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
@@ -14,7 +14,7 @@ interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
 }
 
 /**
- * Views of all databases at one index: the published index when this object was created. The views are opened
+ * Views of all databases at one index: `snapshotIndex` when this object was created. The views are opened
  * in batches, because opening 100,000 in one event loop turn could stall a leader until it loses leadership.
  * If a database is about to change, its view is opened immediately.
  */
@@ -45,6 +45,12 @@ export class SnapshotViews {
     // Open the views of uncopied branches now. When a branch's copy finishes, the branch changes without a
     // log entry, so `beforePublish` would not be called.
     for (const branch of uncopied.keys()) this.#beforePublish(branch);
+    // These databases stay readable at the snapshot's index only until the published index moves.
+    if (this.#catalog.index < this.#store.publishedIndex) {
+      for (const database of [...this.#store.uncheckpointed, ...this.#store.gone]) {
+        if (database.tip > this.#catalog.index) this.#beforePublish(database);
+      }
+    }
     beforePublish.add(this.#beforePublish);
     const databases: SnapshotDatabase[] = [];
     for (const known of this.#catalog.databases) {
@@ -78,19 +84,21 @@ export class SnapshotViews {
   }
 
   #open(database: Database): Opened {
-    const opened = this.#opened.get(database.id) ?? openPresent(database);
+    const opened = this.#opened.get(database.id) ?? openAt(database, this.#catalog.index);
     this.#opened.set(database.id, opened);
     return opened;
   }
 }
 
 /** An uncopied branch with no writes is read from its source. A branch with writes must be copied first. */
-function openPresent(database: Database): Opened {
-  const { id, origin, published } = database;
+function openAt(database: Database, index: LogIndex): Opened {
+  const { id, origin } = database;
+  const isPresent = database.published <= index;
+  const published = isPresent ? database.published : database.changeIndexAt(index);
   // The branch was dropped. This node has just restarted and does not know yet that the drop is committed.
   if (origin !== undefined && origin.source === undefined) return { pageCount: 0, index: 0 };
   const source = published === 0 ? origin?.source : undefined;
-  const view = source === undefined ? database.openView() : source.openView(id);
+  const view = source === undefined ? database.openView(isPresent ? undefined : index) : source.openView(id);
   return {
     view,
     pageCount: view.database.pageCountAt(view.index),

@@ -40,6 +40,7 @@ export class Batch implements WriteLockHolder {
   readonly #cancelled = new Set<PendingWrite>();
   #stop = (): void => {};
   #isLost = false;
+  #hasSpilled = false;
 
   constructor(writes: readonly PendingWrite[], writer: HeldWriter) {
     this.#writes = writes;
@@ -63,7 +64,14 @@ export class Batch implements WriteLockHolder {
     try {
       const running = pool.write(database, { kind: "write", requests, ...work });
       this.#stop = running.stop;
-      results = await this.#writer.noted(await running.results);
+      results = await this.#writer.noted(await running.results, () => {
+        this.#hasSpilled = true;
+        return {
+          deadlineMs: this.#writes.reduce((first, { deadlineMs }) => Math.min(first, deadlineMs), Infinity),
+          sparePages: this.#sparePages,
+          stopped: () => this.#cancelled.size > 0 ? cancelledByOthers("Write stopped") : undefined,
+        };
+      });
     } catch (error) {
       if (!(error instanceof NodeError || error instanceof ExecutorLost)) throw error;
       if (!this.#isLost) this.#onFailed(error);
@@ -81,7 +89,9 @@ export class Batch implements WriteLockHolder {
    * the culprit is unknown. If the batch was still waiting for the executor, it is retried as a whole.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
-    if (error instanceof NodeError) this.#fail(error);
+    const isOneTooLarge = this.#hasSpilled || (error as NodeError).details?.limit?.name === "temporary_bytes";
+    if (isOneTooLarge && this.#writes.length > 1) this.#leave(this.#writes, true);
+    else if (error instanceof NodeError) this.#fail(error);
     else if (error.isCulprit && this.#writes.length === 1) {
       this.#fail(engineLost("Write stopped: the executor"));
     } else this.#leave(this.#writes, error.isCulprit);
@@ -103,14 +113,17 @@ export class Batch implements WriteLockHolder {
     this.#leave(this.#writes.filter((_, i) => !isGuilty(i)));
   }
 
+  get #sparePages(): number {
+    return this.#writer.deps.log.isFull && this.#writes.every(onlyDeletes) ? KEY_PAGES_MAX : 0;
+  }
+
   #propose(results: WriteResults): void {
     const { log, clock, commits, slow } = this.#writer.deps;
     const writes = this.#writes;
     const ranMs = clock.nowMs();
     let at: EntryAt;
     try {
-      const sparePages = log.isFull && writes.every(onlyDeletes) ? KEY_PAGES_MAX : 0;
-      at = this.#writer.propose(this, results.bodies, sparePages);
+      at = this.#writer.propose(this, results.bodies, this.#sparePages);
     } catch (error) {
       // Retry one by one so that small writes and writes that free space can succeed.
       if (isDiskFull(error) && writes.length > 1) return this.#leave(writes, true);
@@ -231,7 +244,7 @@ function toWriteJob(
   keyTable: KeyTableName | undefined,
 ): WriteJob {
   const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape } = request;
-  const runMsMax = Math.min(LIMITS.statementMsMax, deadlineMs - nowMs);
+  const runMsMax = Math.min(LIMITS.requestMsMax, deadlineMs - nowMs);
   const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };
   return idempotencyKey === undefined ? data : { ...data, idempotencyKey, keyTable };
 }

@@ -10,7 +10,8 @@ import { MountedWriter } from "./mounted_writer.ts";
 import { OpenTransaction } from "./open_transaction.ts";
 import { describePending, isReservation, isWrite, type Pending, type PendingWrite } from "./pending_write.ts";
 import { Reservation } from "./reservation.ts";
-import type { HeldWriter, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
+import type { HeldWriter, PartOptions, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
+import { PartSender } from "./part_sender.ts";
 
 /**
  * Maximum number of writers, beyond which idle ones are closed. A writer takes about 1 KB. Its session takes
@@ -88,6 +89,8 @@ export class DatabaseWriter implements HeldWriter {
   #isPumpDue = false;
   /** The system tables that the database will have after the next proposal, if they may have changed. */
   #systemTables: readonly string[] | undefined;
+  /** Set from the start of a spilled commit until its last part is proposed or the lock is released. */
+  #sender: PartSender | undefined;
 
   constructor(database: Database, deps: WriterDeps) {
     this.database = database;
@@ -101,7 +104,11 @@ export class DatabaseWriter implements HeldWriter {
 
   /** See `WriteLockHolder`. */
   get needsLeader(): boolean {
-    return this.#lockHolder?.needsLeader === true;
+    return this.#lockHolder?.needsLeader === true || this.isSendingParts;
+  }
+
+  get isSendingParts(): boolean {
+    return this.#sender !== undefined;
   }
 
   /** The number of writes, transactions and mounts that hold or wait for the write lock. */
@@ -208,15 +215,35 @@ export class DatabaseWriter implements HeldWriter {
       sizeBytesMax: quotas.of(this.database.name).sizeBytes,
       systemTablesRejection: systemTables.rejection(this.database.name),
       moduleRejection: systemTables.moduleRejection(),
+      partsRejection: this.deps.versions.partsRejection(),
       // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
       // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,
     };
   }
 
-  noted<R extends ToNote>(results: R): R | Promise<R> {
-    const { systemTables, lackingCode } = results;
+  noted<R extends ToNote>(results: R, options: () => PartOptions): R | Promise<R> {
+    const { systemTables, lackingCode, parts } = results;
+    if (parts !== undefined) return this.#sendParts(results, new PartSender(this, parts, options()));
     return systemTables === undefined && lackingCode === undefined ? results : this.#note(results);
+  }
+
+  async #sendParts<R extends ToNote>(results: R, sender: PartSender): Promise<R> {
+    // The database may have a new writer and session by now.
+    if (this.#end !== undefined) throw this.#end;
+    this.#sender = sender;
+    try {
+      return { ...await this.#note(results), bodies: [await sender.send()] };
+    } finally {
+      // The pages would not fit in the session's overlay. The next session reads them from the log.
+      if (this.#sender === sender) this.deps.pool.closeWriter(this.database);
+    }
+  }
+
+  /** Ensures that no further part is proposed. */
+  #stopSender(error: NodeError): void {
+    this.#sender?.stop(error);
+    this.#sender = this.#systemTables = undefined;
   }
 
   async #note<R extends ToNote>(results: R): Promise<R> {
@@ -240,7 +267,7 @@ export class DatabaseWriter implements HeldWriter {
     assert(holder === this.#lockHolder, "Pages were proposed without the write lock");
     assert(this.database.origin === undefined, "A branch was written before it was copied");
     const systemTables = this.#systemTables;
-    this.#systemTables = undefined;
+    this.#sender = this.#systemTables = undefined;
     try {
       const at = this.deps.log.proposePages(bodies, this.database.tipPageCount + sparePages);
       // A staged database does not own its name yet, so it must not remove that name's tables from the list.
@@ -264,6 +291,7 @@ export class DatabaseWriter implements HeldWriter {
       holder === this.#lockHolder || this.#end !== undefined,
       "The write lock was released by a request that does not hold it",
     );
+    if (this.isSendingParts) this.#stopSender(new NodeError("cancelled", "The write lock was released"));
     this.#lockHolder = undefined;
     this.#queue.putBack(again, oneByOne);
     this.pump();
@@ -275,6 +303,7 @@ export class DatabaseWriter implements HeldWriter {
    */
   close(error: NodeError): void {
     this.#end = error;
+    this.#stopSender(error);
     this.deps.pool.closeWriter(this.database);
     this.#lockHolder?.lose(error);
     this.#lockHolder = undefined;
@@ -283,6 +312,7 @@ export class DatabaseWriter implements HeldWriter {
 
   /** Rejects queued requests that have timed out, and ends a lock holder that has exceeded its time limit. */
   expire(nowMs: Milliseconds): void {
+    this.#sender?.expire(nowMs);
     this.#lockHolder?.expire(nowMs, this.#queue.length === 0);
     this.#queue.expire(nowMs);
     this.#queue.limitReservations(nowMs, this.#lockHolder === undefined ? 0 : nowMs - this.#lockedMs);

@@ -55,8 +55,21 @@ export class LeaderLog {
     if (bodies.length === 0) return this.tip();
     const freesSpace = this.isFull && !makesLarger(bodies, pageCount);
     const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
-    if ((freesSpace || bodies.length > 1) && !this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes);
+    if (freesSpace || bodies.length > 1) this.requireSpaceFor(bytes);
     return this.#add(bodies, freesSpace);
+  }
+
+  /** @throws NodeError `disk_full` */
+  requireSpaceFor(bytes: number): void {
+    if (!this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes);
+  }
+
+  /**
+   * Proposes one part of a transaction, but not its last.
+   * @param freesSpace whether the transaction is accepted on a full disk
+   */
+  proposePart(body: Uint8Array, freesSpace: boolean): EntryAt {
+    return this.#add([body], freesSpace);
   }
 
   /** Proposes an entry that frees space. It is accepted even on a full disk. */

@@ -53,6 +53,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #running: RunningStep | undefined;
   /** Whether a client call is in progress. */
   #isBusy = false;
+  /** The deadline of that call. */
+  #deadlineMs: Milliseconds = Infinity;
   /** When the transaction last became busy or idle. */
   #sinceMs: Milliseconds;
   /** The transaction's latest statement. */
@@ -93,7 +95,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     const { format, rowShape, timeoutMs, signal, isDescribed } = options;
-    const runMsMax = Math.min(LIMITS.statementMsMax, timeoutMs);
+    const runMsMax = Math.min(LIMITS.requestMsMax, timeoutMs);
     return await this.#call(timeoutMs, async (deadlineMs) => {
       if (signal?.aborted === true) {
         throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
@@ -131,7 +133,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
         this.#finish(notOpen("it was committed"), true);
         return { index: await this.#seen(deadlineMs) };
       }
-      const outcome = await this.#step({ kind: "commit" });
+      const outcome = await this.#step({
+        kind: "commit",
+        runMsMax: Math.max(LIMITS.statementMsMax, timeoutMs),
+      });
       if (this.#entered !== undefined) return { index: await this.#replicated(this.#entered, deadlineMs) };
       const index = await this.#seen(deadlineMs);
       assert(!this.isProvisional, "A transaction committed with unconfirmed results");
@@ -182,7 +187,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     this.#isBusy = true;
     this.#sinceMs = this.#writer.deps.clock.nowMs();
     try {
-      return await work(this.#sinceMs + timeoutMs);
+      return await work(this.#deadlineMs = this.#sinceMs + timeoutMs);
     } finally {
       this.#isBusy = false;
       this.#sinceMs = this.#writer.deps.clock.nowMs();
@@ -231,7 +236,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     running.stop = stop;
     // Ignore the results if the transaction was lost in the meantime.
     const isAwaited = (): boolean => this.#running === running;
-    Promise.resolve(results).then((value) => this.#writer.noted(value)).then(
+    const forParts = () => ({ deadlineMs: this.#deadlineMs, sparePages: 0, stopped: () => this.#end });
+    Promise.resolve(results).then((value) => this.#writer.noted(value, forParts)).then(
       (value) => isAwaited() && this.#onResults(running, value),
       (error) => isAwaited() && this.#onLost(error),
     );

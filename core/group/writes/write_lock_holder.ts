@@ -1,6 +1,6 @@
 import type { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import type { Clock, EndOfTurn } from "../../base/ports.ts";
+import type { Clock, EndOfTurn, EventSink } from "../../base/ports.ts";
 import type { ActiveStatement } from "../../executor/active_statement.ts";
 import type { WriteResults } from "../../executor/messages.ts";
 import type { CodeDelivery } from "../../executor/code_delivery.ts";
@@ -14,25 +14,43 @@ import type { Quotas } from "../quotas/quotas.ts";
 import type { CommitQueue, EntryAt } from "./commit_queue.ts";
 import type { LeaderLog } from "./leader_log.ts";
 import type { Pending } from "./pending_write.ts";
+import type { LargeCommits } from "./large_commits.ts";
 
 /** The dependencies shared by the writers of all databases. */
 export interface WriterDeps {
   readonly log: Pick<
     LeaderLog,
-    "proposePages" | "isFull" | "appendProposed" | "tip" | "termAt" | "committed" | "confirmed" | "hasSpace"
+    | "proposePages"
+    | "proposePart"
+    | "requireSpaceFor"
+    | "isFull"
+    | "appendProposed"
+    | "tip"
+    | "termAt"
+    | "committed"
+    | "confirmed"
+    | "hasSpace"
   >;
   readonly pool:
     & Pick<
       SqlPool,
-      "write" | "transaction" | "pinWriter" | "unpinWriter" | "closeWriter" | "isWriterWaiting" | "readPages"
+      | "write"
+      | "transaction"
+      | "pinWriter"
+      | "unpinWriter"
+      | "closeWriter"
+      | "isWriterWaiting"
+      | "readPages"
     >
     & { readonly code: Pick<CodeDelivery, "bring"> };
   readonly slow: SlowStatements;
   readonly quarantine: Pick<Quarantine, "admit" | "exonerate">;
   readonly clock: Clock;
+  readonly events: EventSink;
   readonly endOfTurn: EndOfTurn;
   readonly commits: Pick<CommitQueue, "add">;
-  readonly versions: Pick<MemberVersions, "keyTable">;
+  readonly versions: Pick<MemberVersions, "keyTable" | "partsRejection">;
+  readonly largeCommits: Pick<LargeCommits, "enter" | "leave" | "requireSpaceOnOthers">;
   readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota">;
   readonly systemTables: Pick<SystemTableList, "rejection" | "moduleRejection" | "add" | "addFrom" | "keep">;
   /**
@@ -43,7 +61,16 @@ export interface WriterDeps {
 }
 
 /** The parts of a session's results that the cluster must act on. */
-export type ToNote = Pick<WriteResults, "systemTables" | "lackingCode" | "unfinished">;
+export type ToNote = Pick<WriteResults, "systemTables" | "lackingCode" | "unfinished" | "bodies" | "parts">;
+
+/** The lock holder's conditions for replicating a spilled transaction. */
+export interface PartOptions {
+  readonly deadlineMs: Milliseconds;
+  /** The number of pages by which the database may grow on a full disk. */
+  readonly sparePages: number;
+  /** Returns an error once the transaction must not commit. */
+  readonly stopped: () => NodeError | undefined;
+}
 
 /** A database's writer as seen by the holder of its write lock. */
 export interface HeldWriter {
@@ -55,16 +82,18 @@ export interface HeldWriter {
     readonly sizeBytesMax: number | undefined;
     readonly systemTablesRejection: string | undefined;
     readonly moduleRejection: ReturnType<SystemTableList["moduleRejection"]>;
+    readonly partsRejection: string | undefined;
     readonly beforeOpen: () => NodeError | undefined;
   };
   /**
    * Records system table changes and delivers module code to executors that lack it. Pass a session's results
-   * to this method before proposing the session's pages.
+   * to this method before proposing the session's pages. For a spilled transaction, it also proposes all
+   * parts but the last, which it returns in `bodies`.
    * @returns the results. If a procedure call failed for lack of code and the code has now been delivered,
    * the call is added to `unfinished` for a retry.
-   * @throws NodeError if the system table list cannot be updated, in which case the results must be discarded
+   * @throws NodeError or ExecutorLost, in which case the results must be discarded
    */
-  noted<R extends ToNote>(results: R): R | Promise<R>;
+  noted<R extends ToNote>(results: R, options: () => PartOptions): R | Promise<R>;
   /**
    * Proposes the pages that the lock holder changed.
    * @throws NodeError if the proposal fails, in which case none of the pages take effect

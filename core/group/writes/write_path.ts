@@ -33,8 +33,10 @@ import { LeaderLog } from "./leader_log.ts";
 import type { PageWriter, PageWriterOptions } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest, WriteResponse } from "../../service/sql.ts";
 import type { Pending, PendingWrite, Turn, WriteCommitted } from "./pending_write.ts";
+import { encodeVoid } from "../../pages/entry_body.ts";
+import { LargeCommits, type LargeCommitsDeps } from "./large_commits.ts";
 
-interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate"> {
+interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate">, LargeCommitsDeps {
   readonly driver: Driver;
   readonly reads: ReadPath;
   readonly store: PageStore;
@@ -77,7 +79,8 @@ export class WritePath {
     const { uncommittedBytesMax } = bufferLimits(deps.memory);
     const log = this.#log = new LeaderLog(driver, deps.reads, deps.log, commits, uncommittedBytesMax);
     let batchNumber = 0;
-    const shared = { ...deps, log, commits, nextBatchNumber: () => ++batchNumber };
+    const largeCommits = new LargeCommits(deps);
+    const shared = { ...deps, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);
     this.catalog = new CatalogChanges({ ...deps, log, writers });
     this.rollbacks = new RollbackEntries({ ...deps, log, writers });
@@ -354,6 +357,26 @@ export class WritePath {
     const nowMs = this.#deps.clock.nowMs();
     this.commits.expire(nowMs, loss);
     for (const writer of this.#writers) writer.expire(nowMs);
+  }
+
+  /** Voids the transactions that failed between their parts, because they pin the log. Call on the leader's ticks. */
+  voidAbandoned(): void {
+    const { store, clock } = this.#deps;
+    if (store.spans.open.length === 0 || this.#log.appendProposed() !== undefined) return;
+    for (const databaseId of store.spans.open) {
+      const database = store.get(databaseId);
+      if (database === undefined || this.#writers.find(databaseId)?.isSendingParts) continue;
+      const { pageSize, tipPageCount: pageCount } = database;
+      try {
+        this.#log.proposeDrop(
+          encodeVoid({ databaseId, pageSize, pageCount, wallMs: Math.floor(clock.wallMs()) }),
+        );
+        this.#deps.events.event("large_commit_voided", { database: database.name });
+      } catch (error) {
+        // The next tick tries again, or the next term voids the transaction.
+        if (!(error instanceof NodeError)) throw error;
+      }
+    }
   }
 
   stop(): void {

@@ -14,6 +14,8 @@ import { allow, childCommand, FIRST_TO_END } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { bufferCollector } from "../process_memory.ts";
 import { ProcessPipe } from "../process_pipe.ts";
+import { DenoDisk } from "../deno_disk.ts";
+import { makeTemporaryDirectory, spillPath } from "./temporary_disk.ts";
 
 /** An executor's startup settings, passed as a JSON argument to the `executor` command. */
 export interface ExecutorSettings {
@@ -55,7 +57,7 @@ export interface ExecutorOptions
 
 /**
  * Starts executors as processes that can read the data directory and the engine files. With `mayWrite`, a
- * process can also write to the data directory.
+ * process can also write to the data directory. Otherwise, it can write only its temporary files.
  */
 export function executorProcesses({ program, file, ...settings }: ExecutorOptions): StartExecutor {
   // A compiled binary can only start itself. If it is another program that embeds walraft, it would start that
@@ -73,6 +75,7 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
   }
   const dataDirectory = Deno.realPathSync(settings.dataDirectory);
   const collect = settings.budget && bufferCollector("results");
+  const disk = new DenoDisk(dataDirectory);
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
     let record: number | undefined;
@@ -82,7 +85,9 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
       const permissions = [
         allow("read", dataDirectory, settings.scriptFile, ...Object.values(settings.engineFiles)),
       ];
-      if (options.mayWrite) permissions.push(allow("write", dataDirectory));
+      const writable = options.mayWrite ? dataDirectory : `${dataDirectory}/${spillPath(record)}`;
+      permissions.push(allow("write", writable), "--allow-sys=statfs");
+      makeTemporaryDirectory(disk);
       const engine = settings.engine();
       const given: ExecutorSettings = {
         ...settings,

@@ -19,6 +19,7 @@ import { SystemRandom } from "../system_random.ts";
 import { StopWord } from "./executor_file.ts";
 import type { ExecutorSettings } from "./executor_process.ts";
 import { encodeFrame, FrameReader } from "../../codec/frames.ts";
+import { openedAhead, spillPath, temporaryDisk } from "./temporary_disk.ts";
 
 const READ_BYTES = 256 * 1024;
 
@@ -36,18 +37,25 @@ export async function runExecutor(
   // it stops.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
-  if (IS_COMPILED) revokePermissions(given.mayWrite ? "write" : undefined);
+  const disk = new DenoDisk(given.dataDirectory);
+  let spills = temporaryDisk(disk, spillPath(given.record));
+  // A compiled binary, or a path with a comma, gives permission to write anywhere.
+  if (!given.mayWrite && Deno.permissions.querySync({ name: "write" }).state === "granted") {
+    spills = openedAhead(spills);
+    Deno.permissions.revokeSync({ name: "write" });
+  }
+  if (IS_COMPILED) revokePermissions("write", "sys");
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
   // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign
   // another executor.
   void engineFor(false);
-  const disk = new DenoDisk(given.dataDirectory);
   const events = new ConsoleEvents(...given.log);
   const { budget } = given;
   const core = new ExecutorCore({
     engineFor,
     diskOf: () => disk,
+    temporaryDisk: spills,
     clock: new SystemClock(),
     random: new SystemRandom(),
     cpu: cpuCounters(sleptMs),

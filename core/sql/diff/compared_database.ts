@@ -7,8 +7,10 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
 import { ViewFiles } from "../view_files.ts";
 import { quoted } from "../writer/stored_table.ts";
+import type { SpillOptions } from "../spill_space.ts";
+import { TemporarySpace } from "../temporary_file.ts";
 
-export interface ComparisonOptions {
+export interface ComparisonOptions extends SpillOptions {
   readonly engineFor: EngineFor;
   readonly clock: Clock;
   readonly random: Random;
@@ -89,7 +91,7 @@ export class ComparedDatabase {
       pageCount: () => source.pageCount(),
       readPage: (pageNumber, into) => source.readPage(pageNumber, into),
       at: 0,
-    }, limits.temporaryBytesMax);
+    }, TemporarySpace.ofSession(options, limits));
     const module = await options.engineFor(isUtf16);
     const session = await SqlSession.open({ ...options, module, limits, fileSystem }, "read_only");
     fileSystem.shouldStop = () => session.shouldStop();

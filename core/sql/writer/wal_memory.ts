@@ -1,6 +1,9 @@
 import { assert } from "../../base/assert.ts";
 import type { PageNumber } from "../../base/ids.ts";
 import type { EngineFile } from "../engine.ts";
+import type { SpillSpace } from "../spill_space.ts";
+import { TemporarySpace } from "../temporary_file.ts";
+import { NewestFrames, NO_FRAME, WalTail } from "./wal_tail.ts";
 
 const WAL_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
@@ -12,9 +15,24 @@ export interface PageImage {
   readonly bytes: Uint8Array;
 }
 
+/** The changed pages of a spilled transaction, sorted by page number. They are valid until the WAL is used again. */
+export interface SpilledPages {
+  readonly count: number;
+  /** Reads the page at a position in the list, and returns its number. */
+  read(at: number, into: Uint8Array): PageNumber;
+}
+
+interface WalSpill {
+  readonly space: SpillSpace;
+  /** The size of a transaction at which its further frames go to the disk. */
+  readonly afterBytes: number;
+  readonly transactionBytesMax: number;
+}
+
 /**
  * The writer's in-memory WAL file (https://sqlite.org/fileformat2.html#walformat). It is stored in chunks of
- * whole frames. Growing the file therefore copies nothing, and each SQLite access stays within one chunk.
+ * whole frames. Growing the file therefore copies nothing, and each SQLite access stays within one chunk. A
+ * large transaction continues in a `WalTail`.
  *
  * Frames are collected only after a commit, which SQLite signals by sending COMMIT_PHASETWO to the database
  * file. Until then they can change: after a cache spill, SQLite rewrites a transaction's frames in place,
@@ -41,6 +59,12 @@ export class WalMemory implements EngineFile {
   /** The smallest size that the database has had since the last call to `takePages`. */
   #pageCountMin: number;
   #commits = 0;
+  #tail: WalTail | undefined;
+
+  /** If undefined, no further transaction spills. */
+  spill: WalSpill | undefined;
+  /** Why the last rejected write could not spill. */
+  shortage: string | undefined;
 
   /** The limit that caused the last rejected write. The session resets it. */
   exceeded: "transaction_bytes" | "size_bytes" | undefined;
@@ -107,6 +131,10 @@ export class WalMemory implements EngineFile {
       into.set(this.#header.subarray(offset, offset + length));
       return length;
     }
+    const tail = this.#tail;
+    if (tail !== undefined && offset >= this.#offsetOf(tail.firstFrame)) {
+      return tail.file.read(into, offset - this.#offsetOf(tail.firstFrame));
+    }
     const [chunk, start] = this.#locate(offset, end - offset);
     into.set(chunk.subarray(start, start + end - offset));
     return end - offset;
@@ -118,21 +146,52 @@ export class WalMemory implements EngineFile {
     } else {
       const frame = Math.floor((offset - WAL_HEADER_BYTES) / this.#frameBytes);
       const isHeader = (offset - WAL_HEADER_BYTES) % this.#frameBytes === 0;
-      if (isHeader && !this.#noteHeader(bytes, frame)) return false;
-      if (frame >= this.#chunks.length * FRAMES_PER_CHUNK) {
-        this.#chunks.push(new Uint8Array(this.#frameBytes * FRAMES_PER_CHUNK));
+      if ((isHeader && !this.#noteHeader(bytes, frame)) || !this.#writeInFrame(bytes, offset, frame)) {
+        // The header of a commit frame may have been written without its page.
+        this.#writtenFrames = this.#committedFrames;
+        return false;
       }
-      const [chunk, start] = this.#locate(offset, bytes.length);
-      chunk.set(bytes, start);
     }
     this.#size = Math.max(this.#size, offset + bytes.length);
     return true;
   }
 
+  #writeInFrame(bytes: Uint8Array, offset: number, frame: number): boolean {
+    const tail = this.#tail;
+    if (tail !== undefined && frame >= tail.firstFrame) {
+      if (offset === this.#offsetOf(frame)) tail.setPageNumber(frame, readUint32(bytes, 0));
+      if (tail.file.write(bytes, offset - this.#offsetOf(tail.firstFrame))) return true;
+      [this.exceeded, this.shortage] = ["transaction_bytes", tail.space.shortage];
+      return false;
+    }
+    if (frame >= this.#chunks.length * FRAMES_PER_CHUNK) {
+      this.#chunks.push(new Uint8Array(this.#frameBytes * FRAMES_PER_CHUNK));
+    }
+    const [chunk, start] = this.#locate(offset, bytes.length);
+    chunk.set(bytes, start);
+    return true;
+  }
+
+  #offsetOf(frame: number): number {
+    return WAL_HEADER_BYTES + frame * this.#frameBytes;
+  }
+
+  /** Whether the transaction may have this frame. Starts the tail if the frame is the first that must spill. */
+  #admit(frame: number): boolean {
+    const { spill } = this;
+    const count = frame - this.#committedFrames;
+    if (spill === undefined) return count < this.#transactionFramesMax;
+    if (this.#tail === undefined && count * this.pageSize >= spill.afterBytes) {
+      const memoryBytesMax = this.#transactionFramesMax * this.#frameBytes;
+      this.#tail = new WalTail(frame, new TemporarySpace(memoryBytesMax, spill.space));
+    }
+    return (count + 1) * this.pageSize <= spill.transactionBytesMax;
+  }
+
   /** SQLite writes each frame's header before its page. A header with a nonzero database size marks a commit. */
   #noteHeader(header: Uint8Array, frame: number): boolean {
-    if (frame - this.#committedFrames >= this.#transactionFramesMax) {
-      this.exceeded = "transaction_bytes";
+    if (!this.#admit(frame)) {
+      [this.exceeded, this.shortage] = ["transaction_bytes", undefined];
       return false;
     }
     const pageCount = readUint32(header, 4);
@@ -161,6 +220,18 @@ export class WalMemory implements EngineFile {
       () => `SQLite accessed ${length} bytes of the WAL at offset ${offset}, which is not within a frame`,
     );
     return [chunk, start];
+  }
+
+  /** Whether a committed transaction reaches into the tail. No other transaction may follow it. */
+  get hasSpilledCommit(): boolean {
+    return this.#committedFrames > (this.#tail?.firstFrame ?? Infinity);
+  }
+
+  /** Deletes the tail of a rolled-back transaction. No transaction may be open. */
+  dropUnusedTail(): void {
+    if (this.#tail === undefined || this.hasSpilledCommit) return;
+    this.close();
+    this.dropUncommitted();
   }
 
   /** Releases the memory used by a rolled-back transaction. */
@@ -200,6 +271,32 @@ export class WalMemory implements EngineFile {
     return pages.sort((a, b) => a.pageNumber - b.pageNumber);
   }
 
+  /** Replaces `takePages` if `hasSpilledCommit` is true. */
+  spilledPages(): SpilledPages {
+    const tail = this.#tail!;
+    const addedCount = this.#pageCount - this.#pageCountMin;
+    const newest = new NewestFrames(this.#committedFrames - this.#deliveredFrames + addedCount);
+    // See `#addPagesWithoutFrame`.
+    for (let added = 1; added <= addedCount; added++) newest.add(this.#pageCountMin + added, NO_FRAME);
+    for (let frame = this.#deliveredFrames; frame < this.#committedFrames; frame++) {
+      const pageNumber = frame >= tail.firstFrame
+        ? tail.pageNumberOf(frame)
+        : readUint32(...this.#locate(this.#offsetOf(frame), FRAME_HEADER_BYTES));
+      if (pageNumber <= this.#pageCount) newest.add(pageNumber, frame);
+    }
+    newest.settle();
+    const read = (at: number, into: Uint8Array): PageNumber => {
+      const frame = newest.frameAt(at);
+      if (frame === NO_FRAME) into.fill(0);
+      else {
+        const count = this.read(into, this.#offsetOf(frame) + FRAME_HEADER_BYTES);
+        assert(count === this.pageSize, () => `Frame ${frame} of the WAL has only ${count} bytes`);
+      }
+      return newest.pageNumberAt(at);
+    };
+    return { count: newest.count, read };
+  }
+
   /**
    * Adds zero-filled pages for any new pages that SQLite did not write, such as the lock-byte page at 1 GiB.
    * If the database was larger in the past, a node may still have an older version of such a page. Writing
@@ -232,7 +329,10 @@ export class WalMemory implements EngineFile {
 
   committed(): void {}
 
-  close(): void {}
+  close(): void {
+    this.#tail?.file.close();
+    this.#tail = undefined;
+  }
 }
 
 function readUint32(bytes: Uint8Array, offset: number): number {

@@ -3,7 +3,7 @@ import { emptyDatabasePage, presentAsWal } from "../../pages/database_header.ts"
 import { type EngineFile, type EngineFileKind, type EngineFileSystem, READ_REJECTED } from "../engine.ts";
 import { type BatchNumber, PageOverlay } from "./page_overlay.ts";
 import type { PageSource } from "../page_source.ts";
-import { TemporaryFile, TemporarySpace } from "../temporary_file.ts";
+import { TemporaryFile, type TemporarySpace } from "../temporary_file.ts";
 import { type PageImage, WalMemory } from "./wal_memory.ts";
 
 interface WriterFilesOptions {
@@ -12,11 +12,11 @@ interface WriterFilesOptions {
   readonly pageSize: number;
   readonly transactionBytesMax: number;
   readonly walBytesMax: number;
-  readonly temporaryBytesMax: number;
+  readonly temporarySpace: TemporarySpace;
 }
 
 /**
- * The writer's file system, which never writes to disk. The WAL is in memory. The database file reads from
+ * The writer's file system, which writes only temporary files to disk. The database file reads from
  * the page source, at the last appended log index. Call `takePages` to collect the committed pages.
  */
 export class WriterFiles implements EngineFileSystem {
@@ -28,7 +28,7 @@ export class WriterFiles implements EngineFileSystem {
     const { source } = options;
     const isNew = source.pageCount() === 0;
     const pageSize = isNew ? options.pageSize : source.pageSize;
-    this.temporarySpace = new TemporarySpace(options.temporaryBytesMax);
+    this.temporarySpace = options.temporarySpace;
     this.wal = new WalMemory(
       pageSize,
       Math.max(1, source.pageCount()),
@@ -138,6 +138,8 @@ class WriterDatabaseFile implements EngineFile {
 
   /** Only checkpoints write to the database file, and they always write whole pages. */
   write(bytes: Uint8Array, offset: number): boolean {
+    // SQLite tries a checkpoint when it closes, which would load a spilled transaction into memory.
+    if (this.#wal.hasSpilledCommit) return false;
     assert(
       offset % this.#pageSize === 0 && bytes.length === this.#pageSize,
       () => `SQLite wrote ${bytes.length} bytes at offset ${offset} of the database, expected a whole page`,

@@ -18,11 +18,14 @@ import { canRunInline } from "../policy/inline_program.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
-import type { PageImage } from "./wal_memory.ts";
+import type { PageImage, SpilledPages } from "./wal_memory.ts";
 import { WriteRunner } from "./write_runner.ts";
 import { WriterFiles } from "./writer_files.ts";
+import type { SpillOptions } from "../spill_space.ts";
+import type { ExceededLimit } from "../sql_errors.ts";
+import { TemporarySpace } from "../temporary_file.ts";
 
-export interface WriterSessionOptions extends ProcedureOptions {
+export interface WriterSessionOptions extends ProcedureOptions, SpillOptions {
   readonly module: EngineModule;
   /** The page size for a new database. An existing database uses the source's page size. */
   readonly pageSize: number;
@@ -94,6 +97,8 @@ export interface WriteBatch {
    * copy them before the next call on the session.
    */
   readonly pages: readonly PageImage[];
+  /** Replaces `pages` if a transaction spilled. Close the session after reading them, without running anything. */
+  readonly spilled?: SpilledPages | undefined;
   /** The size of the database after the batch, in pages. */
   readonly pageCount: number;
   /**
@@ -108,6 +113,8 @@ export interface WriteBatch {
   readonly systemTables?: SystemTableUpdate | undefined;
 }
 
+export type Changes = Pick<WriteBatch, "pages" | "spilled" | "pageCount" | "systemTables">;
+
 /**
  * The only connection that writes to a database. It reads at the last appended log index (the tip). Calls are
  * synchronous and must not overlap. Each batch returns its committed pages. If those pages do not reach the
@@ -120,6 +127,7 @@ export class WriterSession {
   readonly #limits: SessionLimits;
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
+  #spillRejection: string | undefined;
   #walBytesMax: number;
   /**
    * The SQLite version that last wrote the database. This field is set only while an index rebuild may be
@@ -130,7 +138,13 @@ export class WriterSession {
   /** Opens a connection (see `EngineModule.createInstance` for the cost), and reads page 1. */
   static async open(options: WriterSessionOptions): Promise<WriterSession> {
     const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
-    const files = new WriterFiles({ ...limits, source: options.source, pageSize: options.pageSize });
+    const files = new WriterFiles({
+      source: options.source,
+      pageSize: options.pageSize,
+      walBytesMax: limits.walBytesMax,
+      transactionBytesMax: Math.min(limits.transactionBytesMax, limits.spilledTransactionBytesMax),
+      temporarySpace: TemporarySpace.ofSession(options, limits),
+    });
     const session = await SqlSession.open({ ...options, limits, fileSystem: files }, "read_write");
     const writer = new WriterSession(session, files, limits, options);
     const { source } = options;
@@ -225,17 +239,34 @@ export class WriterSession {
     this.#runner.systemTables.rejection = reason;
   }
 
-  #exceeded(): { name: string; value: number } | undefined {
-    const name = this.#files.wal.exceeded;
-    if (name === undefined) return undefined;
-    return { name, value: name === "size_bytes" ? this.#sizeBytesMax : this.#limits.transactionBytesMax };
+  /**
+   * Lets large transactions spill, after which the caller must handle `WriteBatch.spilled`.
+   * @param rejection if set, the reason why they must fit in memory instead
+   */
+  allowSpills(rejection?: string): void {
+    if (this.hasTransaction) return;
+    const { wal, temporarySpace: { spill: space } } = this.#files;
+    const { spillAfterBytes: afterBytes, spilledTransactionBytesMax: transactionBytesMax } = this.#limits;
+    this.#spillRejection = rejection;
+    wal.spill = rejection === undefined ? space && { space, afterBytes, transactionBytesMax } : undefined;
+  }
+
+  #exceeded(): ExceededLimit | undefined {
+    const { exceeded: name, shortage, spill } = this.#files.wal;
+    if (name !== "transaction_bytes") return name && { name, value: this.#sizeBytesMax };
+    const { transactionBytesMax, spilledTransactionBytesMax: value } = this.#limits;
+    if (shortage === undefined && (spill !== undefined || value <= transactionBytesMax)) {
+      return { name, value, reason: "--transaction-bytes allows no more; split it, or raise that option" };
+    }
+    return { name, value: transactionBytesMax, reason: shortage ?? this.#spillRejection };
   }
 
   /**
    * Runs the requests in order, each in its own transaction. A failed request changes nothing and does not
    * affect the other requests.
    *
-   * The batch ends early, without results for the remaining requests, in three cases:
+   * The batch ends early, without results for the remaining requests, in four cases:
+   * - A transaction spilled.
    * - `isResponse` returns false for an error.
    * - A CALL needs script memory, but an earlier procedure exhausted it. `prepareCalls` replaces the memory.
    * - The code for a CALL is missing. That CALL must be retried before any later request runs.
@@ -258,6 +289,7 @@ export class WriterSession {
     this.#reindexIfOutdated();
     this.#foreignVersion = undefined;
     for (const job of jobs) {
+      if (this.#files.wal.hasSpilledCommit) break;
       // An earlier request has exhausted the script memory.
       if (results.length > 0 && !this.#runner.procedures.isReady && runsScripts(job)) break;
       const result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
@@ -270,11 +302,14 @@ export class WriterSession {
     return { results, ...this.#takeChanges(batchNumber) };
   }
 
-  #takeChanges(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "systemTables"> {
+  #takeChanges(batchNumber: BatchNumber): Changes {
     const { systemTables: changes, procedures } = this.#runner;
     const deployed = procedures.takeDeployed();
     const systemTables = changes.hasChanged ? this.#session.guard(() => changes.take(deployed)) : undefined;
-    return { systemTables, pages: this.#files.takePages(batchNumber), pageCount: this.#files.wal.pageCount };
+    const { wal } = this.#files;
+    const { pageCount } = wal;
+    if (wal.hasSpilledCommit) return { systemTables, pages: [], spilled: wal.spilledPages(), pageCount };
+    return { systemTables, pages: this.#files.takePages(batchNumber), pageCount };
   }
 
   /**
@@ -340,7 +375,7 @@ export class WriterSession {
    *
    * @throws NodeError; check `hasTransaction` to see whether the transaction is still open
    */
-  commitTransaction(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "systemTables"> {
+  commitTransaction(batchNumber: BatchNumber): Changes {
     this.#files.wal.exceeded = undefined;
     this.#session.guard(() => this.#runner.commit());
     this.#runner.procedures.countCommitted();
@@ -379,7 +414,14 @@ export class WriterSession {
       return { ok: true, fields, replayed, wrote };
     } catch (error) {
       return { ok: false, error: toErrorRecord(error) };
+    } finally {
+      wal.dropUnusedTail();
     }
+  }
+
+  /** Releases the disk space of an interactive transaction that ended without a spilled commit. */
+  afterTransaction(): void {
+    this.#files.wal.dropUnusedTail();
   }
 
   #died(jobs: readonly WriteJob[], diedAt: number, last: WriteResult | undefined): WriteBatch {

@@ -55,6 +55,16 @@ export const STORAGE = [
     help: "maximum size of the Raft log; beyond it, history is dropped and lagging nodes need a snapshot",
   },
   {
+    kind: "size",
+    name: "transaction-bytes",
+    value: "SIZE",
+    // Inline statements and internal writes can change this much.
+    min: 16 * MIB,
+    max: MIB * MIB,
+    defaultText: "limited only by disk space",
+    help: "maximum size of the pages that one SQL transaction changes",
+  },
+  {
     kind: "integer",
     name: "checkpoint-bytes",
     value: "BYTES",

@@ -1,5 +1,4 @@
 /** Imports a file's rows into a table atomically. */
-import { LIMITS } from "../../../core/base/limits.ts";
 import {
   type CallOptions,
   type Database,
@@ -404,13 +403,9 @@ class ImportJob {
   }
 
   #tooLarge(cause: WalraftError): TabularError {
-    const bytes = cause.details.limit?.value ?? LIMITS.transactionBytesMax;
-    const raise = bytes < LIMITS.transactionBytesMax ? "raise the node's --memory, " : "";
     return new TabularError(
-      `the rows exceed the ${
-        Math.floor(bytes / 2 ** 20)
-      } MiB that one transaction may add to ${this.#table}; ` +
-        `split the file, ${raise}or import into a new table, which has no such limit`,
+      `the rows exceed what one transaction may add to ${this.#table} (${cause.message}); ` +
+        "split the file, or import into a new table, which has no such limit",
       { cause },
     );
   }

@@ -201,7 +201,7 @@ function withCopyAdvice(error: unknown, table: string): unknown {
   if (code !== "transaction_too_large" && code !== "statement_timeout") return error;
   const [number, reason] = code === "statement_timeout"
     ? [3024, `a statement is limited to ${LIMITS.statementMsMax / 1_000} s`]
-    : [1197, `a transaction is limited to ${LIMITS.transactionBytesMax / 1024 ** 2} MiB`];
+    : [1197, `the copy is too large (${(error as NodeError).message})`];
   return new MysqlFailure(
     number,
     "HY000",

@@ -102,7 +102,7 @@ Deno.test("errors identify an older leader and the transaction size limit", asyn
   }
   await rejects(
     shop.run("ALTER TABLE t MODIFY id INT FIRST, ADD b INT FIRST"),
-    failsWith(1197, /256 MiB.*in batches/),
+    failsWith(1197, /1000000 bytes.*in batches/),
   );
   // This change does not copy the rows.
   await shop.run("ALTER TABLE t ADD b INT NOT NULL DEFAULT 7, ADD CHECK (b > 6)");

@@ -3,17 +3,22 @@
  * fixed at build time, and other processes cannot see the files that are embedded in it.
  */
 import { basename } from "node:path";
+import { SYSTEM_PERMISSIONS } from "./system_permissions.ts";
 
 export const IS_COMPILED: boolean = Deno.build.standalone;
 
-const REVOKED = ["net", "env", "run", "sys", "write"] as const;
+const REVOKED = ["net", "env", "run", "write"] as const;
 
 /**
  * Revokes the permissions that a child process inherits from the binary but does not need. Deno cannot narrow a
  * permission to one directory at run time, so file access is either kept or revoked as a whole.
  */
-export function revokePermissions(...kept: readonly typeof REVOKED[number][]): void {
-  for (const name of REVOKED) if (!kept.includes(name)) Deno.permissions.revokeSync({ name });
+export function revokePermissions(kept: "write" | "net"): void {
+  for (const name of REVOKED) if (name !== kept) Deno.permissions.revokeSync({ name });
+  // A process that writes files checks the free disk space first.
+  for (const kind of Object.keys(SYSTEM_PERMISSIONS) as (keyof typeof SYSTEM_PERMISSIONS)[]) {
+    if (kind !== "statfs" || kept !== "write") Deno.permissions.revokeSync({ name: "sys", kind });
+  }
 }
 
 let copies: string | undefined;

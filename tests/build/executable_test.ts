@@ -203,9 +203,9 @@ async function writeWrapper(path: string): Promise<void> {
     // An executor reads its standard input once it is ready for work.
     if (Deno.env.has("PRINT_PERMISSIONS")) Deno.stdin.readSync = (buffer) => {
       delete Deno.stdin.readSync;
-      const granted = [...["read", "write", "net", "env", "run"].map((name) => ({ name })), { name: "sys", kind: "statfs" }]
+      const granted = [...["read", "write", "net", "env", "run"].map((name) => ({ name })), ...["statfs", "setPriority"].map((kind) => ({ name: "sys", kind }))]
         .filter((permission) => Deno.permissions.querySync(permission).state === "granted");
-      console.error("granted: " + granted.map(({ name }) => name) + ".");
+      console.error("granted: " + granted.map(({ name, kind }) => kind ?? name) + ".");
       return Deno.stdin.readSync(buffer);
     };`,
   );
@@ -224,7 +224,7 @@ Deno.test("compiled mode works under deno run", async (test) => {
   await withExecutable(writeWrapper, async (executable) => {
     await runNodes(test, executable);
 
-    await test.step("an executor that runs SQL keeps only the read permission", async () => {
+    await test.step("an executor that runs SQL can only read files and check the free space", async () => {
       const http = freePorts(2);
       const args = [
         "serve",
@@ -239,7 +239,7 @@ Deno.test("compiled mode works under deno run", async (test) => {
       const { child, printed } = await startUntil({ ...executable, command }, args, /granted: .*\./);
       child.kill("SIGTERM");
       await child.status;
-      assert.match(printed, /granted: read\./);
+      assert.match(printed, /granted: read,statfs\./);
     });
 
     await test.step("deploying a Deno project asks for Deno and leaves no files behind", async () => {

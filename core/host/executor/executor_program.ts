@@ -44,7 +44,7 @@ export async function runExecutor(
     spills = openedAhead(spills);
     Deno.permissions.revokeSync({ name: "write" });
   }
-  if (IS_COMPILED) revokePermissions("write", "sys");
+  if (IS_COMPILED) revokePermissions("write");
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
   // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign

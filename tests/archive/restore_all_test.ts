@@ -71,7 +71,8 @@ Deno.test({
     await rejects(items(clientOf(cluster, shopToken), "shop"), { code: "unauthorized" });
     deepStrictEqual(await namesIn(store), objects);
     const { code, out, err } = await restore(cluster, words, environment);
-    deepStrictEqual([code, err], [0, ""]);
+    strictEqual(code, 0, err);
+    match(err, /^Warning: the restore added or changed tokens .*walraft token list\n$/);
     match(
       out,
       /^Databases: [1-5] restored, [2-6] already present\nTokens: 1, quotas: 1\nThe cluster now archives to/m,

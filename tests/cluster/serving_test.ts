@@ -224,7 +224,8 @@ async function connectionLimit({ node }: Served): Promise<void> {
     if (response?.status === 200) admitted++;
     else if (response !== undefined) {
       equal(response.body.error.code, "too_many_connections");
-      [rejected, limit] = [rejected + 1, response.body.error.limit.value];
+      const { name, value } = response.body.error.limit;
+      [rejected, limit] = [rejected + 1, name === "connections" ? value : value * 4 / 3];
     }
   }
   // With a limit of its own, each process would admit three quarters of it from this address.

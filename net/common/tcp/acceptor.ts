@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { ByteStream } from "./byte_stream.ts";
-import { BorrowedPlaces, type BorrowPlaces, type Placed, Places } from "./places.ts";
+import { addressLimitOf, BorrowedPlaces, type BorrowPlaces, type Placed, Places } from "./places.ts";
 import type { ReachedLimit } from "./reached_limit.ts";
 import type { TlsDemands } from "./server_tls.ts";
 import { type PortTls, TlsConnection } from "./tls_connection.ts";
@@ -206,9 +206,9 @@ export class Acceptor {
       this.#rejected.delete(oldest);
       oldest.close();
     }
-    const { taken, countMax, shareMax } = this.#places;
+    const { taken, countMax } = this.#places;
     const limit: ReachedLimit = taken < countMax
-      ? { name: "connections_per_address", value: shareMax }
+      ? { name: "connections_per_address", value: addressLimitOf(connectionCountMax) }
       : { name: "connections", value: connectionCountMax };
     const connection = refuse(socket, limit);
     this.#rejected.add(connection);

@@ -27,11 +27,6 @@ export class Places {
     return this.#taken.size;
   }
 
-  /** The limit for one address. */
-  get shareMax(): number {
-    return Math.ceil(this.countMax * SOURCE_SHARE_MAX);
-  }
-
   /** The smallest limit at which one more connection from any address needs no eviction. */
   get needed(): number {
     return Math.ceil((this.#taken.size + 1) / SOURCE_SHARE_MAX);
@@ -40,7 +35,7 @@ export class Places {
   /** Returns whether a slot is available for this address, evicting another connection if necessary. */
   makeSpaceFor(address: string): boolean {
     const source = sourceOf(address);
-    const isShareTaken = (this.#countBySource.get(source) ?? 0) >= this.shareMax;
+    const isShareTaken = (this.#countBySource.get(source) ?? 0) >= addressLimitOf(this.countMax);
     if (!isShareTaken && this.#taken.size < this.countMax) return true;
     for (const [connection, other] of this.#taken) {
       if (!connection.isEvictable || isShareTaken && other !== source) continue;
@@ -122,4 +117,9 @@ export class BorrowedPlaces {
       .then((granted) => void (this.#places.countMax = granted), () => {})
       .finally(() => this.#borrowing = undefined);
   }
+}
+
+/** Returns how many of `countMax` connections one address may have. */
+export function addressLimitOf(countMax: number): number {
+  return Math.ceil(countMax * SOURCE_SHARE_MAX);
 }

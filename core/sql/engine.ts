@@ -244,7 +244,7 @@ export type AddedFunctions = ReadonlyMap<string, AddedFunction | AddedCollation>
 
 /** The kind of change made to a row. */
 export type RowChange = "added" | "changed" | "removed";
-export type RowWatcher = (change: RowChange, table: string) => void;
+export type RowWatcher = (change: RowChange, table: string, schema: string) => void;
 
 export interface EngineConnection {
   /**

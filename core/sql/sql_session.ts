@@ -41,8 +41,9 @@ import { rejectStoredVectorCall, translateVectorSql } from "./vectors/vector_sql
 
 /** An estimate of a session's JavaScript objects and page buffers, with a few cached statements. */
 const SESSION_OBJECT_BYTES = 32 * 1024;
-const COPIES_QUERY = /^CREATE TABLE (?:IF NOT EXISTS )?(?:main\.)?(?:`[^`]*`|\w+) AS /;
+const COPIES_QUERY = /^CREATE TABLE (?:IF NOT EXISTS )?(?:main\.|temp\.)?(?:`[^`]*`|\w+) AS /;
 const TRIGGERS = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger'";
+const ALL_TRIGGERS = `${TRIGGERS} UNION ALL ${TRIGGERS.replace("sqlite_", "sqlite_temp_")}`;
 /** Opening a virtual table, and turning on recursive triggers, can each change a statement's trigger plan once. */
 const PLAN_CHANGES_MAX = 3;
 const UTF8 = new TextDecoder();
@@ -271,8 +272,9 @@ export class SqlSession {
       do triggers.push({ name: text(0), table: text(1), sql: text(2) }); while (row.step());
       return triggers;
     };
+    const sql = this.policy.usesTemporary ? ALL_TRIGGERS : TRIGGERS;
     // Like loading the schema, this scan must not count against the budget of an inline statement.
-    return this.#triggerRules ??= new TriggerRules(this.internal(TRIGGERS, [], read) ?? []);
+    return this.#triggerRules ??= new TriggerRules(this.internal(sql, [], read) ?? []);
   }
 
   #compileText(sql: string): CompiledStatement {

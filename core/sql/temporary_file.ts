@@ -16,6 +16,8 @@ export class TemporarySpace {
   wasExceeded = false;
   /** Why the rejected write could not spill. */
   shortage: string | undefined;
+  /** If false, memory may exceed `bytesMax`, so no write is rejected. */
+  isLimited = true;
   #bytes = 0;
 
   constructor(bytesMax: number, spill?: SpillSpace, spillAfterBytes = 0) {
@@ -34,7 +36,7 @@ export class TemporarySpace {
   }
 
   take(bytes: number): boolean {
-    if (this.#bytes + bytes > this.bytesMax) {
+    if (this.isLimited && this.#bytes + bytes > this.bytesMax) {
       this.wasExceeded = true;
       this.shortage = this.spill?.describeShortage();
       return false;

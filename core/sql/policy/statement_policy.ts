@@ -14,6 +14,10 @@ const Action = {
   delete: 9,
   dropIndex: 10,
   dropTable: 11,
+  dropTempIndex: 12,
+  dropTempTable: 13,
+  dropTempTrigger: 14,
+  dropTempView: 15,
   dropTrigger: 16,
   dropView: 17,
   insert: 18,
@@ -30,21 +34,22 @@ const Action = {
   savepoint: 32,
 } as const;
 
-const TEMPORARY_OBJECTS: ReadonlySet<number> = new Set([
-  Action.createTempIndex,
-  Action.createTempTable,
-  Action.createTempTrigger,
-  Action.createTempView,
-]);
-
 /** Actions that may invalidate compiled statements. */
 const SCHEMA_CHANGES: ReadonlySet<number> = new Set([
   Action.createIndex,
   Action.createTable,
+  Action.createTempIndex,
+  Action.createTempTable,
+  Action.createTempTrigger,
+  Action.createTempView,
   Action.createTrigger,
   Action.createView,
   Action.dropIndex,
   Action.dropTable,
+  Action.dropTempIndex,
+  Action.dropTempTable,
+  Action.dropTempTrigger,
+  Action.dropTempView,
   Action.dropTrigger,
   Action.dropView,
   Action.alterTable,
@@ -64,6 +69,7 @@ const NAMES_FIRST: ReadonlySet<number> = new Set([
 /** Actions whose second argument is a table. */
 const NAMES_SECOND: ReadonlySet<number> = new Set([
   Action.createIndex,
+  Action.createTempTrigger,
   Action.createTrigger,
   Action.dropIndex,
   Action.dropTrigger,
@@ -81,10 +87,14 @@ const TABLE_CHANGES: ReadonlySet<number> = new Set([
 const NO_TABLES: readonly string[] = [];
 
 const RANDOM_FUNCTION = /^random(blob)?$/i;
+const SCHEMA_TABLE = /^sqlite_(temp_)?master$/;
 const RAW_PAGE_TABLE = /^(sqlite_dbpage|dbstat)$/i;
 
 /** Names reserved for walraft, including the shadow tables of a virtual table named `walraft`. */
 const RESERVED_NAME = /^(sqlite_)?walraft(_|$)/i;
+
+/** The table-valued functions in walraft's SQL. A temporary table or view with such a name would replace one. */
+const TABLE_FUNCTION = /^(jsonb?_(each|tree)$|pragma_)/i;
 
 /** The system tables that any client may read. Only built-in procedures write to them (`procedures/built_in/`). */
 const READABLE_NAME = /^sqlite_walraft_(modules|jobs|timers|cron|cache)$/i;
@@ -109,12 +119,13 @@ const NO_WRITES: readonly RowAccess[] = [];
 export interface StatementFacts {
   /** Whether the authorizer was called at all. VACUUM never calls it. */
   readonly hasAccess: boolean;
-  /** Whether the statement may insert or update rows or schema objects. */
+  /** Whether the statement may insert or update permanent rows or schema objects. */
   readonly adds: boolean;
   readonly changesSchema: boolean;
-  /** The tables whose rows or columns the statement changes. May contain duplicates. */
+  readonly createsTemporary: boolean;
+  /** The permanent tables whose rows or columns the statement changes. May contain duplicates. */
   readonly changedTables: readonly string[];
-  /** The row changes outside SQLite's own tables, in order of compilation. The statement's own come first. */
+  /** The row changes outside SQLite's internal tables, in order of compilation. The statement's own come first. */
   readonly writes: readonly RowAccess[];
   /**
    * Whether this is ALTER TABLE. A rename needs an extra check, because the authorizer does not receive the
@@ -155,6 +166,7 @@ export class StatementPolicy {
   #hasAccess = false;
   #adds = false;
   #changesSchema = false;
+  #createsTemporary = false;
   #changedTables = NO_TABLES;
   #writes: RowAccess[] | undefined;
   #altersTable = false;
@@ -169,6 +181,8 @@ export class StatementPolicy {
    * each time it runs. `data_version` does not count, because FTS5 uses it internally.
    */
   pragmaCount = 0;
+  /** Whether a statement may have written to the temporary database. The writer clears this flag. */
+  usesTemporary = false;
   skippedTriggers: SkippedTriggers | undefined;
 
   /** @param isVolatile identifies the added functions that are not deterministic */
@@ -179,10 +193,15 @@ export class StatementPolicy {
   readonly authorize: Authorizer = (action, first, second, database, inner): AuthorizerVerdict => {
     this.#hasAccess = true;
     if (this.#mode === "internal" && !isUserTriggerAccess(action, first, inner)) return "allow";
-    this.#adds ||= action === Action.insert || action === Action.update;
+    const isTemporary = (action === Action.alterTable ? first : database) === "temp";
+    if (isTemporary) {
+      // The action is not enough: SQLite reports `CREATE TRIGGER temp.x` as the creation of a permanent trigger.
+      this.#createsTemporary ||= action === Action.insert && SCHEMA_TABLE.test(first);
+      this.usesTemporary ||= this.#createsTemporary || action === Action.pragma;
+    } else this.#adds ||= action === Action.insert || action === Action.update;
     this.#changesSchema ||= SCHEMA_CHANGES.has(action);
     this.#altersTable ||= action === Action.alterTable;
-    if (TABLE_CHANGES.has(action)) {
+    if (TABLE_CHANGES.has(action) && !isTemporary) {
       this.#changedTables = [...this.#changedTables, action === Action.alterTable ? second : first];
     }
     const event = ROW_EVENTS.get(action);
@@ -226,6 +245,7 @@ export class StatementPolicy {
     this.#hasAccess = false;
     this.#adds = false;
     this.#changesSchema = false;
+    this.#createsTemporary = false;
     this.#changedTables = NO_TABLES;
     this.#writes = undefined;
     this.#altersTable = false;
@@ -241,6 +261,7 @@ export class StatementPolicy {
       hasAccess: this.#hasAccess,
       adds: this.#adds,
       changesSchema: this.#changesSchema,
+      createsTemporary: this.#createsTemporary,
       changedTables: this.#changedTables,
       writes: this.#writes?.slice() ?? NO_WRITES,
       altersTable: this.#altersTable,
@@ -299,16 +320,20 @@ export function isReservedName(name: string): boolean {
   return RESERVED_NAME.test(name);
 }
 
+/** Returns the reason why a temporary object cannot have this name, if there is one. */
+export function rejectTemporaryName(name: string): string | undefined {
+  if (isReservedName(name)) return reserved(name);
+  if (!TABLE_FUNCTION.test(name)) return undefined;
+  return `a temporary object named ${name} could hide a built-in function; choose another name`;
+}
+
 function reject(action: number, first: string, second: string, database: string): string | undefined {
   if (action === Action.read && READABLE_NAME.test(first)) return undefined;
   if (NAMES_FIRST.has(action) && action !== Action.alterTable && isReservedName(first)) {
     return reserved(first);
   }
   if (NAMES_SECOND.has(action) && isReservedName(second)) return reserved(second);
-  if (TEMPORARY_OBJECTS.has(action) || (SCHEMA_CHANGES.has(action) && database === "temp")) {
-    return "temporary tables, views and triggers belong to one connection and would vanish between requests; " +
-      "use an ordinary table or a WITH clause";
-  }
+  if (SCHEMA_CHANGES.has(action) && database === "temp") return rejectTemporaryName(first);
   switch (action) {
     case Action.attach:
     case Action.detach:

@@ -34,6 +34,23 @@ Deno.test("a procedure reads, decides and writes in one transaction", async () =
   assert.deepEqual(await database.rows("SELECT * FROM item"), [[7, 0]]);
 });
 
+Deno.test("a procedure's temporary objects end with the call, and its caller's remain", async () => {
+  const database = await shop(`copy() {
+    ask("CREATE TEMP TABLE item AS SELECT * FROM item");
+    ask("CREATE VIRTUAL TABLE temp.words USING fts5(a)");
+    return ask("UPDATE item SET stock = 0 RETURNING id");
+  }`);
+  assert.deepEqual(call(database, "copy").result, [{ id: 7 }]);
+  const copy = "CALL shop.copy()";
+  const results = database.batch([
+    "CREATE TEMP VIEW v AS SELECT stock FROM item",
+    copy,
+    copy,
+    "SELECT * FROM v",
+  ]);
+  assert.deepEqual(results[3]!.rows, [[2]]);
+});
+
 Deno.test("a call with an idempotency key runs once", async () => {
   const database = await shop(BUY);
   const once = { idempotencyKey: "k" };

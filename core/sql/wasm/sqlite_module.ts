@@ -158,8 +158,8 @@ export type AuthorizerCallback = (
   inner: number,
 ) => number;
 
-/** `operation` is SQLite's operation code, and `table` is a pointer to the table name. */
-export type RowHook = (operation: number, table: number) => void;
+/** `operation` is SQLite's operation code. `table` and `schema` are pointers to names. */
+export type RowHook = (operation: number, table: number, schema: number) => void;
 
 /** A SQL function, which is either new or an equivalent replacement for a built-in one. */
 export interface SqlFunction {

@@ -171,8 +171,8 @@ export class SqliteWasmCallbacks {
         ? 0
         : this.current.authorize(application, action, first, second, database, inner);
     const progress = (): number => this.current.progress();
-    const preupdate = (_: number, _db: number, operation: number, _schema: number, table: number): void =>
-      this.current.rowHook(operation, table);
+    const preupdate = (_: number, _db: number, operation: number, schema: number, table: number): void =>
+      this.current.rowHook(operation, table, schema);
     const runFunction = (context: number, count: number, values: number): void =>
       this.current.sqlFunctions[placeOf(context)]!.run(context, count, values);
     const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>

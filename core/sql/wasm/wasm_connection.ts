@@ -201,9 +201,9 @@ export class WasmConnection implements EngineConnection {
     const instance = this.#instance;
     if (instance.setRowHook === undefined) return false;
     const names = new KnownTexts(instance);
-    const hook = watcher && ((operation: number, table: number): void => {
+    const hook = watcher && ((operation: number, table: number, schema: number): void => {
       try {
-        watcher(ROW_CHANGES[operation]!, names.at(table));
+        watcher(ROW_CHANGES[operation]!, names.at(table), names.at(schema));
       } catch (error) {
         this.#authorizerFailure ??= error ?? new Error("Unknown failure in the row watcher");
       }

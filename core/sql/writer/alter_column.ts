@@ -13,6 +13,7 @@ import type { ForeignKeys } from "./foreign_keys.ts";
 import { redefineTable } from "./redefine_table.ts";
 import { changeSchemaText } from "./schema_text.ts";
 import { type Affinity, quoted, type StoredTable, storedTable } from "./stored_table.ts";
+import { requireNoTemporaryObject } from "./temporary_schema.ts";
 
 /** The clauses that libSQL does not add or remove, by their keyword. */
 const FIXED_CLAUSES = [["primary", "PRIMARY KEY"], ["unique", "UNIQUE"], ["as", "GENERATED"]] as const;
@@ -27,6 +28,7 @@ const SHOWN_LENGTH_MAX = 60;
  * @throws NodeError, SqliteError
  */
 export function alterColumn(session: SqlSession, foreignKeys: ForeignKeys, change: ColumnChange): void {
+  requireNoTemporaryObject(session, change.table);
   const old = storedTable(session, change.table);
   if (old === undefined) throw new SqliteError(1, `no such table: ${change.table}`, undefined);
   const index = old.columns.findIndex(({ name }) => foldCase(name) === foldCase(change.column));

@@ -1,5 +1,5 @@
 import type { CompiledStatement } from "../compiled_statement.ts";
-import type { RowChange } from "../engine.ts";
+import type { RowChange, RowWatcher } from "../engine.ts";
 import { isReservedName } from "../policy/statement_policy.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { TableChanges } from "../values.ts";
@@ -61,10 +61,13 @@ export class DryRun {
   }
 
   #watch(on: boolean): boolean {
-    return this.#session.connection.watchRows(
-      on ? (change, table) => this.#add(change, table, 1) : undefined,
-    );
+    return this.#session.connection.watchRows(on ? this.#onRow : undefined);
   }
+
+  readonly #onRow: RowWatcher = (change, table, schema) => {
+    if (schema === "temp") this.#reportedCount += 1;
+    else this.#add(change, table, 1);
+  };
 
   #add(change: RowChange, table: string, count: number): void {
     this.#reportedCount += count;
@@ -130,7 +133,7 @@ export class DryRun {
     const removed = (name: string): number => this.#tables.get(name)?.removed ?? 0;
     const isThere = (name: string, then: ReadonlyMap<string, string>) => then.has(`table ${name}`);
     const counted = [...new Set(tables)].filter((name) => isThere(name, schema)).map((name) => {
-      const count = `SELECT count(*) FROM ${quoted(name)}`;
+      const count = `SELECT count(*) FROM main.${quoted(name)}`;
       const [rows = 0] = this.#session.examine(count, [], (row) => Number(row.columnInteger(0)));
       return { name, rows, removedBefore: removed(name) };
     });

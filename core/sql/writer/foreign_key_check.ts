@@ -14,7 +14,7 @@ const MISMATCH = "foreign key mismatch";
 const CONCERNED = `SELECT name FROM sqlite_schema AS s
   WHERE type = 'table' AND sql LIKE 'CREATE TABLE%REFERENCES%' AND (
     name COLLATE NOCASE IN (SELECT value FROM json_each(?1)) OR EXISTS (
-      SELECT 1 FROM pragma_foreign_key_list(s.name)
+      SELECT 1 FROM pragma_foreign_key_list(s.name, 'main')
       WHERE "table" COLLATE NOCASE IN (SELECT value FROM json_each(?1))))`;
 
 /** Excludes virtual tables, which all have root page 0 and cannot have foreign keys. */
@@ -153,8 +153,10 @@ export class ForeignKeyCheck {
     };
     try {
       this.#session.examine(
-        `SELECT ${this.#values(table)}, count(*) FROM pragma_foreign_key_check(?1) AS v
-         LEFT JOIN ${quoted(table)} AS t ON ${this.#hasRowid(table) ? "t.rowid = v.rowid" : "0"} GROUP BY 1`,
+        `SELECT ${this.#values(table)}, count(*) FROM pragma_foreign_key_check(?1, 'main') AS v
+         LEFT JOIN main.${quoted(table)} AS t ON ${
+          this.#hasRowid(table) ? "t.rowid = v.rowid" : "0"
+        } GROUP BY 1`,
         [table],
         (row) => add(text(row, 0), Number(row.columnInteger(1))),
       );
@@ -172,7 +174,7 @@ export class ForeignKeyCheck {
   #values(table: string): string {
     const columns = new Map<number, string[]>();
     this.#session.examine(
-      'SELECT id, "from" FROM pragma_foreign_key_list(?1) ORDER BY id, seq',
+      `SELECT id, "from" FROM pragma_foreign_key_list(?1, 'main') ORDER BY id, seq`,
       [table],
       (row) => {
         const id = Number(row.columnInteger(0));

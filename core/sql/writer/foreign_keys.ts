@@ -78,7 +78,7 @@ export class ForeignKeys {
   }
 
   #referencesItself(table: string): boolean {
-    const sql = 'SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE';
+    const sql = `SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE "table" = ?1 COLLATE NOCASE`;
     return this.#session.examine(sql, [table], () => true).length > 0;
   }
 

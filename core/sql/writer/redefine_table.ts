@@ -255,7 +255,7 @@ const literal = (value: string | number): string =>
 function lastSequence(session: SqlSession, table: string): number | bigint | undefined {
   const counts = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
   if (session.examine(counts, [], () => true).length === 0) return undefined;
-  const sql = "SELECT seq FROM sqlite_sequence WHERE name = ?1";
+  const sql = "SELECT seq FROM main.sqlite_sequence WHERE name = ?1";
   return session.examine(sql, [table], (row) => row.columnInteger(0))[0];
 }
 
@@ -263,8 +263,8 @@ function lastSequence(session: SqlSession, table: string): number | bigint | und
 function setLastSequence(session: SqlSession, table: string, last?: number | bigint): void {
   const run = (sql: string, values: SqlParameters): void =>
     void session.examine(sql, values, () => undefined);
-  run("DELETE FROM sqlite_sequence WHERE name = ?1", [table]);
-  if (last !== undefined) run("INSERT INTO sqlite_sequence VALUES (?1, ?2)", [table, last]);
+  run("DELETE FROM main.sqlite_sequence WHERE name = ?1", [table]);
+  if (last !== undefined) run("INSERT INTO main.sqlite_sequence VALUES (?1, ?2)", [table, last]);
 }
 
 /**

@@ -11,6 +11,7 @@ import type { ForeignKeys } from "./foreign_keys.ts";
 import { redefineTable } from "./redefine_table.ts";
 import { changeSchemaText } from "./schema_text.ts";
 import { quoted } from "./stored_table.ts";
+import { requireNoTemporaryObject } from "./temporary_schema.ts";
 
 type Change = (session: SqlSession, foreignKeys: ForeignKeys) => void;
 /** A schema change, which must run inside a savepoint. */
@@ -46,6 +47,7 @@ function changeOf(sql: string, parameters: SqlParameters): Change {
   const change = { table: first!, definition: second!, sources: sourcesOf(third) };
   return (session, foreignKeys) => {
     if (isReservedName(change.table)) throw rejected(`the name ${change.table} belongs to walraft`);
+    requireNoTemporaryObject(session, change.table);
     foreignKeys.without((isChecked) => redefineTable(session, change, isChecked));
   };
 }

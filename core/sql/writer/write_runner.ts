@@ -4,6 +4,7 @@ import { isCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
+import { NEEDS_SCOPE } from "../../base/temporary_objects.ts";
 import { type ResultFormats, ResultWriters } from "../results/result_formats.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { EngineLimit, SqliteError } from "../engine.ts";
@@ -26,7 +27,9 @@ import { finishing, isOrdinary, type SqlSession } from "../sql_session.ts";
 import { describeStatement } from "../statement_description.ts";
 import { writeStoredResult } from "../results/stored_result.ts";
 import type { ClientState, EncodedFields, SqlParameters, Statement, StatementOutcome } from "../values.ts";
+import { TemporarySchema } from "./temporary_schema.ts";
 import type { WalMemory } from "./wal_memory.ts";
+import type { WriterFiles } from "./writer_files.ts";
 import type { TransactionJob, WriteJob } from "./writer_session.ts";
 
 interface Response {
@@ -52,6 +55,7 @@ export class WriteRunner {
   readonly #limits: SessionLimits;
   readonly #clock: Clock;
   readonly #writers: ResultWriters;
+  readonly #temporary: TemporarySchema;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
   readonly systemTables: SystemTableChanges;
@@ -64,7 +68,7 @@ export class WriteRunner {
 
   constructor(
     session: SqlSession,
-    wal: WalMemory,
+    { wal, temporarySpace }: WriterFiles,
     keys: IdempotencyStore,
     limits: SessionLimits,
     clock: Clock,
@@ -74,6 +78,7 @@ export class WriteRunner {
     this.#writers = new ResultWriters(formats);
     this.#session = session;
     this.foreignKeys = new ForeignKeys(session);
+    this.#temporary = new TemporarySchema(session, this.foreignKeys, temporarySpace, limits.cacheKib);
     this.procedures = procedures;
     this.systemTables = new SystemTableChanges(session);
     this.#wal = wal;
@@ -91,7 +96,10 @@ export class WriteRunner {
       this.#wal.onlyDeletes = true;
       this.#caller = job.caller;
       this.#loadClientState(job.client);
-      return job.isDry === true ? this.#runDry(job) : this.#runJob(job);
+      return finishing(
+        () => job.isDry === true ? this.#runDry(job) : this.#runJob(job),
+        this.#temporary.discard,
+      );
     };
     const reindex = (sql: string) => this.#execute({ sql, parameters: [] }, this.#target(job));
     return this.#session.withDeadline(deadlineMs, () => this.#withIntactIndexes(run, reindex));
@@ -128,6 +136,8 @@ export class WriteRunner {
 
   /** Compiles and runs one of the request's statements. */
   #use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
+    // A name in a cached statement may now refer to a different table.
+    if (this.#temporary.isInUse) this.#forgetOutdated();
     return (this.#dryRun ?? this.#session).use(sql, work);
   }
 
@@ -193,7 +203,8 @@ export class WriteRunner {
       if (isOutdatedIndexError(error) && connection.failure === undefined) this.rollBack();
       // SQLite may have rolled back the transaction automatically, which would also undo any schema changes.
       if (isOrdinary(error) && connection.failure === undefined) {
-        this.#changedSchema ||= connection.isAutocommit();
+        this.#changedSchema ||= connection.isAutocommit() || this.#temporary.isInUse;
+        this.#temporary.discard();
       }
       throw error;
     }
@@ -225,7 +236,8 @@ export class WriteRunner {
     target: ResponseTarget,
     context: ProcedureContext = this.#procedureContext,
   ): StatementOutcome {
-    const response = this.procedures.call({ sql, parameters, caller: this.#caller }, context);
+    const statement = { sql, parameters, caller: this.#caller };
+    const response = this.#temporary.scoped(() => this.procedures.call(statement, context));
     return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#writeResult(compiled, response, target));
   }
 
@@ -243,7 +255,8 @@ export class WriteRunner {
         this.#use(sql, (compiled) => this.#inside(compiled, parameters, target))
       );
     },
-    runBatch: (statements, target) => this.foreignKeys.inside(() => this.#batch({ statements }, target)),
+    runBatch: (statements, target) =>
+      this.#temporary.scoped(() => this.foreignKeys.inside(() => this.#batch({ statements }, target))),
     reading: {
       run: (statement, target) => {
         const { sql, parameters } = statement;
@@ -289,13 +302,14 @@ export class WriteRunner {
 
   /** Deferred foreign keys are checked here. If the check fails, the transaction stays open. */
   commit(): void {
-    this.#session.internal("COMMIT");
+    finishing(() => this.#temporary.commit(), this.#temporary.discard);
   }
 
   rollBack(): void {
     // Cached statements may depend on schema changes that are being rolled back.
     this.#changedSchema = true;
     if (!this.#session.connection.isAutocommit()) this.#session.internal("ROLLBACK");
+    this.#temporary.discard();
   }
 
   /**
@@ -330,12 +344,18 @@ export class WriteRunner {
     if (compiled.facts.adds) this.#wal.onlyDeletes = false;
   }
 
+  /** Like `#note`, for a statement that is a whole transaction. */
+  #noteAlone(compiled: CompiledStatement): void {
+    if (compiled.facts.createsTemporary && !compiled.isReadOnly) throw rejected(NEEDS_SCOPE);
+    this.#note(compiled);
+  }
+
   /** Runs a simple statement in autocommit mode, which is cheaper than BEGIN and COMMIT. */
   #execute(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#inTransaction(() => this.#call(statement, target));
     return this.#session.use(sql, (compiled) => {
-      this.#note(compiled);
+      this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
       if (compiled.needsTransaction || this.foreignKeys.isGuarded) return this.#inTransaction(run);
@@ -412,6 +432,7 @@ export class WriteRunner {
     const { engine } = compiled;
     bindParameters(engine, parameters);
     const reserved = compiled.facts.altersTable ? reservedNames(this.#session) : undefined;
+    this.#temporary.beforeStatement(compiled.facts);
     const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
     let hasRow = false;
@@ -424,6 +445,7 @@ export class WriteRunner {
       // PRAGMA incremental_vacuum returns a row with no columns for each page that it frees.
       while (hasRow) hasRow = engine.step();
     }
+    this.#temporary.afterStatement(compiled.facts);
     this.foreignKeys.checkActions(compiled.facts, totalBefore);
     // Check for reserved names here, because SQLite does not pass a renamed table's new name to the
     // authorizer.
@@ -486,7 +508,7 @@ export class WriteRunner {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#call(statement, target);
     return this.#use(sql, (compiled) => {
-      this.#note(compiled);
+      this.#noteAlone(compiled);
       if (compiled.isVacuum) {
         throw rejected(
           this.#dryRun === undefined
@@ -517,7 +539,7 @@ export class WriteRunner {
   #end(): void {
     this.#dryRun?.beforeEnd();
     try {
-      this.#session.internal("COMMIT");
+      this.#temporary.commit();
     } catch (error) {
       if (!this.#wal.hasRejectedCommit) throw error;
     }

@@ -167,7 +167,7 @@ export class WriterSession {
     this.#stopsAtPages = stopsAtPages === true;
     const keys = new IdempotencyStore(session, clock);
     const procedures = new Procedures(session, options);
-    this.#runner = new WriteRunner(session, files.wal, keys, limits, clock, formats, procedures);
+    this.#runner = new WriteRunner(session, files, keys, limits, clock, formats, procedures);
     session.exceededByWrite = () => this.#exceeded();
     files.onCommit = () => session.clearDeadline();
     if (stopsAtPages) files.shouldStop = () => !session.isStopped && session.shouldStop();

@@ -257,7 +257,7 @@ export class WriterPool {
       session.onLost = work.onLost;
     }
     job.hold = database.holdLog({ holdsFrom: database.oldestPosition ?? Infinity });
-    const runMsMax = Math.min(runMsOf(work), LIMITS.requestMsMax);
+    const runMsMax = runMsOf(work);
     slot.begin([{ jobId, job, runMsMax }], lane, this.#deps.clock.nowMs());
     if (lane !== "short") this.#slots.keepSpares();
     if (job.mayJoinGroup && slot !== this.#deps.local?.slot) {
@@ -405,6 +405,9 @@ function sqlOf(work: WriterWork): string[] {
 }
 
 function runMsOf(work: WriterWork): Milliseconds {
-  if (work.kind === "write") return work.requests.reduce((sum, { runMsMax }) => sum + runMsMax, 0);
+  if (work.kind === "write") {
+    const limits = work.requests.map(({ runMsMax }) => runMsMax);
+    return Math.min(limits.reduce((sum, each) => sum + each, 0), Math.max(LIMITS.requestMsMax, ...limits));
+  }
   return ("runMsMax" in work.step ? work.step.runMsMax : undefined) ?? LIMITS.statementMsMax;
 }

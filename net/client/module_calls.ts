@@ -4,11 +4,12 @@ import type { DatabaseDefaults } from "./database.ts";
 import { type LiveTarget, subscribe } from "./live/live_query.ts";
 import type { WatchableModule, WatchOptions } from "./live/live_types.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
-import { toNodeTimeoutMs, toPointInTime } from "./values/call_arguments.ts";
+import { toPointInTime } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import { pack, unpack } from "../common/packed_json.ts";
 import type { QueryOptions, WriteOptions } from "./values/row_types.ts";
 import { invalidArgument } from "./walraft_error.ts";
+import { runLongCall } from "./calls/long_call.ts";
 
 /** The module type used when no type argument is given. */
 export type UnknownModule = Module<
@@ -105,9 +106,9 @@ export function databaseCalls<Deployed>(
   const call = async (procedure: string, input: string): Promise<CallAnswer> => {
     const key = makesKey ? runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
     const name = [module, procedure].map(encodeURIComponent).join("/");
-    const response = await runner.run({
+    const response = await runLongCall(runner, (toNodeMs) => ({
       method: "POST",
-      path: `${path}/call/${name}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${level}`,
+      path: `${path}/call/${name}?timeout_ms=${toNodeMs(timeoutMs)}${level}`,
       body: () => input,
       isWrite: !isRead,
       idempotencyKey: key,
@@ -115,7 +116,7 @@ export function databaseCalls<Deployed>(
       purpose: isRead ? "any" : "leader",
       timeoutMs,
       signal,
-    });
+    }));
     return response as unknown as CallAnswer;
   };
   const watch = (procedure: string, given: readonly unknown[]) =>

@@ -3,10 +3,11 @@ import type { Call } from "./calls/attempt.ts";
 import type { ChunkSink } from "./calls/bounded_body.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
 import type { DatabaseDefaults } from "./database.ts";
-import { toNodeTimeoutMs, toPointInTime } from "./values/call_arguments.ts";
+import { toPointInTime } from "./values/call_arguments.ts";
 import { toStatementJson } from "./values/json_values.ts";
 import { toColumns, toNumber, toRows } from "./values/results.ts";
 import type { QueryOptions, QueryResult, ReadLevel, SqlStatement } from "./values/row_types.ts";
+import { runLongCall, type ToNodeMs } from "./calls/long_call.ts";
 
 export interface QueryTarget {
   readonly runner: CallRunner;
@@ -20,7 +21,10 @@ export async function query<Row extends object>(
   statement: SqlStatement,
   options: QueryOptions,
 ): Promise<QueryResult<Row>> {
-  const response = await target.runner.run(toCall(target, statement, options));
+  const response = await runLongCall(
+    target.runner,
+    (toNodeMs) => toCall(target, statement, options, toNodeMs),
+  );
   return {
     rows: toRows<Row>(response, options),
     columns: toColumns(response),
@@ -59,8 +63,10 @@ export async function queryInto(
     }
   };
   try {
-    const call = toCall(target, statement, { ...options, signal: ended.signal });
-    await target.runner.run({ ...call, openSink: openWatchedSink });
+    await runLongCall(target.runner, (toNodeMs) => ({
+      ...toCall(target, statement, { ...options, signal: ended.signal }, toNodeMs),
+      openSink: openWatchedSink,
+    }));
   } catch (error) {
     throw failure === undefined ? error : failure.error;
   } finally {
@@ -71,7 +77,12 @@ export async function queryInto(
 const levelOf = ({ defaults }: QueryTarget, { level, asOf }: QueryOptions) =>
   level ?? (asOf === undefined ? defaults.level : "as_of");
 
-function toCall(target: QueryTarget, statement: SqlStatement, options: QueryOptions): Call {
+function toCall(
+  target: QueryTarget,
+  statement: SqlStatement,
+  options: QueryOptions,
+  toNodeMs: ToNodeMs,
+): Call {
   const { runner, defaults, path } = target;
   const level = levelOf(target, options);
   const index = options.index ?? (level === "index" ? runner.seenIndex : undefined);
@@ -86,7 +97,7 @@ function toCall(target: QueryTarget, statement: SqlStatement, options: QueryOpti
   return {
     method: "POST",
     path: `${path}/query`,
-    body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeTimeoutMs(remainingMs) }),
+    body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeMs(remainingMs) }),
     marksReals: options.integers === "bigint",
     isWrite: false,
     repeat: "always",

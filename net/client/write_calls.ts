@@ -1,7 +1,8 @@
 /** Sends the requests of `Database.execute`, `Database.batch` and `Database.queue`. */
 import type { Json } from "./calls/attempt.ts";
+import { runLongCall } from "./calls/long_call.ts";
 import type { QueryTarget } from "./query_calls.ts";
-import { toNodeTimeoutMs, vacuums } from "./values/call_arguments.ts";
+import { vacuums } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import type { WriteOptions } from "./values/row_types.ts";
 
@@ -24,12 +25,11 @@ export function write(
     ...(guard === true ? { guard } : {}),
     ...(dryRun ? { dry_run: true } : {}),
     rows: "arrays",
-    timeout_ms: toNodeTimeoutMs(timeoutMs),
   });
-  return runner.run({
+  return runLongCall(runner, (toNodeMs) => ({
     method: "POST",
     path: `${path}/${call}`,
-    body: () => text,
+    body: () => `${text.slice(0, -1)},"timeout_ms":${toNodeMs(timeoutMs)}}`,
     marksReals: options.integers === "bigint",
     isWrite: !dryRun,
     idempotencyKey: key,
@@ -37,5 +37,5 @@ export function write(
     purpose: "leader",
     timeoutMs,
     signal: options.signal,
-  });
+  }));
 }

@@ -2,6 +2,7 @@ import { BUILT_IN_PERMISSIONS } from "../../core/base/call_statement.ts";
 import type { Identity } from "../../core/base/caller.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 
 /**
@@ -103,6 +104,19 @@ export function requirePermission(principal: Principal, right: Right, database: 
 export function requireOutcomes(principal: Principal, database: string): void {
   if (principal.isEndUser === true && mayCallSome(principal, database)) return;
   requirePermission(principal, "write", database);
+}
+
+/** Returns the longest statement timeout that the principal may use. */
+export function timeoutMsMax({ role }: Pick<Principal, "role">): Milliseconds {
+  return role === "admin" ? LIMITS.adminRequestMsMax : LIMITS.requestMsMax;
+}
+
+/** @throws NodeError forbidden, whose `field` makes walraft's client fall back to the usual maximum */
+export function requireTimeout(principal: Pick<Principal, "role">, timeoutMs: Milliseconds): void {
+  if (principal.role === "admin" || timeoutMs <= LIMITS.requestMsMax) return;
+  const message = `Cannot use a timeout of ${timeoutMs} ms: more than ${LIMITS.requestMsMax} ms requires ` +
+    "the admin role; lower the timeout, or use an administrator's token or account";
+  throw new NodeError("forbidden", message, { field: "timeout_ms" });
 }
 
 export function forbidden(action: string, missing: string): NodeError {

@@ -172,7 +172,7 @@ Deno.test("calls: an invalid call returns the full error and leaves the connecti
     "bad_request timeout_ms never false",
   );
   strictEqual(
-    await rejected(client, read("SELECT 1", { timeoutMs: 600_001 })),
+    await rejected(client, read("SELECT 1", { timeoutMs: 2 ** 31 })),
     "bad_request timeout_ms never false",
   );
   strictEqual(await rejected(client, write([])), "bad_request statements never false");

@@ -66,6 +66,8 @@ export const REQUEST_LIMITS = {
 
   /** Maximum timeout that a request can specify for running or waiting. */
   requestMsMax: 600_000,
+  /** Maximum timeout of an administrator's statement. It is 24 days, because timers overflow at 2^31 ms. */
+  adminRequestMsMax: 24 * 86_400_000,
   /** Timeout of a request that does not specify one. */
   requestMsDefault: 30_000,
 

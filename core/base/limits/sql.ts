@@ -53,7 +53,7 @@ export const SQL_LIMITS = {
 
   /** Maximum idle time between the statements of an interactive transaction while it blocks other writers. */
   transactionIdleMsMax: 10_000,
-  /** Maximum duration of an interactive transaction that blocks other writers. It is twice the default statement timeout. */
+  /** Maximum duration of an interactive transaction that blocks other writers, excluding the time that its statements run. */
   transactionMsMax: 60_000,
   /** Maximum number of transactions that the leader holds for clients of other nodes. One that has not written uses a few KiB. */
   remoteTransactionsMax: 4_096,

@@ -244,7 +244,7 @@ function toWriteJob(
   keyTable: KeyTableName | undefined,
 ): WriteJob {
   const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape } = request;
-  const runMsMax = Math.min(LIMITS.requestMsMax, deadlineMs - nowMs);
+  const runMsMax = Math.min(LIMITS.adminRequestMsMax, deadlineMs - nowMs);
   const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };
   return idempotencyKey === undefined ? data : { ...data, idempotencyKey, keyTable };
 }

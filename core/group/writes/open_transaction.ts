@@ -19,6 +19,7 @@ import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 interface RunningStep {
   readonly kind: TransactionStep["kind"];
+  readonly sentMs: Milliseconds;
   stop: () => void;
   /** Receives the step's outcome. Undefined if no caller is waiting for the step. */
   readonly settle: ((outcome: Outcome<EncodedFields> | NodeError) => void) | undefined;
@@ -42,6 +43,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
    * time.
    */
   #beganMs: Milliseconds;
+  /** The time since then that statements and commits have run. */
+  #ranMs: Milliseconds = 0;
+  /** The longest timeout of any call. */
+  #longestTimeoutMs: Milliseconds = 0;
   /**
    * Used only if `keepsLock` is set. True between a commit and the next statement, when no SQLite transaction
    * is open.
@@ -95,7 +100,9 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     const { format, rowShape, timeoutMs, signal, isDescribed } = options;
-    const runMsMax = Math.min(LIMITS.requestMsMax, timeoutMs);
+    const runMsMax = Math.min(LIMITS.adminRequestMsMax, timeoutMs);
+    // Statements can follow each other so closely that no tick falls between them.
+    if (this.isOpen) this.expire(this.#writer.deps.clock.nowMs(), true);
     return await this.#call(timeoutMs, async (deadlineMs) => {
       if (signal?.aborted === true) {
         throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
@@ -186,6 +193,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     this.#requireIdle();
     this.#isBusy = true;
     this.#sinceMs = this.#writer.deps.clock.nowMs();
+    this.#longestTimeoutMs = Math.max(this.#longestTimeoutMs, timeoutMs);
     try {
       return await work(this.#deadlineMs = this.#sinceMs + timeoutMs);
     } finally {
@@ -225,8 +233,13 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #send(step: TransactionStep, settle?: RunningStep["settle"]): void {
     assert(this.#running === undefined, "A transaction step started while another was running");
     assert(this.#phase !== "over", "A transaction step started after the write lock was released");
-    const { database, deps: { pool } } = this.#writer;
-    const running: RunningStep = this.#running = { kind: step.kind, stop: () => {}, settle };
+    const { database, deps: { pool, clock } } = this.#writer;
+    const running: RunningStep = this.#running = {
+      kind: step.kind,
+      sentMs: clock.nowMs(),
+      stop: () => {},
+      settle,
+    };
     const { results, stop } = pool.transaction(database, {
       kind: "transaction",
       step,
@@ -259,6 +272,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   #onResults(step: RunningStep, results: TransactionResults): void {
     this.#running = undefined;
+    this.#ranMs += this.#writer.deps.clock.nowMs() - step.sentMs;
     const outcome = assertDefined(unpackResponses(results.responses)[0], "outcome of the step");
     if (results.died) return this.#onDied(step, outcome);
     switch (step.kind) {
@@ -313,6 +327,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       if (this.#pending.keepsLock === true) {
         this.#isCommitted = true;
         this.#beganMs = this.#writer.deps.clock.nowMs();
+        this.#ranMs = 0;
       } else this.#finish(notOpen("it was committed"), true);
     } else if (!results.isOpen) {
       this.#finish(notOpen("SQLite rolled it back on commit"), true);
@@ -395,7 +410,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     return outcome;
   }
 
-  /** Rolls the transaction back if it has been open or idle for too long. */
+  /** Rolls the transaction back if it has been open or idle for too long. A running step has its own timeout. */
   expire(nowMs: Milliseconds, isAlone: boolean): void {
     if (this.#end !== undefined) return;
     if (this.#phase === "beginning") {
@@ -403,12 +418,17 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       const failure = new NodeError("timeout", "Transaction timed out while waiting for the write lock");
       this.#end = failure;
       this.#pending.reject(failure);
-    } else if (isAlone) {
-      if (nowMs - this.#beganMs < LIMITS.transactionAloneMsMax) return;
+    } else if (this.#running === undefined) this.#limitAge(nowMs, isAlone);
+  }
+
+  #limitAge(nowMs: Milliseconds, isAlone: boolean): void {
+    const openMs = nowMs - this.#beganMs;
+    // Only one timeout's worth of statements is exempt here, so that no transaction stays open indefinitely.
+    if (openMs - Math.min(this.#ranMs, this.#longestTimeoutMs) >= LIMITS.transactionAloneMsMax) {
       this.#rollBack(expired("transactionAloneMsMax", "it was open"));
-    } else if (nowMs - this.#beganMs >= LIMITS.transactionMsMax) {
+    } else if (!isAlone && openMs - this.#ranMs >= LIMITS.transactionMsMax) {
       this.#rollBack(expired("transactionMsMax", "it was open"));
-    } else if (!this.#isBusy && nowMs - this.#sinceMs >= LIMITS.transactionIdleMsMax) {
+    } else if (!isAlone && !this.#isBusy && nowMs - this.#sinceMs >= LIMITS.transactionIdleMsMax) {
       this.#rollBack(expired("transactionIdleMsMax", "it was idle"));
     }
   }

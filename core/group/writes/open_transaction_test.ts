@@ -216,7 +216,7 @@ Deno.test("OpenTransaction ends with the writer's close reason and ignores late 
   await rejects(transaction.run(STATEMENT, OPTIONS), { code: "not_leader" });
 });
 
-Deno.test("OpenTransaction limits both idle time and total time while other writes wait", async () => {
+Deno.test("OpenTransaction limits idle time while other writes wait", async () => {
   const { bench, transaction } = await opened();
   bench.begin(600_000).catch(() => {});
   const slow = transaction.run(STATEMENT, OPTIONS);
@@ -233,16 +233,34 @@ Deno.test("OpenTransaction limits both idle time and total time while other writ
   bench.writer.expire(bench.nowMs);
   strictEqual(transaction.isOpen, false);
   deepStrictEqual(bench.stepKinds, ["begin", "run", "rollback"]);
+});
 
-  const other = await opened();
-  other.bench.begin(600_000).catch(() => {});
-  const stuck = other.transaction.run(STATEMENT, OPTIONS);
-  other.bench.nowMs += LIMITS.transactionMsMax;
-  other.bench.writer.expire(other.bench.nowMs);
-  strictEqual(other.bench.stopped.length, 1);
-  await other.bench.respondToStep();
-  await rejects(stuck, (error: NodeError) => error.details.limit?.name === "transactionMsMax");
-  strictEqual(other.bench.steps.at(-1)!.step.kind, "rollback");
+/** Runs a statement that takes `runMs`, with a tick just before it ends. */
+async function runFor(bench: WriterFixture, transaction: Transaction, runMs: number): Promise<void> {
+  const done = transaction.run(STATEMENT, { ...OPTIONS, timeoutMs: runMs + 1 });
+  done.catch(() => {});
+  bench.writer.expire(bench.nowMs += runMs);
+  await bench.respondToStep();
+  await settle();
+  bench.commit();
+  await done;
+}
+
+Deno.test("only the time between statements counts toward the limit of a transaction that blocks writers", async () => {
+  const { bench, transaction } = await opened();
+  bench.begin(Infinity).catch(() => {});
+  await runFor(bench, transaction, 3_600_000);
+  for (let idleMs = 0; idleMs < LIMITS.transactionMsMax; idleMs += 5_000) {
+    await responded(bench, transaction);
+    bench.writer.expire(bench.nowMs += 5_000);
+  }
+  await rejects(transaction.run(STATEMENT, OPTIONS), /open for 60000 ms/);
+});
+
+Deno.test("consecutive statements cannot keep a transaction open indefinitely", async () => {
+  const { bench, transaction } = await opened();
+  for (let i = 0; i < 3; i++) await runFor(bench, transaction, 400_000);
+  await rejects(runFor(bench, transaction, 1), /open for 600000 ms/);
 });
 
 Deno.test("OpenTransaction may stay idle for minutes while no other write waits", async () => {

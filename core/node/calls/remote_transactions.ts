@@ -21,6 +21,7 @@ interface Held {
   readonly transaction: Transaction;
   /** Stops the running statement. */
   stop: AbortController;
+  /** When the latest call ended, or Infinity while one is running. */
   usedMs: Milliseconds;
 }
 
@@ -72,16 +73,15 @@ export class HeldTransactions {
     if (call.step === "stop" && id === 0) this.#beginning.get(`${from} ${call.key}`)?.abort();
     const held = this.#held.get(id);
     if (held === undefined) return { ...this.#responseFor(id), error: toErrorRecord(rolledBack()) };
-    this.#held.delete(id);
-    this.#held.set(id, held);
-    held.usedMs = this.#clock.nowMs();
+    held.usedMs = Infinity;
     try {
       const result = await this.#take(call, held, timeoutMs);
       return { ...this.#responseFor(id, held.transaction), ...result };
     } catch (error) {
       return { ...this.#responseFor(id, held.transaction), error: toErrorRecord(error) };
     } finally {
-      if (!held.transaction.isOpen) this.#held.delete(id);
+      held.usedMs = this.#clock.nowMs();
+      if (this.#held.delete(id) && held.transaction.isOpen) this.#held.set(id, held);
     }
   }
 
@@ -165,6 +165,7 @@ export class HeldTransactions {
   async #dropForgotten(): Promise<void> {
     const sinceMs = this.#clock.nowMs() - LIMITS.transactionAloneMsMax;
     for (const [id, { transaction, usedMs }] of this.#held) {
+      if (usedMs === Infinity) continue;
       if (usedMs > sinceMs) return;
       this.#held.delete(id);
       await transaction.rollback();

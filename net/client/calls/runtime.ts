@@ -40,7 +40,8 @@ function newKey(): string {
 
 export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
   const startTimer = (ms: number, callback: () => void): () => void => {
-    const timer = setTimeout(callback, ms);
+    // A longer delay would overflow and fire immediately.
+    const timer = setTimeout(callback, Math.min(ms, 2 ** 31 - 1));
     return () => clearTimeout(timer);
   };
   return {

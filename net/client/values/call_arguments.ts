@@ -6,12 +6,12 @@ import { invalidArgument } from "../walraft_error.ts";
 /** A SQL string, with parameters passed separately, or a `sql` template. */
 export type SqlText<Row extends object> = string | SqlQuery<Row>;
 
-/** The longest timeout that a node accepts. */
+/** The longest timeout that a node accepts for every request and token. */
 const NODE_TIMEOUT_MS_MAX = 600_000;
 
 /** Converts a timeout to whole milliseconds within the range that nodes accept. */
-export function toNodeTimeoutMs(ms: number): number {
-  return Math.min(NODE_TIMEOUT_MS_MAX, Math.max(1, Math.floor(ms)));
+export function toNodeTimeoutMs(ms: number, max: number = NODE_TIMEOUT_MS_MAX): number {
+  return Math.min(max, Math.max(1, Math.floor(ms)));
 }
 
 /** @throws WalraftError invalid_argument */

@@ -129,8 +129,8 @@ function checkCall({ database, timeoutMs }: ReadRequest | WriteRequest): void {
   if (!DATABASE_NAME_PATTERN.test(database)) {
     reject("database", "must be 1 to 64 letters, digits, _ . or -, not starting with . or -");
   }
-  if (timeoutMs < 1 || timeoutMs > LIMITS.requestMsMax) {
-    reject("timeout_ms", `must be 1 to ${LIMITS.requestMsMax}`);
+  if (timeoutMs < 1 || timeoutMs > LIMITS.adminRequestMsMax) {
+    reject("timeout_ms", `must be 1 to ${LIMITS.adminRequestMsMax}`);
   }
 }
 

@@ -5,7 +5,12 @@ import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 import { decodeJsonBody } from "../../server/api/json_body.ts";
-import { DatabasePath, IDEMPOTENCY_KEY, StatementRequest, TimeoutQuery } from "../../server/api/schemas.ts";
+import {
+  DatabasePath,
+  IDEMPOTENCY_KEY,
+  StatementRequest,
+  StatementTimeoutMs,
+} from "../../server/api/schemas.ts";
 import { validate } from "../../server/api/validate.ts";
 import { requireWhere } from "../../common/change_guard.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
@@ -35,7 +40,7 @@ export const DATABASE_DEFAULT = "main";
 const OPTIONS = {
   database: DatabasePath.shape.database.default(DATABASE_DEFAULT),
   commitcount: z.int().min(0).optional(),
-  timeout: TimeoutQuery.shape.timeout_ms,
+  timeout: StatementTimeoutMs,
   "idempotency-key": z.string().regex(IDEMPOTENCY_KEY, "must be 1 to 255 printable ASCII characters")
     .optional(),
   connection: z.string().regex(/^(close|keep-alive)$/i, "must be close or keep-alive").optional(),

@@ -39,6 +39,10 @@ const Sql = z.string().min(1).max(LIMITS.statementBytesMax)
 
 const Index = z.int().min(0);
 const TimeoutMs = z.int().min(1).max(LIMITS.requestMsMax).default(LIMITS.requestMsDefault);
+export const StatementTimeoutMs = z.int().min(1).max(LIMITS.adminRequestMsMax).default(
+  LIMITS.requestMsDefault,
+)
+  .describe(`More than ${LIMITS.requestMsMax} requires the admin role`);
 const Rows = z.enum(["arrays", "objects"]).default("arrays");
 
 const POINT_IN_TIME_HINT =
@@ -81,7 +85,11 @@ const LEVEL = {
 };
 type GivenLevel = z.output<z.ZodObject<typeof LEVEL>>;
 
-export const QueryRequestBody = StatementRequest.extend({ ...LEVEL, rows: Rows, timeout_ms: TimeoutMs })
+export const QueryRequestBody = StatementRequest.extend({
+  ...LEVEL,
+  rows: Rows,
+  timeout_ms: StatementTimeoutMs,
+})
   .superRefine(checkLevel).transform(({ level, as_of, ...rest }) => ({
     ...rest,
     ...toLevel({ level, as_of }),
@@ -129,7 +137,7 @@ const WRITE_OPTIONS = {
       "which you pass to the `outcome` route to get the result.",
   ),
   rows: Rows,
-  timeout_ms: TimeoutMs,
+  timeout_ms: StatementTimeoutMs,
 };
 
 export const ExecuteRequestBody = StatementRequest.extend(WRITE_OPTIONS);
@@ -376,7 +384,8 @@ export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
 
 /** A call's options go in the query string, because the whole body is the procedure's input. */
-export const CallQuery = TimeoutQuery.extend({
+export const CallQuery = z.strictObject({
+  timeout_ms: StatementTimeoutMs,
   ...LEVEL,
   wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).optional().describe(
     "How long jobs.take and jobs.next wait for a job",

@@ -30,7 +30,7 @@ interface RequestCase {
 
 const SQL: readonly Json[] = [null, 1, true, [], {}, "", "a\0b", "\ud800"];
 const PARAMS: readonly Json[] = [1, "x", true];
-const TIMEOUT: readonly Json[] = [null, "5", 0, -1, 1.5, LIMITS.requestMsMax + 1, true, []];
+const TIMEOUT: readonly Json[] = [null, "5", 0, -1, 1.5, LIMITS.adminRequestMsMax + 1, true, []];
 const ROWS: readonly Json[] = [null, 1, "maps", ""];
 const UNSIGNED: readonly Json[] = [
   null,

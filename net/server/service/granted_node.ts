@@ -18,6 +18,7 @@ import {
   type Principal,
   requireOutcomes,
   requirePermission,
+  requireTimeout,
   type Right,
 } from "../../common/principal.ts";
 import { keywordOf } from "../../common/sql_text.ts";
@@ -155,6 +156,7 @@ const OVERRIDES: {
   query(client, request) {
     client.authorizeRead(request, request.database);
     requirePlainCall(client.principal, request);
+    requireTimeout(client.principal, request.timeoutMs);
     const { asOf } = request;
     return client.node.query({
       ...request,
@@ -191,6 +193,7 @@ const OVERRIDES: {
   async write(client, request) {
     const { database, statements, idempotencyKey: key } = request;
     requirePlainCall(client.principal, request);
+    requireTimeout(client.principal, request.timeoutMs);
     const caller = statements.some(({ sql }) => isCall(sql))
       ? callerOf(client.principal, database)
       : undefined;
@@ -222,6 +225,7 @@ const OVERRIDES: {
     return replacing(transaction, {
       async run(statement, options) {
         await checkToken();
+        requireTimeout(principal, options.timeoutMs);
         client.authorizeInTransaction(statement, database, access);
         const own = { ...statement, caller: client.callerFor(statement, database) };
         return await transaction.run(own, options).catch(rethrow);

@@ -55,7 +55,22 @@ export class Faults {
     if (!this.#random.chance(this.#plan.faultChance)) return;
     const fault = draw(this.#random, this.#plan.faults);
     const leader = this.#random.chance(LEADER_CHANCE) ? this.#cluster.leaders[0] : undefined;
-    const machine = leader ?? this.#random.pick(this.#cluster.machines);
+    this.#inject(fault, leader ?? this.#random.pick(this.#cluster.machines));
+  }
+
+  /** Sometimes interrupts a transaction between its parts, which randomly timed faults rarely do. */
+  onParts(slot: number, database: string): void {
+    const { interruptChance = 0, faults } = this.#plan;
+    if (this.#cluster.isHealthy || interruptChance === 0 || !this.#random.chance(interruptChance)) return;
+    this.#after(this.#random.integer(5, 30), () => {
+      const machine = this.#cluster.up.find((each) => each.slot === slot);
+      if (this.#isHealing || machine === undefined) return;
+      if (this.#random.chance(0.5)) this.#inject(draw(this.#random, faults), machine);
+      else machine.node?.member.group.writes.active(database)[0]?.cancel();
+    });
+  }
+
+  #inject(fault: Fault | undefined, machine: Machine): void {
     if (fault === undefined || !machine.isUp) return;
     this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
     this.onFault(fault, machine.slot);

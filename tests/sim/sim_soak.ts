@@ -19,6 +19,7 @@ const FEATURES = [
   "leadership_returned",
   "executor_replaced",
   "crash_after_vote",
+  "large_commit_voided",
   "live result",
   "live result unchanged",
   // The effects of quotas and cancellation on other operations.

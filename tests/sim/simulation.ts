@@ -38,6 +38,7 @@ const LIVE_STEPS_MAX = 24_000;
 /** The largest Raft log size limit for which `#fillLogs` runs. Filling a larger log would take too long. */
 const FILLED_LOG_BYTES_MAX = 2 * 1024 * 1024;
 const FILLER_BYTES = 100_000;
+const IN_PARTS = "transaction in parts";
 
 /** Slightly more than the timeout of the administrative requests that are sent during faults. */
 const ADMIN_MS_MAX: Milliseconds = 2_500;
@@ -121,7 +122,12 @@ class Simulation {
         if (random.chance(0.5)) cluster.network.versions.set(id, OLDER_VERSION);
       }
     }
-    cluster.onEvent = (slot, name, facts) => this.#note(`machine ${slot}: ${name} ${JSON.stringify(facts)}`);
+    cluster.onEvent = (slot, name, facts) => {
+      this.#note(`machine ${slot}: ${name} ${JSON.stringify(facts)}`);
+      if (name !== "large_commit_begun" || facts.parts === 1) return;
+      this.#history.count(IN_PARTS);
+      this.#faults.onParts(slot, facts.database as string);
+    };
     if (plan.archive !== undefined) {
       this.#archive = this.#watchStore(new ArchiveChecker(this.#model, plan.archive));
     }
@@ -271,7 +277,21 @@ class Simulation {
         );
       }
     }
+    if (this.#plan.spillAfterBytes !== undefined) await this.#commitInParts();
     await this.#until("be ready after the probe", () => this.#allReady());
+  }
+
+  /** Upgrades any older nodes, and checks that a transaction then spills and commits in parts. */
+  async #commitInParts(): Promise<void> {
+    const { machines, network } = this.#cluster;
+    network.upgradeAll();
+    const before = this.#history.counts.get(IN_PARTS);
+    const sql = `INSERT INTO groups VALUES (0, 0, randomblob(${FILLER_BYTES}))`;
+    await this.#again(
+      "commit in parts",
+      () => this.#workload.clients.write(machines[0] as Machine, "a", [sql]),
+    );
+    if (this.#history.counts.get(IN_PARTS) === before) throw new Error("A large transaction did not spill");
   }
 
   /** Makes every machine an up-to-date voter again. */

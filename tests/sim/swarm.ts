@@ -129,6 +129,8 @@ export interface Plan {
   readonly entryBytesMax: number;
   /** A larger transaction spills, and other entries can come between its parts. */
   readonly spillAfterBytes?: number;
+  /** The probability that a fault or a cancellation interrupts the replication of those parts. */
+  readonly interruptChance?: number;
   /** Whether write transactions may begin on a follower, which forwards them to the leader. */
   readonly hasRemoteTransactions: boolean;
   /** Whether executors may stall or crash. */
@@ -159,6 +161,8 @@ export function drawPlan(random: SeededRandom): Plan {
   for (const [name, weight] of Object.entries(ALWAYS)) first[name as keyof typeof first] += weight;
   // A mount blocks all other writers, so keep mounts rare.
   first.mount = Math.min(first.mount, 1);
+  // Most groups are large enough to spill.
+  first.group = Math.ceil(first.group * 0.75) || 1;
   const plan = {
     machines,
     faults: drawFaults(random, machines),
@@ -176,7 +180,7 @@ export function drawPlan(random: SeededRandom): Plan {
       logBytesMax: random.pick([512 * KIB, 2_048 * KIB, 64 * 1_024 * KIB]),
       leadershipReturnMs: random.pick([20, 200, 60_000]),
     },
-    entryBytesMax: random.pick([1, 1, 16 * KIB, 512 * KIB]),
+    entryBytesMax: random.pick([1, 1, 16 * KIB, 64 * KIB]),
     crashAfterVoteChance: random.pick([0, 0, 0, 0.5]),
     leaseMs: random.pick([0, 0, 0, 100, 250]),
     hasRemoteTransactions: random.chance(0.5),
@@ -195,6 +199,7 @@ export function drawPlan(random: SeededRandom): Plan {
     ...archive === undefined ? {} : { archive },
     hasLiveQueries: random.chance(0.3),
     spillAfterBytes: random.pick([8 * KIB, 16 * KIB]),
+    interruptChance: random.pick([0, 0.2, 0.5]),
   };
 }
 

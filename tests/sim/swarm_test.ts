@@ -16,7 +16,7 @@ Deno.test("drawPlan() enables each fault, operation and feature in some runs but
     "leadership that returns soon": (plan) => (plan.tuning.leadershipReturnMs ?? Infinity) < 1_000,
   };
   for (const fault of FAULTS) features[fault] = (plan) => plan.faults[fault] > 0;
-  const always = ["put", "get", "append", "list"];
+  const always = ["put", "get", "append", "list", "group"];
   for (const operation of OPERATIONS) {
     if (!always.includes(operation)) features[operation] = (plan) => plan.operations[operation] > 0;
   }

@@ -94,7 +94,12 @@ export class MemoryNetwork {
   upgradeAll(): void {
     const upgraded = [...this.versions.keys()].filter((id) => this.#members.has(id));
     this.versions.clear();
-    for (const id of upgraded) for (const other of this.#members.values()) other.onPeerThere(id);
+    for (const id of upgraded) {
+      for (const [otherId, other] of this.#members) {
+        other.onPeerThere(id);
+        this.#members.get(id)!.onPeerThere(otherId);
+      }
+    }
   }
 
   /** Returns the protocol version that two nodes negotiate. */

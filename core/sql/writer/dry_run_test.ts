@@ -222,3 +222,12 @@ Deno.test("a dry run predicts the real outcome of random batches", async () => {
   }
   assert.ok(done > 50, `Only ${done} batches succeeded`);
 });
+
+Deno.test("a commit that fails after a dry run is reported (promise 5)", async () => {
+  const database = await open({ limits: { transactionBytesMax: 100_000 } });
+  dry(database, job("DELETE FROM log"));
+  assert.throws(() => database.batch(["INSERT INTO log VALUES (zeroblob(200000))"]), {
+    code: "transaction_too_large",
+  });
+  assert.throws(() => database.batch(["INSERT INTO street VALUES ('a', 99)"]), { code: "constraint_failed" });
+});

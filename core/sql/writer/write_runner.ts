@@ -118,13 +118,12 @@ export class WriteRunner {
     const { commits } = this.#wal;
     const dryRun = this.#dryRun = new DryRun(this.#session);
     this.#wal.isDry = true;
-    this.#wal.hasRejectedCommit = false;
     try {
       const { fields, replayed } = this.#runJob(job);
       assert(this.#wal.commits === commits, "A dry run committed");
       return { fields: withTableChanges(fields, dryRun.changes), replayed };
     } finally {
-      this.#wal.isDry = false;
+      this.#wal.isDry = this.#wal.hasRejectedCommit = false;
       this.#wal.dropUncommitted();
       this.#dryRun = undefined;
       // Cached statements may have been compiled against a schema that was rolled back.

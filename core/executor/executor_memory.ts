@@ -27,8 +27,7 @@ export function executorBudget(shares: MemoryShares): ExecutorBudget {
     clamp(statementBytes * fraction / MIB, min / MIB, max / MIB) * MIB;
   return {
     limits: {
-      // A temporary b-tree fills its own page cache of about 16 MiB before it spills to a temporary file.
-      // The heap also holds the WAL index, which takes 2 MiB for each GiB that a transaction changes.
+      // The heap holds page caches and the WAL index, which takes 2 MiB for each GiB that a transaction changes.
       heapBytesMax: part(2 / 3, 24 * MIB, LIMITS.engineHeapBytesMax),
       temporaryBytesMax: part(2 / 3, 16 * MIB, LIMITS.temporaryBytesMax),
       // Changed pages and results are each copied twice on their way out of the executor.

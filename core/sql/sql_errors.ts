@@ -142,7 +142,7 @@ function exceeded({ reason, ...limit }: ExceededLimit, details: ErrorDetails): N
       ? ` of memory, and ${reason}`
       : isBudget
       ? "; process fewer rows at a time, add an index that avoids the sort, or raise the node's --memory"
-      : "");
+      : "; process fewer rows at a time");
   return new NodeError("sql_error", message, { ...details, limit });
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import { SqlDatabase } from "../../tests/support/sql_database.ts";
 import { MemoryTemporaryDisk } from "../../tests/support/temporary_disk.ts";
 import { DEFAULT_SESSION_LIMITS } from "./session_limits.ts";
 import { Buffer } from "node:buffer";
@@ -73,4 +74,12 @@ Deno.test("a growing file leaves the disk reserve free, then uses memory, and th
   assert.equal(Math.round(temporaryDisk.freeBytes() / 2 ** 20), 25);
   assert.equal(file.size(), temporaryDisk.writtenBytes + 2 ** 20);
   assert.match(space.shortage!, /need more than 30\d{6} bytes of free disk space, and the node had 30408704/);
+});
+
+Deno.test("several temporary b-trees spill instead of exhausting a small heap", async () => {
+  const database = await SqlDatabase.open({ limits: { heapBytesMax: 8 * 2 ** 20 } });
+  const sql = `WITH n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4000)
+    SELECT count(DISTINCT v), count(DISTINCT v || 1), count(DISTINCT v || 2) FROM (SELECT format('%-900d', i) v FROM n)`;
+  assert.deepEqual(await database.rows(sql), [[4_000, 4_000, 4_000]]);
+  database.close();
 });

@@ -1,6 +1,6 @@
 import type { EngineHost } from "../engine.ts";
 import type { Signature } from "./int64_adapter.ts";
-import type { TruncateCache } from "./selective_page_cache.ts";
+import type { PageCacheMethods } from "./selective_page_cache.ts";
 import type {
   AuthorizerCallback,
   CompareCallback,
@@ -39,6 +39,7 @@ export const CALLBACKS = {
   runFunction: "iii:",
   collate: "iiiii:i",
   truncateCache: "ii:",
+  resizeCache: "ii:",
 } as const satisfies Record<string, Signature>;
 
 type CallbackName = keyof typeof CALLBACKS;
@@ -124,7 +125,7 @@ const NO_CONNECTION = new ConnectionCallbacks({ wallMs: () => 0 });
 export class SqliteWasmCallbacks {
   readonly #memory: SqliteWasmMemory;
   current = NO_CONNECTION;
-  truncateCache!: TruncateCache;
+  pageCache!: PageCacheMethods;
 
   constructor(memory: SqliteWasmMemory) {
     this.#memory = memory;
@@ -178,8 +179,19 @@ export class SqliteWasmCallbacks {
     const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>
       this.current.collations[place]!(aLength, a, bLength, b);
     const truncateCache = (cache: number, first: number): void =>
-      this.truncateCache(cache, first, this.#vfs.takeOutdatedPages());
-    return { ...typed, authorize, progress, preupdate, runFunction, collate, truncateCache } as Record<
+      this.pageCache.truncateCache(cache, first, this.#vfs.takeOutdatedPages());
+    const resizeCache = (cache: number, pageCount: number): void =>
+      this.pageCache.resizeCache(cache, pageCount);
+    return {
+      ...typed,
+      authorize,
+      progress,
+      preupdate,
+      runFunction,
+      collate,
+      truncateCache,
+      resizeCache,
+    } as Record<
       CallbackName,
       (...values: number[]) => number | void
     >;

@@ -79,12 +79,12 @@ export class SqliteWasmRuntime implements PooledInstance {
     c.__wasm_call_ctors();
     moveStack(exports, c.malloc);
     this.#stackTop = this.#stackPointer.value;
-    this.#initialize();
+    this.#initialize(heapBytesMax);
     this.#initial = build.initial ??= { constants: saveConstants(memory), image: saveImage(memory) };
   }
 
   /** SQLite seeds its random number generator on first use, so the initial image contains no seed. */
-  #initialize(): void {
+  #initialize(heapBytesMax: number): void {
     const { c, memory } = this;
     // Disable SQLite's memory accounting. The WebAssembly memory has a maximum size, which already enforces
     // the heap limit.
@@ -95,7 +95,12 @@ export class SqliteWasmRuntime implements PooledInstance {
     // Allocate pages as they are needed. SQLITE_CONFIG_PAGECACHE sets this field, but it takes three
     // arguments, and the build exports no way to pass more than two.
     memory.words[Layout.preallocatedPages >> 2] = 0;
-    this.#callbacks.truncateCache = installSelectivePageCache(c, memory, this.address("truncateCache"));
+    this.#callbacks.pageCache = installSelectivePageCache(
+      c,
+      memory,
+      (name) => this.address(name),
+      heapBytesMax,
+    );
     code = c.sqlite3_initialize();
     assert(code === ResultCode.ok, () => `Cannot initialize: SQLite returned ${code}`);
   }

@@ -41,6 +41,8 @@ export interface Disk {
   /** Creates a directory and its parents, unless it already exists. */
   makeDirectory(path: string): void;
   remove(path: string): void;
+  /** Like `remove`, but on another thread, because deleting a large file can take seconds. */
+  removeLarge(path: string): Promise<void>;
   rename(from: string, to: string): void;
   /**
    * Copies the file `from` to the path `to`, replacing any existing file. The copy is not synced. If the file

@@ -153,6 +153,10 @@ export class DenoDisk implements Disk {
     Deno.removeSync(this.#at(path));
   }
 
+  removeLarge(path: string): Promise<void> {
+    return Deno.remove(this.#at(path));
+  }
+
   rename(from: string, to: string): void {
     try {
       Deno.renameSync(this.#at(from), this.#at(to));

@@ -583,7 +583,7 @@ export class Log implements LogReader {
       // A crash could otherwise restore a dead segment after its replacement is deleted below.
       await this.#disk.syncDirectory(LOG_DIRECTORY);
       for (let path = this.#gone[0]; path !== undefined; path = this.#gone[0]) {
-        if (this.#disk.exists(path)) this.#disk.remove(path);
+        if (this.#disk.exists(path)) await this.#disk.removeLarge(path);
         await this.#disk.syncDirectory(LOG_DIRECTORY);
         this.#gone.shift();
       }

@@ -91,6 +91,10 @@ export class LifeDisk implements Disk {
     this.#alive().remove(path);
   }
 
+  async removeLarge(path: string): Promise<void> {
+    await this.#alive().removeLarge(path);
+  }
+
   rename(from: string, to: string): void {
     this.#alive().rename(from, to);
   }

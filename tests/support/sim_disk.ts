@@ -249,6 +249,10 @@ export class SimDisk implements Disk {
     this.#count("remove", path);
   }
 
+  removeLarge(path: string): Promise<void> {
+    return Promise.try(() => this.remove(path));
+  }
+
   rename(from: string, to: string): void {
     this.#checkUp();
     const file = this.#file(from);

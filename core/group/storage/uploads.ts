@@ -96,7 +96,7 @@ export class Uploads {
       });
     } finally {
       this.#uploading.delete(name);
-      if (disk.exists(path)) disk.remove(path);
+      if (disk.exists(path)) await disk.removeLarge(path);
     }
   }
 

@@ -5,7 +5,7 @@ import { assertDefined } from "../base/assert.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Random } from "../base/ports.ts";
 import { encodePages } from "../pages/entry_body.ts";
-import { type FeedUpdate, Field, FIELDS } from "../pages/feed.ts";
+import { type FeedUpdate, Field, FIELDS, versionCount } from "../pages/feed.ts";
 import type { LogPageSource } from "../pages/log_page_source.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { storesUtf16 } from "../sql/page_source.ts";
@@ -118,8 +118,8 @@ export class OpenWriters {
     const writer = this.#writer(update.databaseId);
     writer.source.update(update);
     const { versions } = update;
-    for (let at = 0; at < versions.length; at += FIELDS) {
-      const index = versions[at + Field.index] as LogIndex;
+    for (let at = 0; at < versionCount(versions); at++) {
+      const index = versions instanceof Float64Array ? versions[at * FIELDS + Field.index]! : versions.index;
       if (index === writer.index) continue;
       writer.index = index;
       writer.session.pagesLocated(assertDefined(writer.unlocated.shift(), `the batch of entry ${index}`));

@@ -55,13 +55,17 @@ Deno.test("SqlPool sends a reader the changes since its last job, and the new fi
   const index = bench.change();
   const second = bench.read("b");
   const update = bench.reader(0).reads[1]!.updates[0]!;
-  deepStrictEqual([update.file, [...update.versions.slice(0, 3)]], [undefined, [index, 1, 1]]);
+  deepStrictEqual([update.file, [...(update.versions as Float64Array).slice(0, 3)]], [undefined, [
+    index,
+    1,
+    1,
+  ]]);
   bench.reader(0).finish();
   await second;
   bench.store.find("main")!.checkpointed({ index, pageCount: 1 });
   const third = bench.read("c");
   const { file, versions } = bench.reader(0).reads[2]!.updates[0]!;
-  deepStrictEqual([file?.path, file?.pageCount, versions.length], ["db/main.db", 1, 0]);
+  deepStrictEqual([file?.path, file?.pageCount, (versions as Float64Array).length], ["db/main.db", 1, 0]);
   bench.reader(0).finish();
   await third;
 });

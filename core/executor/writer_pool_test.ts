@@ -247,7 +247,7 @@ Deno.test("SqlPool holds the log for a writer session only while it is working (
   bench.pool.write(database, WORK);
   const [update] = executor!.writes.at(-1)!.updates;
   deepStrictEqual(
-    [update!.file?.index, update!.versions.length],
+    [update!.file?.index, (update!.versions as Float64Array).length],
     [index, 0],
     "the session learns of the checkpoint before it reads again",
   );

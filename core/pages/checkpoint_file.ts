@@ -1,4 +1,3 @@
-import { assert } from "../base/assert.ts";
 import { isDiskFull } from "../base/errors.ts";
 import type { DatabaseId, LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
@@ -11,6 +10,15 @@ import {
 } from "./checkpoint_meta.ts";
 import { PageCorruptionError } from "./page_corruption.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
+import type { PageVersion } from "./page_run.ts";
+
+/** Pages that are adjacent in both the log and the file are copied together, up to this size. */
+const EXTENT_BYTES_MAX = 256 * 1024;
+/**
+ * The file is synced each time this much was written. One large sync would fill the device's queue, and delay
+ * the Raft log's syncs for long enough to cause an election.
+ */
+const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads bytes of the log by position. */
 interface LogBytes {
@@ -27,10 +35,8 @@ export interface CheckpointCopy {
   readonly pageCount: number;
   /** The number of leading pages of the existing file that remain valid. */
   readonly keepPageCount: number;
-  /** The pages to copy, in ascending order. */
-  readonly pageNumbers: ArrayLike<PageNumber>;
-  readonly positions: ArrayLike<LogPosition>;
-  readonly checksums: ArrayLike<number>;
+  /** Returns the version to copy, or undefined if the log has none for this page. */
+  readonly versionOf: (pageNumber: PageNumber) => PageVersion | undefined;
   /**
    * The file's current checkpoint record, which gives the number of valid pages and whether they have
    * checksums. After a crash, the file may have more pages than the record says. Missing checksums are
@@ -78,7 +84,7 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
   let sums: SumsCopy | undefined;
   try {
     sums = new SumsCopy(disk, copy, name);
-    new PageCopy(file, log, copy, sums).run();
+    await new PageCopy(file, log, copy, sums).run();
     await file.sync();
     await sums.writer.finish();
   } catch (error) {
@@ -124,62 +130,70 @@ class PageCopy {
   readonly #copy: CheckpointCopy;
   readonly #sums: SumsCopy;
   readonly #page: Uint8Array;
+  readonly #extent: Uint8Array;
   readonly #zeros: Uint8Array;
   readonly #zeroSum: number;
   /** The number of existing pages to keep. The copy may still overwrite some of them. */
   readonly #keepPageCount: number;
+  #unsyncedBytes = 0;
 
   constructor(file: DiskFile, log: LogBytes, copy: CheckpointCopy, sums: SumsCopy) {
     this.#file = file;
     this.#log = log;
     this.#copy = copy;
     this.#sums = sums;
-    this.#page = new Uint8Array(copy.pageSize);
+    this.#extent = new Uint8Array(Math.min(EXTENT_BYTES_MAX, copy.pageCount * copy.pageSize));
+    this.#page = this.#extent.subarray(0, copy.pageSize);
     this.#zeros = new Uint8Array(copy.pageSize);
     this.#zeroSum = crc32(this.#zeros);
     // Ignore any pages that an incomplete copy appended.
     this.#keepPageCount = Math.min(copy.keepPageCount, copy.record?.pageCount ?? 0);
   }
 
-  run(): void {
-    const { pageSize, pageCount, pageNumbers } = this.#copy;
-    let next = 1;
-    for (let i = 0; i < pageNumbers.length; i++) {
-      const pageNumber = pageNumbers[i] as PageNumber;
-      assert(pageNumber >= next, () => `Page ${pageNumber} of a checkpoint comes after ${next - 1}`);
-      this.#leave(next, pageNumber);
-      this.#copyPage(pageNumber, i);
-      next = pageNumber + 1;
+  async run(): Promise<void> {
+    const { pageSize, pageCount, versionOf } = this.#copy;
+    for (let pageNumber = 1; pageNumber <= pageCount;) {
+      const version = versionOf(pageNumber);
+      if (version === undefined) this.#leave(pageNumber++);
+      else pageNumber += this.#copyExtent(pageNumber, version);
+      if (this.#unsyncedBytes < UNSYNCED_BYTES_MAX) continue;
+      this.#unsyncedBytes = 0;
+      await this.#file.sync();
     }
-    this.#leave(next, pageCount + 1);
     this.#file.truncate(pageCount * pageSize);
   }
 
-  #copyPage(pageNumber: PageNumber, i: number): void {
-    const page = this.#page;
-    const position = this.#copy.positions[i] as LogPosition;
-    this.#log.readAt(position, page);
-    const expected = this.#copy.checksums[i] as number;
-    if (crc32(page) !== expected) {
-      throw new PageCorruptionError({ place: "log", position, pageNumber, at: this.#copy.index, expected });
+  /** Copies a page and the pages that follow it in the log. Returns their number. */
+  #copyExtent(first: PageNumber, version: PageVersion): number {
+    const { pageSize, pageCount, versionOf, index } = this.#copy;
+    const versions = [version];
+    while (versions.length * pageSize < this.#extent.length && first + versions.length <= pageCount) {
+      const next = versionOf(first + versions.length);
+      if (next?.position !== version.position + versions.length * pageSize) break;
+      versions.push(next);
     }
-    this.#sums.writer.add(expected);
-    this.#file.writeAt(page, (pageNumber - 1) * this.#copy.pageSize);
+    const bytes = this.#extent.subarray(0, versions.length * pageSize);
+    this.#log.readAt(version.position, bytes);
+    versions.forEach(({ position, checksum: expected }, i) => {
+      if (crc32(bytes.subarray(i * pageSize, (i + 1) * pageSize)) !== expected) {
+        throw new PageCorruptionError({ place: "log", position, pageNumber: first + i, at: index, expected });
+      }
+      this.#sums.writer.add(expected);
+    });
+    this.#write(first, bytes);
+    return versions.length;
   }
 
-  /**
-   * Handles the pages in `[from, end)`, which have no version in the log. Existing pages are kept, and pages
-   * that were never written are filled with zeros.
-   */
-  #leave(from: PageNumber, end: PageNumber): void {
-    for (let pageNumber = from; pageNumber < end; pageNumber++) {
-      if (pageNumber > this.#keepPageCount) {
-        this.#file.writeAt(this.#zeros, (pageNumber - 1) * this.#copy.pageSize);
-        this.#sums.writer.add(this.#zeroSum);
-      } else {
-        this.#sums.writer.add(this.#keptSum(pageNumber));
-      }
-    }
+  /** Handles a page that has no version in the log. An existing page is kept, and a new one is filled with zeros. */
+  #leave(pageNumber: PageNumber): void {
+    if (pageNumber <= this.#keepPageCount) return this.#sums.writer.add(this.#keptSum(pageNumber));
+    this.#write(pageNumber, this.#zeros);
+    this.#sums.writer.add(this.#zeroSum);
+  }
+
+  #write(pageNumber: PageNumber, bytes: Uint8Array): void {
+    this.#file.writeAt(bytes, (pageNumber - 1) * this.#copy.pageSize);
+    this.#unsyncedBytes += bytes.length;
   }
 
   #keptSum(pageNumber: PageNumber): number {

@@ -1,4 +1,4 @@
-import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { SimDisk, type SimOperation } from "../../tests/support/sim_disk.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { type CheckpointCopy, copyPages } from "./checkpoint_file.ts";
@@ -65,7 +65,6 @@ interface Wanted {
 }
 
 function copyOf({ pages, pageCount, keep, record }: Wanted): CheckpointCopy {
-  const positions = pages.map((pageNumber) => 100 + pageNumber);
   return {
     databaseId: 1,
     index: INDEX,
@@ -73,9 +72,8 @@ function copyOf({ pages, pageCount, keep, record }: Wanted): CheckpointCopy {
     pageSize: PAGE,
     pageCount,
     keepPageCount: keep,
-    pageNumbers: pages,
-    positions,
-    checksums: positions.map(sumOf),
+    versionOf: (page) =>
+      pages.includes(page) ? { position: 100 + page, checksum: sumOf(100 + page) } : undefined,
     record,
   };
 }
@@ -127,6 +125,27 @@ Deno.test("copyPages() durably records its target index before it changes a page
     strictEqual(readCheckpointMeta(crashed, "main").index, 5);
   };
   await copyPages(disk, LOG, copyOf({ pages: [2], pageCount: 3, keep: 3, record: recordOf(3, true) }));
+});
+
+Deno.test("copyPages() copies adjacent pages together, and leaves little unsynced data", async () => {
+  const [disk, pageCount] = [openDisk(), 18_000];
+  const log = new Uint8Array(pageCount * PAGE);
+  for (let i = 0; i < pageCount; i++) log.fill(i % 251, i * PAGE, (i + 1) * PAGE);
+  const openFile = disk.openFile.bind(disk);
+  let [reads, unsynced] = [0, 0];
+  disk.openFile = (path, mode) => {
+    const file = openFile(path, mode);
+    const sync = file.sync.bind(file);
+    return Object.assign(file, { sync: () => (unsynced = 0, sync()) });
+  };
+  const readAt = (position: number, into: Uint8Array) => {
+    ok(++reads < 100 && (unsynced += into.length) < 5e6, `${reads} reads, ${unsynced} unsynced bytes`);
+    into.set(log.subarray(position, position + into.length));
+  };
+  const versionOf = (page: number) => ({ position: (page - 1) * PAGE, checksum: sumOf((page - 1) % 251) });
+  await copyPages(disk, { readAt }, { ...copyOf({ pages: [], pageCount, keep: 0 }), versionOf });
+  strictEqual(crc32(disk.contentOf("db/main.db")), crc32(log));
+  checkSums(disk);
 });
 
 Deno.test("copyPages() rejects a corrupt page, and succeeds after it is repaired", async () => {

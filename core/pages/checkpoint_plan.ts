@@ -3,6 +3,7 @@ import type { CheckpointCopy } from "./checkpoint_file.ts";
 import { type CheckpointMeta, databaseFile } from "./checkpoint_meta.ts";
 import type { Database } from "./database.ts";
 import { PageIndex } from "./page_index.ts";
+import type { FeedChunk } from "./feed.ts";
 
 /** A request to update a database's `.db` file to its state at `index`. */
 export interface CheckpointOrder {
@@ -14,7 +15,7 @@ export interface CheckpointOrder {
   /** The current checkpoint record, or undefined before the first checkpoint. */
   readonly record: CheckpointMeta | undefined;
   /** All page versions from the last checkpoint through `index`, in feed format. */
-  readonly versions: readonly Float64Array[];
+  readonly versions: readonly FeedChunk[];
 }
 
 /** A request to write a database's state at `index` to new files, leaving the database's own files unchanged. */
@@ -52,6 +53,6 @@ export function planCheckpoint({ versions, ...order }: CheckpointOrder): Checkpo
     // If there is no checkpoint record, keep no pages. Any existing file is left over from a dropped database
     // or an incomplete first copy.
     keepPageCount: record === undefined ? 0 : Math.min(pages.smallestPageCount(index), pageCount),
-    ...pages.newestAt(index),
+    versionOf: (pageNumber) => pages.findLogged(pageNumber, index),
   };
 }

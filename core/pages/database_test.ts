@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { pageIndexOf } from "../../tests/support/page_index_of.ts";
+import { newestAt, pageIndexOf } from "../../tests/support/page_index_of.ts";
 import { NodeError } from "../base/errors.ts";
 import { Database } from "./database.ts";
 import { decodeEntryBody, encodePages, type PagesBody } from "./entry_body.ts";
@@ -120,7 +120,7 @@ Deno.test("Database: a checkpoint in the middle of a multi-entry transaction los
   const [first, last] = parts.map((part) => decodeEntryBody(part) as PagesBody);
   database.append(5, first!, 500);
   database.append(6, last!, 600);
-  deepStrictEqual([...pageIndexOf(database).newestAt(6).pageNumbers], [1, 2]);
+  deepStrictEqual(newestAt(pageIndexOf(database), 6).pageNumbers, [1, 2]);
 });
 
 Deno.test("Database: truncation restores a transaction that the lost entries completed, replaced or aborted", () => {
@@ -145,7 +145,7 @@ Deno.test("Database: truncation restores a transaction that the lost entries com
     tail(database);
     database.dropFrom(6);
     database.append(6, last!, 650);
-    const { positions } = pageIndexOf(database).newestAt(6);
+    const { positions } = newestAt(pageIndexOf(database), 6);
     deepStrictEqual([...positions], [500, 650].map((at) => at + 40 + 16), what);
     database.publish(6);
   }

@@ -1,5 +1,13 @@
 import type { DatabaseId, LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
 import type { Database } from "./database.ts";
+import {
+  findInRuns,
+  forEachVersion,
+  pack,
+  type PackedVersions,
+  type PageRun,
+  type PageVersions,
+} from "./page_run.ts";
 
 /**
  * The layout of one page version in a flat array. The fields are the log index at which the version takes
@@ -15,25 +23,26 @@ export const FIELDS = 5;
 const CHUNK_VERSIONS_MAX = 4_096;
 const CHUNK_VERSIONS_MIN = 8;
 
-export interface PageVersions {
-  readonly pageNumbers: Uint32Array;
-  readonly positions: Float64Array;
-  /** CRC-32 of each page. */
-  readonly checksums: Uint32Array;
-}
+/** Page versions in log order: a flat array, or a run if one transaction fills the whole chunk. */
+export type FeedChunk = Float64Array | PageRun;
 
 /**
  * The page versions of one database since its last checkpoint, in log order. Readers and the writer consume
  * it through cursors. Older versions are in the `.db` file.
  */
 export class Feed {
+  readonly #pageSize: number;
   /** The stored versions. All chunks except the last are full. */
-  #chunks: Float64Array[] = [];
+  #chunks: FeedChunk[] = [];
   /** The sequence number of the first version in the first chunk. Versions are numbered consecutively. */
   #first = 0;
   #begin = 0;
   #publishedEnd = 0;
   #end = 0;
+
+  constructor(pageSize: number) {
+    this.#pageSize = pageSize;
+  }
 
   /** The sequence number of the first version that is not checkpointed. */
   get begin(): number {
@@ -50,24 +59,34 @@ export class Feed {
     return this.#end;
   }
 
-  /** Adds one transaction. */
-  append(index: LogIndex, pageCount: number, { pageNumbers, positions, checksums }: PageVersions): void {
-    for (let i = 0; i < pageNumbers.length; i++) {
+  /**
+   * Adds one transaction.
+   * @param earlier the versions from the entries before the transaction's last
+   */
+  append(
+    index: LogIndex,
+    pageCount: number,
+    last: PageVersions,
+    earlier: readonly PackedVersions[] = [],
+  ): void {
+    const add = (pageNumber: PageNumber, position: LogPosition, checksum: number): void => {
       const offset = this.#end++ - this.#first;
-      const at = offset % CHUNK_VERSIONS_MAX * FIELDS;
+      const at = offset % CHUNK_VERSIONS_MAX;
       const chunk = this.#chunkFor(offset);
-      chunk[at + Field.index] = index;
-      chunk[at + Field.pageCount] = pageCount;
-      chunk[at + Field.pageNumber] = pageNumbers[i] as number;
-      chunk[at + Field.position] = positions[i] as number;
-      chunk[at + Field.checksum] = checksums[i] as number;
-    }
+      setVersion(chunk, at, index, pageCount, pageNumber, position, checksum);
+      if (at < CHUNK_VERSIONS_MAX - 1 || chunk[Field.index] !== index) return;
+      const run = toRun(chunk, this.#pageSize);
+      // The flat array becomes the next chunk.
+      if (run !== undefined) this.#chunks.splice(-1, 0, run);
+    };
+    for (const part of earlier) forEachVersion(part, add);
+    last.pageNumbers.forEach((pageNumber, i) => add(pageNumber, last.positions[i]!, last.checksums[i]!));
   }
 
   /** Returns the chunk for `offset`. Chunks grow on demand, so small databases use little memory. */
   #chunkFor(offset: number): Float64Array {
     const at = Math.floor(offset / CHUNK_VERSIONS_MAX);
-    const chunk = this.#chunks[at];
+    const chunk = this.#chunks[at] as Float64Array | undefined;
     const length = (offset % CHUNK_VERSIONS_MAX + 1) * FIELDS;
     if (chunk !== undefined && length <= chunk.length) return chunk;
     const grown = new Float64Array(
@@ -105,17 +124,25 @@ export class Feed {
     const chunk = this.#chunks[Math.floor(offset / CHUNK_VERSIONS_MAX)];
     const start = offset % CHUNK_VERSIONS_MAX;
     const count = Math.min(Math.max(0, end - from), CHUNK_VERSIONS_MAX - start);
-    return chunk?.subarray(start * FIELDS, (start + count) * FIELDS) ?? new Float64Array(0);
+    if (chunk instanceof Float64Array) return chunk.subarray(start * FIELDS, (start + count) * FIELDS);
+    return chunk === undefined ? new Float64Array(0) : toFlat(chunk, start, count);
+  }
+
+  /** Like `read`, but returns a whole run without expanding it. */
+  readChunk(from: number, end: number): FeedChunk {
+    const offset = from - this.#first;
+    const isWhole = offset % CHUNK_VERSIONS_MAX === 0 && end - from >= CHUNK_VERSIONS_MAX;
+    return isWhole ? this.#chunks[offset / CHUNK_VERSIONS_MAX]! : this.read(from, end);
   }
 
   /** Returns all versions through `index`. */
-  through(index: LogIndex): Float64Array[] {
+  through(index: LogIndex): FeedChunk[] {
     const end = this.endOf(index);
-    const chunks: Float64Array[] = [];
+    const chunks: FeedChunk[] = [];
     for (let from = this.#begin; from < end;) {
-      const chunk = this.read(from, end);
+      const chunk = this.readChunk(from, end);
       chunks.push(chunk);
-      from += chunk.length / FIELDS;
+      from += versionCount(chunk);
     }
     return chunks;
   }
@@ -158,11 +185,17 @@ export class Feed {
    * shrunk. This method scans all versions, so use it sparingly.
    */
   replaces(pageNumber: PageNumber): boolean {
-    for (let number = this.#begin; number < this.#end; number++) {
-      if (this.#field(number, Field.pageNumber) === pageNumber) return true;
-      if (this.#field(number, Field.pageCount) < pageNumber) return true;
-    }
-    return false;
+    return this.through(Infinity).some((chunk) => {
+      if (!(chunk instanceof Float64Array)) {
+        return chunk.pageCount < pageNumber || findInRuns([chunk], pageNumber) !== undefined;
+      }
+      for (let at = 0; at < chunk.length; at += FIELDS) {
+        if (chunk[at + Field.pageNumber] === pageNumber || chunk[at + Field.pageCount]! < pageNumber) {
+          return true;
+        }
+      }
+      return false;
+    });
   }
 
   /** Returns the sequence number of the first version after entry `index`. */
@@ -179,9 +212,55 @@ export class Feed {
 
   #field(number: number, field: number): number {
     const offset = number - this.#first;
-    const chunk = this.#chunks[Math.floor(offset / CHUNK_VERSIONS_MAX)] as Float64Array;
-    return chunk[offset % CHUNK_VERSIONS_MAX * FIELDS + field] as number;
+    const chunk = this.#chunks[Math.floor(offset / CHUNK_VERSIONS_MAX)]!;
+    const at = offset % CHUNK_VERSIONS_MAX;
+    if (chunk instanceof Float64Array) return chunk[at * FIELDS + field]!;
+    return field === Field.index ? chunk.index : toFlat(chunk, at, 1)[field]!;
   }
+}
+
+export function versionCount(chunk: FeedChunk): number {
+  return chunk instanceof Float64Array ? chunk.length / FIELDS : chunk.checksums.length;
+}
+
+function setVersion(
+  chunk: Float64Array,
+  at: number,
+  index: LogIndex,
+  pageCount: number,
+  pageNumber: PageNumber,
+  position: LogPosition,
+  checksum: number,
+): void {
+  chunk[at * FIELDS + Field.index] = index;
+  chunk[at * FIELDS + Field.pageCount] = pageCount;
+  chunk[at * FIELDS + Field.pageNumber] = pageNumber;
+  chunk[at * FIELDS + Field.position] = position;
+  chunk[at * FIELDS + Field.checksum] = checksum;
+}
+
+function toFlat(run: PageRun, from: number, count: number): Float64Array {
+  const chunk = new Float64Array(count * FIELDS);
+  let at = 0;
+  const set = (pageNumber: PageNumber, position: LogPosition, checksum: number): void =>
+    setVersion(chunk, at++, run.index, run.pageCount, pageNumber, position, checksum);
+  forEachVersion(run, set, from, from + count);
+  return chunk;
+}
+
+/** Returns undefined unless the pages are in ascending order. A mount may send them in any order. */
+function toRun(chunk: Float64Array, pageSize: number): PageRun | undefined {
+  const count = versionCount(chunk);
+  const [pageNumbers, checksums] = [new Uint32Array(count), new Uint32Array(count)];
+  const positions = new Float64Array(count);
+  for (let at = 0; at < count; at++) {
+    pageNumbers[at] = chunk[at * FIELDS + Field.pageNumber]!;
+    if (at > 0 && pageNumbers[at]! <= pageNumbers[at - 1]!) return undefined;
+    positions[at] = chunk[at * FIELDS + Field.position]!;
+    checksums[at] = chunk[at * FIELDS + Field.checksum]!;
+  }
+  const packed = pack({ pageNumbers, positions, checksums }, pageSize);
+  return { index: chunk[Field.index]!, pageCount: chunk[Field.pageCount]!, ...packed };
 }
 
 /** Describes a database's `.db` file to its readers. */
@@ -206,7 +285,7 @@ export interface FeedUpdate {
    */
   readonly file?: DatabaseFile;
   /** The new page versions, in log order. */
-  readonly versions: Float64Array;
+  readonly versions: FeedChunk;
   /** The oldest index that can still be read. Versions needed only for older states can be discarded. */
   readonly keepFrom: LogIndex;
 }
@@ -249,8 +328,8 @@ export class FeedCursor {
     const { id: databaseId, feed, checkpoint } = database;
     // Skip versions that were checkpointed in the meantime.
     const from = Math.max(this.#next, feed.begin);
-    const versions = feed.read(from, this.#end);
-    this.#next = from + versions.length / FIELDS;
+    const versions = feed.readChunk(from, this.#end);
+    this.#next = from + versionCount(versions);
     const keepFrom = this.#reads === "tip" ? database.tip : database.releaseHistory();
     if (this.#fileIndex === checkpoint.index) return { databaseId, versions, keepFrom };
     this.#fileIndex = checkpoint.index;

@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { pageIndexOf } from "../../tests/support/page_index_of.ts";
 import { Database } from "./database.ts";
-import { FeedCursor, FIELDS } from "./feed.ts";
+import { FeedCursor, versionCount } from "./feed.ts";
 import { PageIndex } from "./page_index.ts";
 
 const PAGE = 512;
@@ -75,7 +75,7 @@ Deno.test("a large transaction is delivered in chunks", () => {
   bench.append([7], count);
   bench.publish();
   const cursor = new FeedCursor(bench.database, "published");
-  const chunks = cursor.readAll().map(({ versions }) => versions.length / FIELDS);
+  const chunks = cursor.readAll().map(({ versions }) => versionCount(versions));
   ok(chunks.length > 2 && Math.max(...chunks) < count / 2, `${chunks}`);
   strictEqual(chunks.reduce((sum, length) => sum + length, 0), count + 1);
   const follower = new Follower(bench.database, "published");

@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
-import { Field, FIELDS, type PageVersions } from "./feed.ts";
-import { newVersions, PageRun, type PageVersion, withPagesOf } from "./page_run.ts";
+import { type FeedChunk, Field, FIELDS } from "./feed.ts";
+import { continuesRun, findInRuns, type PageRun, type PageVersion, withPagesOf } from "./page_run.ts";
 
 /**
  * A special position for a page that reads as zeros. This happens when the database shrank past the page and
@@ -26,7 +26,7 @@ export class PageIndex {
   /** Maps each page number to flattened (index, position, checksum) triples in index order. */
   readonly #versions = new Map<PageNumber, number[]>();
   /** Most versions of large transactions, in index order. They are not in `#versions`. */
-  #runs: PageRun[] = [];
+  #large: { readonly index: LogIndex; readonly runs: PageRun[] }[] = [];
   /** Flattened (index, page count) pairs in index order. Never empty. */
   #sizes: number[];
   /**
@@ -53,8 +53,8 @@ export class PageIndex {
    * @param keepFrom the oldest index that can still be read; versions needed only for older states are
    * discarded
    */
-  add(versions: Float64Array, keepFrom: LogIndex): void {
-    if (this.#addToRun(versions)) return;
+  add(versions: FeedChunk, keepFrom: LogIndex): void {
+    if (!(versions instanceof Float64Array)) return this.#addRun(versions);
     for (let at = 0; at < versions.length; at += FIELDS) {
       const index = versions[at + Field.index] as number;
       const pageNumber = versions[at + Field.pageNumber] as number;
@@ -67,18 +67,17 @@ export class PageIndex {
     while (sizes.length > 2 && (sizes[2] as number) <= keepFrom) sizes.splice(0, 2);
   }
 
-  #addToRun(versions: Float64Array): boolean {
-    const index = PageRun.indexOf(versions);
-    if (index === undefined) return false;
-    if (this.#runs.at(-1)?.index !== index) this.#runs.push(new PageRun(index));
-    this.#resize(index, versions[Field.pageCount] as number);
-    return this.#runs.at(-1)!.add(versions);
+  #addRun(run: PageRun): void {
+    const runs = this.#large.at(-1)?.runs;
+    if (runs !== undefined && continuesRun(runs.at(-1)!, run)) runs.push(run);
+    else this.#large.push({ index: run.index, runs: [run] });
+    this.#resize(run.index, run.pageCount);
   }
 
   /** Records a checkpoint at `index`. Older states can no longer be read. */
   checkpointed(index: LogIndex, pageCount: number): void {
     this.#fileIndex = index;
-    this.#runs = this.#runs.filter((run) => run.index > index);
+    this.#large = this.#large.filter((large) => large.index > index);
     dropThrough(this.#shrinks, index);
     dropThrough(this.#sizes, index);
     this.#sizes.unshift(index, pageCount);
@@ -98,10 +97,12 @@ export class PageIndex {
     let i = versions.length - VERSION_LENGTH;
     while (i >= 0 && (versions[i] as number) > at) i -= VERSION_LENGTH;
     const index = i >= 0 && (versions[i] as number) > this.#fileIndex ? versions[i] as number : 0;
-    for (let number = this.#runs.length - 1; number >= 0; number--) {
-      const run = this.#runs[number]!;
-      const version = run.index > index && run.index <= at ? run.find(pageNumber) : undefined;
-      if (version !== undefined) return this.#shrankBelow(pageNumber, run.index, at) ? ZEROS : version;
+    for (let number = this.#large.length - 1; number >= 0; number--) {
+      const large = this.#large[number]!;
+      const version = large.index > index && large.index <= at
+        ? findInRuns(large.runs, pageNumber)
+        : undefined;
+      if (version !== undefined) return this.#shrankBelow(pageNumber, large.index, at) ? ZEROS : version;
     }
     if (this.#shrankBelow(pageNumber, index, at)) return ZEROS;
     return index === 0
@@ -129,24 +130,10 @@ export class PageIndex {
     return 0;
   }
 
-  /** Returns the latest logged version of each page that exists at `at`, in page order. */
-  newestAt(at: LogIndex): PageVersions {
-    const pageCount = this.pageCountAt(at);
-    const pages = withPagesOf(this.#runs, [...this.#versions.keys()]);
-    const { pageNumbers, positions, checksums } = newVersions(pages.length);
-    let count = 0;
-    for (const pageNumber of pages) {
-      const version = pageNumber <= pageCount ? this.find(pageNumber, at) : undefined;
-      if (version === undefined || version === ZEROS) continue;
-      pageNumbers[count] = pageNumber;
-      positions[count] = version.position;
-      checksums[count++] = version.checksum;
-    }
-    return {
-      pageNumbers: pageNumbers.subarray(0, count),
-      positions: positions.subarray(0, count),
-      checksums: checksums.subarray(0, count),
-    };
+  /** Like `find`, but returns only a version that is in the log. */
+  findLogged(pageNumber: PageNumber, at: LogIndex): PageVersion | undefined {
+    const version = this.find(pageNumber, at);
+    return version === ZEROS ? undefined : version;
   }
 
   /** Returns the pages that have a version after `from` and at or before `to`. Both must be readable. */
@@ -157,7 +144,8 @@ export class PageIndex {
       while (at >= 0 && (versions[at] as number) > to) at -= VERSION_LENGTH;
       if (at >= 0 && (versions[at] as number) > from) pages.push(pageNumber);
     }
-    return Array.from(withPagesOf(this.#runs.filter(({ index }) => index > from && index <= to), pages));
+    const runs = this.#large.flatMap(({ index, runs }) => index > from && index <= to ? runs : []);
+    return Array.from(withPagesOf(runs, pages));
   }
 
   /** The number of pages indexed outside runs, including checkpointed ones that await cleanup. */

@@ -2,6 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { Feed } from "./feed.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
+import { newestAt } from "../../tests/support/page_index_of.ts";
 
 /** Returns an arbitrary checksum that is distinct for each position. */
 function checksumOf(position: number): number {
@@ -10,7 +11,7 @@ function checksumOf(position: number): number {
 
 /** Returns the versions of one transaction. `pages` maps page numbers to positions. */
 function versionsOf(index: number, pageCount: number, pages: Record<number, number>): Float64Array {
-  const feed = new Feed();
+  const feed = new Feed(4_096);
   feed.append(index, pageCount, {
     pageNumbers: Uint32Array.from(Object.keys(pages), Number),
     positions: Float64Array.from(Object.values(pages)),
@@ -41,10 +42,10 @@ Deno.test("PageIndex: a page beyond a shrink reads as zeros until it is written 
   deepStrictEqual([8, 9, 7, 3].map((page) => pages.locate(page, 4)), [ZERO_PAGE, 91, ZERO_PAGE, undefined]);
   strictEqual(pages.locate(8, 2), 80);
   strictEqual(pages.smallestPageCount(4), 4);
-  deepStrictEqual(pages.newestAt(4), {
-    pageNumbers: Uint32Array.of(1, 9),
-    positions: Float64Array.of(11, 91),
-    checksums: Uint32Array.of(checksumOf(11), checksumOf(91)),
+  deepStrictEqual(newestAt(pages, 4), {
+    pageNumbers: [1, 9],
+    positions: [11, 91],
+    checksums: [11, 91].map(checksumOf),
   });
 });
 

@@ -1,5 +1,5 @@
+/** A compact form for the page versions of a large transaction. It is plain data, so executors receive it as is. */
 import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
-import { Field, FIELDS, type PageVersions } from "./feed.ts";
 
 /** The log position and expected CRC-32 of a page version. */
 export interface PageVersion {
@@ -7,68 +7,93 @@ export interface PageVersion {
   readonly checksum: number;
 }
 
-/** Every page lookup searches all runs, so only a transaction of at least this many pages gets one. */
-const VERSIONS_MIN = 4_096;
+export interface PageVersions {
+  readonly pageNumbers: Uint32Array;
+  readonly positions: Float64Array;
+  /** CRC-32 of each page. */
+  readonly checksums: Uint32Array;
+}
 
-/** Page versions of one large transaction in page order. Each takes 16 bytes, outside the JavaScript heap. */
-export class PageRun {
+/** An extent is a range of consecutive pages that are adjacent in the log. The fields describe its first page. */
+const Extent = { at: 0, pageNumber: 1, position: 2 } as const;
+const EXTENT_FIELDS = 3;
+
+/** Page versions that take 4 bytes each, plus 24 bytes per extent. */
+export interface PackedVersions {
+  readonly pageSize: number;
+  readonly extents: Float64Array;
+  readonly checksums: Uint32Array;
+}
+
+/** Some of the pages that one transaction changed, in ascending order. */
+export interface PageRun extends PackedVersions {
   readonly index: LogIndex;
-  readonly chunks: PageVersions[] = [];
+  /** The size of the database after the transaction. */
+  readonly pageCount: number;
+}
 
-  constructor(index: LogIndex) {
-    this.index = index;
+export function pack({ pageNumbers, positions, checksums }: PageVersions, pageSize: number): PackedVersions {
+  const extents: number[] = [];
+  for (let at = 0; at < pageNumbers.length; at++) {
+    const continues = at > 0 && pageNumbers[at] === pageNumbers[at - 1]! + 1 &&
+      positions[at] === positions[at - 1]! + pageSize;
+    if (!continues) extents.push(at, pageNumbers[at]!, positions[at]!);
   }
+  return { pageSize, extents: new Float64Array(extents), checksums };
+}
 
-  /** Returns the index of the transaction that fills a whole feed update, if one does. */
-  static indexOf(versions: Float64Array): LogIndex | undefined {
-    if (versions.length < VERSIONS_MIN * FIELDS) return undefined;
-    const index = versions[Field.index];
-    return index === versions.at(Field.index - FIELDS) ? index : undefined;
-  }
-
-  /** @returns false, and adds nothing, unless the pages continue the run in ascending order */
-  add(versions: Float64Array): boolean {
-    const chunk = newVersions(versions.length / FIELDS);
-    let previous = this.chunks.at(-1)?.pageNumbers.at(-1) ?? 0;
-    for (let i = 0, at = 0; at < versions.length; i++, at += FIELDS) {
-      if (versions[at + Field.pageNumber]! <= previous) return false;
-      chunk.pageNumbers[i] = previous = versions[at + Field.pageNumber]!;
-      chunk.positions[i] = versions[at + Field.position]!;
-      chunk.checksums[i] = versions[at + Field.checksum]!;
-    }
-    this.chunks.push(chunk);
-    return true;
-  }
-
-  find(pageNumber: PageNumber): PageVersion | undefined {
-    const { chunks } = this;
-    const chunk = chunks[lastAtMost(pageNumber, chunks.length, (i) => chunks[i]!.pageNumbers[0]!)];
-    if (chunk === undefined) return undefined;
-    const { pageNumbers, positions, checksums } = chunk;
-    const at = lastAtMost(pageNumber, pageNumbers.length, (i) => pageNumbers[i]!);
-    return pageNumbers[at] === pageNumber
-      ? { position: positions[at]!, checksum: checksums[at]! }
-      : undefined;
+/** Visits the versions in `[from, end)` in order. */
+export function forEachVersion(
+  { pageSize, extents, checksums }: PackedVersions,
+  visit: (pageNumber: PageNumber, position: LogPosition, checksum: number) => void,
+  from = 0,
+  end: number = checksums.length,
+): void {
+  let extent = findExtent(extents, Extent.at, from);
+  for (let at = from; at < end; at++) {
+    const next = extent + EXTENT_FIELDS;
+    if (next < extents.length && extents[next + Extent.at] === at) extent = next;
+    const offset = at - extents[extent + Extent.at]!;
+    const position = extents[extent + Extent.position]! + offset * pageSize;
+    visit(extents[extent + Extent.pageNumber]! + offset, position, checksums[at]!);
   }
 }
 
-export function newVersions(count: number): PageVersions {
-  return {
-    pageNumbers: new Uint32Array(count),
-    positions: new Float64Array(count),
-    checksums: new Uint32Array(count),
-  };
+export function firstPosition({ extents }: PackedVersions): LogPosition | undefined {
+  return extents[Extent.position];
 }
 
-/** Returns the pages and those of the runs, sorted and without duplicates. */
+/** Whether `run` continues `previous` in the same transaction and in ascending order. */
+export function continuesRun(previous: PageRun, run: PageRun): boolean {
+  const last = previous.extents.subarray(-EXTENT_FIELDS);
+  const end = last[Extent.pageNumber]! + previous.checksums.length - last[Extent.at]!;
+  return previous.index === run.index && end <= run.extents[Extent.pageNumber]!;
+}
+
+/** @param runs each must continue the previous one */
+export function findInRuns(runs: readonly PageRun[], pageNumber: PageNumber): PageVersion | undefined {
+  const number = lastAtMost(pageNumber, runs.length, (i) => runs[i]!.extents[Extent.pageNumber]!);
+  if (number < 0) return undefined;
+  const { pageSize, extents, checksums } = runs[number]!;
+  const extent = findExtent(extents, Extent.pageNumber, pageNumber);
+  const offset = pageNumber - extents[extent + Extent.pageNumber]!;
+  const at = extents[extent + Extent.at]! + offset;
+  if (at >= (extents[extent + EXTENT_FIELDS + Extent.at] ?? checksums.length)) return undefined;
+  return { position: extents[extent + Extent.position]! + offset * pageSize, checksum: checksums[at]! };
+}
+
+/** Returns the offset of the last extent whose field is at most `value`. */
+function findExtent(extents: Float64Array, field: number, value: number): number {
+  const count = extents.length / EXTENT_FIELDS;
+  return EXTENT_FIELDS * lastAtMost(value, count, (i) => extents[i * EXTENT_FIELDS + field]!);
+}
+
+/** Returns the given pages and the runs' pages, sorted and without duplicates. */
 export function withPagesOf(runs: readonly PageRun[], pages: readonly PageNumber[]): Uint32Array {
-  const lists = [pages, ...runs.flatMap(({ chunks }) => chunks.map(({ pageNumbers }) => pageNumbers))];
-  const all = new Uint32Array(lists.reduce((sum, { length }) => sum + length, 0));
-  let count = 0;
-  for (const list of lists) {
-    all.set(list, count);
-    count += list.length;
-  }
+  const all = new Uint32Array(runs.reduce((sum, { checksums }) => sum + checksums.length, pages.length));
+  all.set(pages);
+  let count = pages.length;
+  for (const run of runs) forEachVersion(run, (pageNumber) => all[count++] = pageNumber);
   count = 0;
   for (const pageNumber of all.sort()) {
     if (count === 0 || pageNumber !== all[count - 1]) all[count++] = pageNumber;

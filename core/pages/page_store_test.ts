@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
-import { pageIndexOf } from "../../tests/support/page_index_of.ts";
+import { newestAt, pageIndexOf } from "../../tests/support/page_index_of.ts";
 import { encodeActivate, encodeCreate, encodeDrop, encodePages } from "./entry_body.ts";
 import { PageStore } from "./page_store.ts";
 
@@ -105,7 +105,7 @@ Deno.test("PageStore: a transaction of several entries takes effect with its las
   bench.store.publish(last);
   const database = bench.store.find("a");
   strictEqual(database?.pageCount, 4);
-  deepStrictEqual([...pageIndexOf(database!).newestAt(last).pageNumbers], [1, 2, 3, 4]);
+  deepStrictEqual(newestAt(pageIndexOf(database!), last).pageNumbers, [1, 2, 3, 4]);
 });
 
 Deno.test("PageStore: an incomplete transaction is aborted when the next one begins", () => {
@@ -115,7 +115,7 @@ Deno.test("PageStore: an incomplete transaction is aborted when the next one beg
   bench.dropFrom(bench.index);
   const next = bench.pages(id, [1], 1);
   bench.store.publish(next);
-  deepStrictEqual([...pageIndexOf(bench.store.find("a")!).newestAt(next).pageNumbers], [1]);
+  deepStrictEqual(newestAt(pageIndexOf(bench.store.find("a")!), next).pageNumbers, [1]);
 });
 
 Deno.test("PageStore: creating a name that exists changes nothing; a dropped name can be used again", () => {
@@ -172,7 +172,7 @@ Deno.test("PageStore: entries at or below a checkpoint are in the file and are n
   bench.pages(id, [1], 2);
   store.publish(bench.index);
   const database = store.find("a");
-  deepStrictEqual([...pageIndexOf(database!).newestAt(bench.index).pageNumbers], [1]);
+  deepStrictEqual(newestAt(pageIndexOf(database!), bench.index).pageNumbers, [1]);
   strictEqual(database?.pageCount, 2);
 });
 

@@ -1,5 +1,5 @@
 import type { LogIndex, PageNumber } from "../base/ids.ts";
-import { Field, FIELDS } from "./feed.ts";
+import { type FeedChunk, Field, FIELDS } from "./feed.ts";
 
 /**
  * The number of page versions to remember; up to twice as many are kept between cleanups. After more changes
@@ -27,7 +27,9 @@ export class RecentChanges {
   }
 
   /** Adds versions from a feed. */
-  add(versions: Float64Array): void {
+  add(versions: FeedChunk): void {
+    // A run has too many pages to remember.
+    if (!(versions instanceof Float64Array)) return this.checkpointed(versions.index, versions.pageCount);
     for (let at = 0; at < versions.length; at += FIELDS) {
       const index = versions[at + Field.index] as number;
       const pageCount = versions[at + Field.pageCount] as number;

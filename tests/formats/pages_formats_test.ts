@@ -67,11 +67,9 @@ async function copyThreePages(): Promise<SimDisk> {
     pageSize: 512,
     pageCount: 3,
     keepPageCount: 0,
-    pageNumbers: [1, 3],
-    positions: [1, 3],
+    versionOf: (page) => page === 2 ? undefined : { position: page, checksum: CHECKSUMS[page - 1]! },
     databaseId: 2,
     index: 9,
-    checksums: [CHECKSUMS[0], CHECKSUMS[2]],
     record: undefined,
   });
   return disk;

@@ -8,3 +8,15 @@ export function pageIndexOf(database: Database): PageIndex {
   for (const versions of feed.through(Infinity)) pages.add(versions, 0);
   return pages;
 }
+
+/** Returns the latest logged version of each page that exists at `at`, in page order. */
+export function newestAt(pages: PageIndex, at: number) {
+  const pageNumbers = Array.from({ length: pages.pageCountAt(at) }, (_, i) => i + 1)
+    .filter((pageNumber) => pages.findLogged(pageNumber, at) !== undefined);
+  const versions = pageNumbers.map((pageNumber) => pages.findLogged(pageNumber, at)!);
+  return {
+    pageNumbers,
+    positions: versions.map(({ position }) => position),
+    checksums: versions.map(({ checksum }) => checksum),
+  };
+}

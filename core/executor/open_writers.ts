@@ -255,7 +255,7 @@ export class OpenWriters {
       entryBytesMax: this.#options.limits?.entryBytesMax ?? LIMITS.entryBytesMax,
     };
     if (spilled === undefined) return { bodies: encodePages(pages, options) };
-    writer.parts = new TransactionParts(spilled, options);
+    writer.parts = new TransactionParts(spilled, options, this.#options.limits?.transactionBytesMax);
     return { bodies: [], parts: writer.parts.summary };
   }
 }

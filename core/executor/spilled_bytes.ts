@@ -11,6 +11,9 @@ const QUOTA_FACTOR = 4;
 /** A statement of this size could run in memory, so no quota stops it. */
 const EXEMPT_BYTES = LIMITS.temporaryBytesMax + LIMITS.transactionBytesMax;
 
+/** A job was stopped because of its temporary files. In a batch, the responsible write is unknown. */
+export class SpillQuotaError extends NodeError {}
+
 interface SpillDeps {
   readonly slots: readonly ExecutorSlot[];
   readonly sizeQuota: PoolOptions["sizeQuota"];
@@ -53,5 +56,5 @@ function databaseOf(job: QueryJob | WriterJob): Database {
 function overQuota(database: Database, bytes: number, value: number): NodeError {
   const message = `Cannot run the statement: ${database.name} needs at least ${bytes} bytes of ` +
     `temporary files, and its size quota allows ${value}; process fewer rows at a time, or raise the quota`;
-  return new NodeError("sql_error", message, { limit: { name: "temporary_bytes", value } });
+  return new SpillQuotaError("sql_error", message, { limit: { name: "temporary_bytes", value } });
 }

@@ -10,6 +10,8 @@ export interface PartsSummary {
   readonly bytes: number;
   /** The size of the database after the commit, in pages. */
   readonly pageCount: number;
+  /** Whether the transaction would also have succeeded without spilling. */
+  readonly fitsInMemory: boolean;
 }
 
 /** Encodes the log entries of a spilled transaction one at a time. */
@@ -20,14 +22,19 @@ export class TransactionParts {
   readonly #pagesPerPart: number;
   readonly #buffer: Uint8Array;
 
-  constructor(pages: SpilledPages, options: PagesBodyOptions) {
+  constructor(
+    pages: SpilledPages,
+    options: PagesBodyOptions,
+    memoryBytesMax: number = LIMITS.transactionBytesMax,
+  ) {
     const { pageSize, pageCount, entryBytesMax } = options;
     this.#pages = pages;
     this.#options = options;
     this.#pagesPerPart = framesPerEntry(pageSize, Math.min(entryBytesMax, LIMITS.transactionPartBytesMax));
     this.#buffer = new Uint8Array(this.#pagesPerPart * pageSize);
     const count = Math.ceil(pages.count / this.#pagesPerPart);
-    this.summary = { count, bytes: pages.count * pageSize, pageCount };
+    const bytes = pages.count * pageSize;
+    this.summary = { count, bytes, pageCount, fitsInMemory: bytes <= memoryBytesMax };
   }
 
   /** @param wallMs the current time, because the transaction takes effect with its last part */

@@ -110,6 +110,11 @@ export class Driver {
     return this.#stalled === undefined && this.#deps.reserve.hasSpaceFor(bytes);
   }
 
+  /** See `DiskReserve`. */
+  get spareBytes(): number {
+    return this.#deps.reserve.spareBytes;
+  }
+
   /** The leader's id, or 0 if unknown. */
   get leader(): NodeId {
     return this.#leader;

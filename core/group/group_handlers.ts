@@ -74,7 +74,7 @@ export function groupHandlers(group: Group): GroupHandlers {
       return Promise.resolve(null);
     },
     ...readHandlers(group),
-    free_bytes: () => Promise.resolve([group.options.disk.freeBytes()].find(Number.isFinite) ?? null),
+    free_bytes: () => Promise.resolve([group.options.reserve.spareBytes].find(Number.isFinite) ?? null),
     log_entry: ({ index }) => Promise.try(() => readEntry(log, index, repair)),
     page: (request) => readPage(store, pool, request),
     archive: (report) => Promise.resolve(group.archive.accept(report)),

@@ -120,6 +120,7 @@ export class PoolFixture {
   readonly fatal: string[] = [];
   readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, report: () => {} });
   readonly pool: SqlPool;
+  sizeQuota: number | undefined;
   readonly #databases = new Map<number, Database>();
   #index = 0;
 
@@ -138,6 +139,7 @@ export class PoolFixture {
       events: { event: () => {} },
       slow: new SlowStatements({ clock: this.clock, events: { event: () => {} } }),
       quarantine: this.quarantine,
+      sizeQuota: () => this.sizeQuota,
       start: ({ name, mayWrite, onMessage, onDied }) => {
         const die = (reason: string, isCulprit = false): void => onDied(reason, isCulprit);
         const executor = new ScriptedExecutor(name, mayWrite, onMessage, die);

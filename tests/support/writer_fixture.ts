@@ -120,10 +120,14 @@ export class WriterFixture {
     await this.#running.promise;
   }
 
-  async loseExecutor(isCulprit: boolean): Promise<void> {
+  loseExecutor(isCulprit: boolean): Promise<void> {
+    return this.failJob(new ExecutorLost(isCulprit));
+  }
+
+  async failJob(error: ExecutorLost | NodeError): Promise<void> {
     const { promise, reject } = this.#running;
     this.hasSession = false;
-    reject(new ExecutorLost(isCulprit));
+    reject(error);
     await promise.catch(() => {});
   }
 

@@ -55,10 +55,17 @@ export class DiskReserve {
     return DiskReserve.remove(disk);
   }
 
+  /** The free space, not counting a released reserve. It is negative if the reserve is partly used. */
+  get spareBytes(): number {
+    return this.#deps.disk.freeBytes() - (this.#isFull ? this.#deps.bytes : 0);
+  }
+
   /** Whether the disk has space for a single log append of this size. */
   hasSpaceFor(bytes: number): boolean {
     const free = this.#deps.disk.freeBytes();
-    return bytes <= (this.#isFull ? WRITE_SHARE * Math.min(free, this.#deps.bytes) : free);
+    if (this.#isFull) return bytes <= WRITE_SHARE * Math.min(free, this.#deps.bytes);
+    // An append that does not fit releases the reserve.
+    return bytes <= Math.max(free, WRITE_SHARE * this.#deps.bytes);
   }
 
   /** Resolves after the next check for free space. */

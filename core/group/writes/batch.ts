@@ -11,6 +11,7 @@ import type { Outcome, WriteResults } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import { ExecutorLost } from "../../executor/job.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
+import { SpillQuotaError } from "../../executor/spilled_bytes.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";
@@ -89,7 +90,7 @@ export class Batch implements WriteLockHolder {
    * the culprit is unknown. If the batch was still waiting for the executor, it is retried as a whole.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
-    const isOneTooLarge = this.#hasSpilled || (error as NodeError).details?.limit?.name === "temporary_bytes";
+    const isOneTooLarge = this.#hasSpilled || error instanceof SpillQuotaError;
     if (isOneTooLarge && this.#writes.length > 1) this.#leave(this.#writes, true);
     else if (error instanceof NodeError) this.#fail(error);
     else if (error.isCulprit && this.#writes.length === 1) {

@@ -66,9 +66,8 @@ export class LargeCommits {
     const checks = others.map(async ({ id }) => {
       const freeBytes = await calls.to(id, "free_bytes", {}).catch(() => null);
       if (freeBytes === null || freeBytes >= bytes) return;
-      const message =
-        `Cannot commit: the transaction needs ${bytes} more bytes of disk space on node ${id}, which ` +
-        `has ${freeBytes} free; nothing was changed. Free some space on that node, or change fewer rows at a time`;
+      const message = `Cannot commit: node ${id} needs ${bytes - freeBytes} more bytes of free disk space; ` +
+        "nothing was changed. Change fewer rows at a time, or free that space";
       throw new NodeError("disk_full", message);
     });
     await Promise.race([Promise.all(checks), sleep(clock, SPACE_CHECK_MS)]);

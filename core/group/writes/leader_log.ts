@@ -61,7 +61,7 @@ export class LeaderLog {
 
   /** @throws NodeError `disk_full` */
   requireSpaceFor(bytes: number): void {
-    if (!this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes);
+    if (!this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes, bytes - this.#driver.spareBytes);
   }
 
   /**
@@ -165,13 +165,13 @@ function diskFull(): NodeError {
   );
 }
 
-function noSpaceFor(bytes: number): NodeError {
+function noSpaceFor(bytes: number, missingBytes: number): NodeError {
+  const missing = Math.max(1, mebibytes(missingBytes));
   return new NodeError(
     "disk_full",
-    `Cannot write ${
-      mebibytes(bytes)
-    } MiB of changed pages: the leader's disk has too little free space; nothing was ` +
-      "logged. Change fewer rows at a time, or free some space on that disk. DROP TABLE, DELETE without WHERE and " +
+    `Cannot write ${mebibytes(bytes)} MiB of changed pages: ` +
+      `the leader needs ${missing} more MiB of free disk space; nothing was changed. ` +
+      "Change fewer rows at a time, or free that space. DROP TABLE, DELETE without WHERE and " +
       "dropping a database need little space",
   );
 }

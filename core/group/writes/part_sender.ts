@@ -8,8 +8,8 @@ import type { EntryAt } from "./commit_queue.ts";
 import type { HeldWriter, PartOptions } from "./write_lock_holder.ts";
 import { ExecutorLost } from "../../executor/job.ts";
 
-/** The free disk space is checked before the first part, and again after this many parts. */
-const PARTS_PER_CHECK = 128;
+/** The interval between checks of the other nodes' free space. Their disk reserve must hold this many parts. */
+const PARTS_PER_CHECK = 8;
 
 /**
  * Moves a spilled transaction from its executor to the Raft log, a few parts at a time. It stops before the last
@@ -51,12 +51,8 @@ export class PartSender {
       await this.#unlessStopped(largeCommits.enter(this));
       events.event("large_commit_begun", { database: database.name, bytes, parts: count });
       for (;; this.#sentCount++) {
-        if (this.#sentCount % PARTS_PER_CHECK === 0) {
-          log.requireSpaceFor(this.remainingBytes);
-          if (bytes > LIMITS.transactionBytesMax) {
-            await this.#unlessStopped(largeCommits.requireSpaceOnOthers(this.remainingBytes + addedBytes));
-          }
-        }
+        log.requireSpaceFor(this.remainingBytes);
+        if (this.#sentCount % PARTS_PER_CHECK === 0) await this.#checkOthers(addedBytes);
         const body = await this.#fetch(this.#sentCount);
         if (this.#inFlight.length === LIMITS.transactionPartsInFlightMax) {
           await this.#commit(this.#inFlight.shift()!);
@@ -73,6 +69,15 @@ export class PartSender {
     } finally {
       largeCommits.leave(this);
     }
+  }
+
+  /** Stops the transaction if another node lacks space. Only the first part waits for the responses. */
+  async #checkOthers(addedBytes: number): Promise<void> {
+    // Like any small write, such a transaction needs only a majority.
+    if (this.#parts.fitsInMemory) return;
+    const checked = this.#writer.deps.largeCommits.requireSpaceOnOthers(this.remainingBytes + addedBytes);
+    checked.catch((error) => this.stop(error));
+    if (this.#sentCount === 0) await this.#unlessStopped(checked);
   }
 
   async #fetch(part: number): Promise<Uint8Array> {

@@ -152,7 +152,7 @@ export type TransactionStep =
   | { readonly kind: "commit"; readonly runMsMax?: Milliseconds }
   | { readonly kind: "rollback" }
   /** Returns one entry of a batch or transaction that spilled and committed. */
-  | { readonly kind: "part"; readonly part: number };
+  | { readonly kind: "part"; readonly part: number; readonly runMsMax: Milliseconds };
 
 export function beginsTransaction(step: TransactionStep): boolean {
   return step.kind === "begin" || (step.kind === "run" && step.begin !== undefined);

@@ -47,6 +47,8 @@ export class TransactionParts {
       const bytes = this.#buffer.subarray(i * pageSize, (i + 1) * pageSize);
       return { pageNumber: this.#pages.read(first + i, bytes), bytes };
     });
+    // Do this while the executor counts as busy, so that no other work waits for it.
+    if (part === count - 1) this.#pages.release();
     return encodePart(frames, { ...this.#options, wallMs }, part === 0, part === count - 1);
   }
 }

@@ -22,8 +22,10 @@ export class DiskFullError extends NodeError {
 const STATFS = { name: "sys", kind: "statfs" } as const;
 /** The error codes for a full device and an exhausted user quota. */
 const DISK_FULL_CODES = new Set(["ENOSPC", "EDQUOT"]);
+/** A file shrinks in steps of this size, because discarding many blocks together can stall the whole device. */
+const SHRINK_BYTES_MAX = 16 * 1024 * 1024;
 
-class DenoFile implements DiskFile {
+export class DenoFile implements DiskFile {
   readonly #path: string;
   readonly #file: Deno.FsFile;
 
@@ -63,7 +65,15 @@ class DenoFile implements DiskFile {
     }
   }
 
+  /** Like `sync`, but blocks the thread. It never throws `disk_full`, which would imply that earlier writes are intact. */
+  syncNow(): void {
+    this.#file.syncDataSync();
+  }
+
   truncate(size: number): void {
+    for (let step = this.size() - SHRINK_BYTES_MAX; step > size; step -= SHRINK_BYTES_MAX) {
+      this.#file.truncateSync(step);
+    }
     this.#file.truncateSync(size);
   }
 
@@ -112,7 +122,7 @@ export class DenoDisk implements Disk {
     makeDirectory(this.#root);
   }
 
-  openFile(path: string, mode: "read" | "write"): DiskFile {
+  openFile(path: string, mode: "read" | "write"): DenoFile {
     const write = mode === "write";
     try {
       const options = { read: true, write, create: write, mode: FILE_MODE };

@@ -11,14 +11,10 @@ import {
 import { PageCorruptionError } from "./page_corruption.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
 import type { PageVersion } from "./page_run.ts";
+import { LIMITS } from "../base/limits.ts";
 
 /** Pages that are adjacent in both the log and the file are copied together, up to this size. */
 const EXTENT_BYTES_MAX = 256 * 1024;
-/**
- * The file is synced each time this much was written. One large sync would fill the device's queue, and delay
- * the Raft log's syncs for long enough to cause an election.
- */
-const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads bytes of the log by position. */
 interface LogBytes {
@@ -156,7 +152,7 @@ class PageCopy {
       const version = versionOf(pageNumber);
       if (version === undefined) this.#leave(pageNumber++);
       else pageNumber += this.#copyExtent(pageNumber, version);
-      if (this.#unsyncedBytes < UNSYNCED_BYTES_MAX) continue;
+      if (this.#unsyncedBytes < LIMITS.unsyncedBytesMax) continue;
       this.#unsyncedBytes = 0;
       await this.#file.sync();
     }

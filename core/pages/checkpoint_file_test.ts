@@ -139,7 +139,7 @@ Deno.test("copyPages() copies adjacent pages together, and leaves little unsynce
     return Object.assign(file, { sync: () => (unsynced = 0, sync()) });
   };
   const readAt = (position: number, into: Uint8Array) => {
-    ok(++reads < 100 && (unsynced += into.length) < 5e6, `${reads} reads, ${unsynced} unsynced bytes`);
+    ok(++reads < 100 && (unsynced += into.length) < 9e6, `${reads} reads, ${unsynced} unsynced bytes`);
     into.set(log.subarray(position, position + into.length));
   };
   const versionOf = (page: number) => ({ position: (page - 1) * PAGE, checksum: sumOf((page - 1) % 251) });

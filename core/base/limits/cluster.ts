@@ -45,6 +45,11 @@ export const CLUSTER_LIMITS = {
    * checkpointing one must fit in the disk reserve.
    */
   segmentBytesMax: 16 * MIB,
+  /**
+   * A large file is synced each time this much was written. One large sync would fill the device's queue, and
+   * delay the Raft log's syncs for long enough to cause an election.
+   */
+  unsyncedBytesMax: 8 * MIB,
   /** Minimum number of segments in a Raft log of maximum size, so that removing one segment discards only a small part of the log. */
   logSegmentsMin: 16,
   /**

@@ -23,6 +23,8 @@ interface ScrubberDeps {
 const BYTES_PER_SECOND = 1024 * 1024;
 /** The number of bytes checked per step. One step takes well under a millisecond on the main thread. */
 const CHUNK_BYTES = 256 * 1024;
+/** The pause after a step, as a multiple of its duration. On a busy disk, a step blocks the main thread. */
+const PAUSE_FACTOR_MIN = 100;
 /** Delay between full passes. */
 const REST_MS = 600_000;
 
@@ -54,7 +56,11 @@ export class Scrubber {
     if (nowMs < this.#nextMs) return;
     const bytes = this.#place.at === "log" ? this.#checkLog(this.#place.next) : this.#checkFile(this.#place);
     this.checkedBytes += bytes;
-    this.#nextMs = Math.max(this.#nextMs, nowMs + 1_000 * bytes / BYTES_PER_SECOND);
+    const pauseMs = Math.max(
+      1_000 * bytes / BYTES_PER_SECOND,
+      PAUSE_FACTOR_MIN * (this.#deps.clock.nowMs() - nowMs),
+    );
+    this.#nextMs = Math.max(this.#nextMs, nowMs + pauseMs);
   }
 
   #checkLog(from: LogIndex): number {

@@ -192,12 +192,14 @@ async function writeChunks(
   requireWithinQuota: (bytes: number) => void,
 ): Promise<void> {
   try {
-    file.truncate(0);
-    let offset = 0;
+    let [offset, syncedOffset] = [0, 0];
     for await (const chunk of chunks) {
       requireWithinQuota(offset + chunk.length);
       file.writeAt(chunk, offset);
       offset += chunk.length;
+      if (offset - syncedOffset < LIMITS.unsyncedBytesMax) continue;
+      syncedOffset = offset;
+      await file.sync();
     }
     if (offset === 0) {
       throw new NodeError("database_file_invalid", "Cannot use the uploaded file: it is empty");

@@ -83,7 +83,8 @@ export class PartSender {
   async #fetch(part: number): Promise<Uint8Array> {
     this.#requireRunning();
     const { database, deps: { pool } } = this.#writer;
-    const work = { ...this.#writer.sessionWork(), step: { kind: "part", part }, onLost: () => {} } as const;
+    const step = { kind: "part", part, runMsMax: LIMITS.requestMsMax } as const;
+    const work = { ...this.#writer.sessionWork(), step, onLost: () => {} };
     const { results } = pool.transaction(database, { kind: "transaction", ...work });
     const { responses, bodies } = await this.#unlessStopped(results);
     const [outcome] = unpackResponses(responses);

@@ -1,5 +1,6 @@
 import type { Disk, DiskFile, TemporaryDisk } from "../../base/ports.ts";
-import { DiskFullError } from "../deno_disk.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { type DenoDisk, type DenoFile, DiskFullError } from "../deno_disk.ts";
 
 /** Returns the only path in the data directory that a SQL executor may write. */
 export function spillPath(record: number): string {
@@ -19,7 +20,7 @@ export function makeTemporaryDirectory(disk: Disk): void {
  * Creates each file at `path` and unlinks it immediately, so that its space is released however the process
  * ends.
  */
-export function temporaryDisk(disk: Disk, path: string): TemporaryDisk {
+export function temporaryDisk(disk: DenoDisk, path: string): TemporaryDisk {
   return {
     freeBytes: () => disk.freeBytes(),
     open(): DiskFile {
@@ -27,7 +28,39 @@ export function temporaryDisk(disk: Disk, path: string): TemporaryDisk {
       if (!disk.exists("tmp")) throw new DiskFullError(path);
       const file = disk.openFile(path, "write");
       disk.remove(path);
-      return file;
+      return paced(file);
+    },
+  };
+}
+
+/** The operating system can write back this much without delaying the Raft log noticeably. */
+const UNPACED_BYTES = 32 * 1024 * 1024;
+
+/**
+ * Syncs a large file as it grows, and releases its space in steps. Otherwise, the operating system would write or
+ * discard gigabytes together. A file that is mostly overwritten is not synced, since that would multiply its I/O.
+ */
+function paced(file: DenoFile): DiskFile {
+  let [syncedSize, unsyncedBytes] = [0, 0];
+  return {
+    readAt: (into, offset) => file.readAt(into, offset),
+    sync: () => file.sync(),
+    size: () => file.size(),
+    writeAt(bytes: Uint8Array, offset: number): void {
+      file.writeAt(bytes, offset);
+      unsyncedBytes += bytes.length;
+      const growth = offset - syncedSize;
+      if (offset < UNPACED_BYTES || growth < LIMITS.unsyncedBytesMax || unsyncedBytes > 2 * growth) return;
+      [syncedSize, unsyncedBytes] = [offset, 0];
+      file.syncNow();
+    },
+    truncate(size: number): void {
+      [syncedSize, unsyncedBytes] = [size, 0];
+      file.truncate(size);
+    },
+    close(): void {
+      file.truncate(0);
+      file.close();
     },
   };
 }

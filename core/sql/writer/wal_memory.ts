@@ -20,6 +20,8 @@ export interface SpilledPages {
   readonly count: number;
   /** Reads the page at a position in the list, and returns its number. */
   read(at: number, into: Uint8Array): PageNumber;
+  /** Deletes the temporary file, which can take seconds. */
+  release(): void;
 }
 
 interface WalSpill {
@@ -294,7 +296,7 @@ export class WalMemory implements EngineFile {
       }
       return newest.pageNumberAt(at);
     };
-    return { count: newest.count, read };
+    return { count: newest.count, read, release: () => tail.file.close() };
   }
 
   /**

@@ -37,3 +37,11 @@ export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
   if (value === undefined) return undefined;
   return isSwitchedOn(unquote(value.replace(/^\+\s*/, ""))) ? "on" : "off";
 }
+
+/** Returns the mode that a `ClientState` specifies. */
+export function modeOf(
+  client: { readonly foreignKeys?: boolean | undefined; readonly guardsForeignKeys?: boolean | undefined } =
+    {},
+): ForeignKeyMode {
+  return client.foreignKeys === false ? "off" : client.guardsForeignKeys === true ? "guarded" : "on";
+}

@@ -245,7 +245,7 @@ Deno.test("an error for unsupported syntax names the clause and the word", async
     await client.run(...TABLES);
     const cases: Readonly<Record<string, RegExp>> = {
       "SELECT n FROM a GROUP BY n WITH ROLLUP": /ROLLUP/,
-      "CREATE TEMPORARY TABLE x (a INT)": /temporary table .*WITH t AS/,
+      "CREATE TEMPORARY TABLE x (a INT)": /temporary table .*START TRANSACTION/,
       "SELECT id INTO OUTFILE 'x' FROM a": /OUTFILE/,
       "CREATE TABLE x (a INT) SPEED=9": /option SPEED/,
       "INSERT INTO a (t) VALUES ('x') AND 1": /Unexpected AND after VALUES/,

@@ -1,4 +1,9 @@
-import { type ForeignKeyMode, foreignKeysSwitch, modeStatement } from "../../base/foreign_keys_switch.ts";
+import {
+  type ForeignKeyMode,
+  foreignKeysSwitch,
+  modeOf,
+  modeStatement,
+} from "../../base/foreign_keys_switch.ts";
 import type { StatementFacts } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
@@ -34,9 +39,7 @@ export class ForeignKeys {
 
   /** Sets the mode for a client's request or transaction. */
   load(client: ClientState | undefined): void {
-    this.#setMode(
-      client?.foreignKeys === false ? "off" : client?.guardsForeignKeys === true ? "guarded" : "on",
-    );
+    this.#setMode(modeOf(client));
   }
 
   /**

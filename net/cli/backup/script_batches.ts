@@ -1,10 +1,13 @@
 /** Decides which statements of a script are sent to the cluster, and groups them into batches. */
 import type { BatchOptions, SqlStatement } from "../../client/mod.ts";
 import type { StatementText } from "../../common/sql_text.ts";
+import { TemporaryNames } from "../../common/temporary_names.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 
 /** The maximum size of one batch. It leaves space for JSON escapes within the 16 MiB request limit. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
+/** The maximum size of a batch that cannot end yet because it has temporary objects. */
+const UNDIVIDED_BYTES_MAX = 12 * 1024 * 1024;
 
 /** One statement of a script, or a part of it. */
 interface ScriptPart {
@@ -52,6 +55,7 @@ export class ScriptBatches {
   readonly #statementsMax: number;
   #parts: ScriptPart[] = [];
   #bytes = 0;
+  readonly #temporary = new TemporaryNames();
   /** Whether the most recently added part belongs to a split statement that has more parts to come. */
   #isDivided = false;
   /**
@@ -67,20 +71,38 @@ export class ScriptBatches {
 
   /**
    * Adds a part. If the current batch is full or has a different foreign key setting, this method returns
-   * that batch and starts a new one.
+   * that batch and starts a new one. A batch continues for as long as it has temporary objects.
    */
   add(part: ScriptPart): ScriptBatch | undefined {
     const bytes = requestBytesOf(part.statement);
-    const [first] = this.#parts;
-    const isFull = first !== undefined &&
+    const last = this.#parts.at(-1);
+    if (!this.#temporary.isEmpty) this.#extend(part, bytes);
+    const isFull = last !== undefined && this.#temporary.isEmpty &&
       (this.#parts.length >= this.#statementsMax || this.#bytes + bytes > BATCH_BYTES_MAX ||
-        first.foreignKeys !== part.foreignKeys || this.#endsDivided);
+        last.foreignKeys !== part.foreignKeys || this.#endsDivided);
     this.#endsDivided = part.isLast && this.#isDivided;
     this.#isDivided = !part.isLast;
     const full = isFull ? this.take() : undefined;
     this.#parts.push(part);
     this.#bytes += bytes;
+    this.#temporary.note(part.statement.sql);
     return full;
+  }
+
+  /** Prepares a batch that cannot end for another part. */
+  #extend(part: ScriptPart, bytes: number): void {
+    if (this.#bytes + bytes > UNDIVIDED_BYTES_MAX) {
+      throw new Error(
+        `the statements that share temporary objects exceed ${UNDIVIDED_BYTES_MAX} bytes; ` +
+          "drop those objects sooner, or use permanent tables",
+      );
+    }
+    if (part.foreignKeys === this.#parts.at(-1)!.foreignKeys) return;
+    this.#parts.push({
+      ...part,
+      statement: { sql: `PRAGMA foreign_keys = ${part.foreignKeys}` },
+      isLast: false,
+    });
   }
 
   /** Returns the parts added since the last batch, or undefined if there are none. */

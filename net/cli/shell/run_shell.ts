@@ -31,7 +31,7 @@ export async function runShell(options: ShellOptions, context: ClientContext): P
     for (const script of scripts) {
       if (session.state === "running") await session.script(script, context.signal);
     }
-    session.finish();
+    await session.finish(context.signal);
     return session.state === "quit" && session.exitCode !== 0
       ? session.exitCode
       : session.state === "failed" || session.hasFailed

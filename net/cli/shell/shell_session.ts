@@ -8,6 +8,7 @@ import { type Input, type Output, ReaderGone } from "../terminal/output.ts";
 import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/script_origin.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
 import { requireWhere } from "../../common/change_guard.ts";
+import { ScriptGrouping } from "../../common/script_grouping.ts";
 import { StatementScanner, type StatementText } from "../../common/sql_text.ts";
 import type { StatementOutcome, StatementRunner } from "./statement_runner.ts";
 import { formatRows, type OutputMode, type ResultStyle } from "./result_format.ts";
@@ -57,6 +58,8 @@ export class ShellSession implements Disposable {
   #depth = 0;
   /** The translator for the current script. */
   #translator: ScriptTranslator | undefined;
+  /** Undefined for typed statements, and for a script that is read inside a typed transaction. */
+  #grouping: ScriptGrouping<StatementText> | undefined;
   /** Advice to add to errors if the script is a dump from a database system other than SQLite. */
   #advice: string | undefined;
 
@@ -128,6 +131,7 @@ export class ShellSession implements Disposable {
     this.#scanner = new StatementScanner();
     using translator = new ScriptTranslator();
     this.#translator = translator;
+    if (this.runner.buffered === undefined) this.#grouping ??= new ScriptGrouping();
     this.#depth++;
     try {
       if (this.#depth > SCRIPT_DEPTH_MAX) {
@@ -168,6 +172,7 @@ export class ShellSession implements Disposable {
    */
   async nestedScript(chunks: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
     await this.script(chunks, signal);
+    if (this.isInteractive && this.#depth === 0) await this.#endGrouping(signal);
     if (this.isInteractive && this.#state === "failed") this.#state = "running";
   }
 
@@ -182,8 +187,17 @@ export class ShellSession implements Disposable {
     }
   }
 
-  /** Reports an uncommitted transaction. Call it after the last script. */
-  finish(): void {
+  /** Sends the statements that were buffered because of temporary objects, or discards them after a failure. */
+  async #endGrouping(signal: AbortSignal): Promise<void> {
+    const rest = [...this.#grouping?.finish() ?? []];
+    this.#grouping = undefined;
+    if (this.#state !== "failed" && !signal.aborted) await this.#runAll(() => rest, signal);
+    else if (rest.length > 0) this.runner[Symbol.dispose]();
+  }
+
+  /** Sends any remaining statements, and reports an uncommitted transaction. Call it after the last script. */
+  async finish(signal: AbortSignal): Promise<void> {
+    await this.#endGrouping(signal);
     if (this.#state !== "running" || this.runner.buffered === undefined) return;
     this.#fail("BEGIN has no COMMIT, so the transaction was not sent");
   }
@@ -199,8 +213,10 @@ export class ShellSession implements Disposable {
       if (this.echo) this.results.write(`${statement.text};\n`);
       const isDone = await this.#guard(statement, async () => {
         const startMs = performance.now();
-        const outcomes = await this.#run(statement, signal);
-        for (const outcome of outcomes) this.print(outcome, performance.now() - startMs);
+        for (const each of this.#grouping?.push(statement) ?? [statement]) {
+          const outcomes = await this.#run(each, signal);
+          for (const outcome of outcomes) this.print(outcome, performance.now() - startMs);
+        }
       });
       this.results.endResult(true);
       // Skip the remaining statements on this line, because they assume that the failed statement succeeded.

@@ -14,6 +14,7 @@ import { checkStillEmpty, findContent } from "../backup/upload.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import type { StatementText } from "../../common/sql_text.ts";
+import { createsTemporary } from "../../common/temporary_names.ts";
 import type { LargeTransaction } from "./large_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
 
@@ -144,6 +145,8 @@ export class StatementRunner implements Disposable {
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#buffer({ sql: statement.text }, signal)];
+    // The node rejects this statement with advice. In a batch, the object would silently disappear.
+    if (createsTemporary(statement.text)) return await this.#runAlone(statement, signal);
     // Only a batch can turn foreign keys off, so while they are off, each statement is sent as a batch. There
     // are two exceptions: VACUUM cannot run in a batch, and queries cannot violate a foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {

@@ -1,4 +1,5 @@
 /** Runs a script's statements one by one, as `walraft shell` does. A BEGIN … COMMIT block runs as one batch. */
+import { ScriptGrouping } from "../../common/script_grouping.ts";
 import type { AsOf, Database, SqlRowArray, SqlStatement, StatementResult } from "../../client/mod.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { LastWrite } from "../../client/last_write.ts";
@@ -52,7 +53,8 @@ export async function* runScript(
 ): AsyncGenerator<StatementOutcome> {
   let transaction: ScriptStatement[] | undefined;
   let foreignKeys: "on" | "off" = "on";
-  for (const statement of statements) {
+  let foreignKeysAtBegin: "on" | "off" = "on";
+  for (const statement of statements.length > 1 ? grouped(statements) : statements) {
     const { keyword } = statement;
     const reject = (message: string) => new ScriptError(message, statement, statement.start);
     if (keyword === "BEGIN") {
@@ -63,11 +65,12 @@ export async function* runScript(
         throw reject("Cannot BEGIN while viewing history; click Back to now first");
       }
       transaction = [];
+      foreignKeysAtBegin = foreignKeys;
     } else if (keyword === "COMMIT" || keyword === "END") {
       if (transaction === undefined) {
         throw reject(`Cannot ${keyword}: the statements being run include no BEGIN`);
       }
-      yield* commit(statement, transaction, foreignKeys, options);
+      yield* commit(statement, transaction, foreignKeysAtBegin, options);
       transaction = undefined;
     } else if (statement.kind === "savepoint") {
       throw reject(`Cannot run ${keyword} to a savepoint: a transaction is sent as a whole at COMMIT`);
@@ -82,6 +85,7 @@ export async function* runScript(
       transaction = undefined;
     } else if (foreignKeysSwitch(statement.text) !== undefined) {
       foreignKeys = foreignKeysSwitch(statement.text) ?? "on";
+      transaction?.push(statement);
       yield noted(statement, `Foreign keys are ${foreignKeys} for the statements that follow in this run`);
     } else if (transaction !== undefined) {
       transaction.push(statement);
@@ -94,6 +98,18 @@ export async function* runScript(
     const message = "Nothing was changed: BEGIN and COMMIT must run together. Select both, or click Run all";
     throw new ScriptError(message, last, undefined);
   }
+}
+
+function* grouped(statements: readonly ScriptStatement[]): Generator<ScriptStatement> {
+  const grouping = new ScriptGrouping<ScriptStatement>();
+  for (const statement of statements) {
+    try {
+      yield* grouping.push(statement);
+    } catch (error) {
+      throw new ScriptError((error as Error).message, statement, statement.start);
+    }
+  }
+  yield* grouping.finish();
 }
 
 function noted(statement: ScriptStatement, note: string): StatementOutcome {

@@ -23,6 +23,7 @@ import type {
   Unsigned,
 } from "../../common/dqlite/request.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { mayShareTemporary } from "../../common/temporary_names.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
 
 /** A connection has at most one database, which always has this ID. */
@@ -95,7 +96,8 @@ export class SqlRequests {
   execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Result> {
     const session = this.#sessionOf(databaseId);
     rejectExcessParameters(statementsOf(sql), parameters);
-    return this.#runForResult(session, statementsOf(sql), parameters, signal);
+    const run = (): Promise<Result> => this.#runForResult(session, statementsOf(sql), parameters, signal);
+    return mayShareTemporary(sql) ? session.script.run(run) : run();
   }
 
   query(request: QueryRequest, signal: CancelSignal): Result | Promise<Result> {
@@ -148,6 +150,9 @@ export class SqlRequests {
       if (statement.kind === "read" && rowCount > 0) throw new FailureError(FAILURE.rowsFromExec);
       changes = Number(outcome.changes);
       this.#lastInsertRowid = lastInsertRowid || this.#lastInsertRowid;
+    }
+    if (session.script.isHeld) {
+      await session.script.end().catch((error) => Promise.reject(notRetryable(error)));
     }
     return respond({ kind: "result", lastInsertRowid: this.#lastInsertRowid, changes });
   }

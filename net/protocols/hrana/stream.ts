@@ -8,6 +8,7 @@ import type { PendingResponses } from "../../server/service/pending_responses.ts
 import { Session } from "../../server/service/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { StatementText } from "../../common/sql_text.ts";
+import { mayShareTemporary, mentionsTemporary } from "../../common/temporary_names.ts";
 import { type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
@@ -111,9 +112,7 @@ export class Stream {
       case "batch":
         return ['{"type":"batch","result":', ...await this.batch(request.batch, signal), "}"];
       case "sequence":
-        for (const statement of clientStatementsOf(this.#textOf(request))) {
-          await this.#runStatement(statement, [], signal);
-        }
+        await this.#sequence(this.#textOf(request), signal);
         break;
       case "describe":
         return [JSON.stringify({ type, result: await this.#describe(this.#textOf(request), signal) })];
@@ -202,8 +201,23 @@ export class Stream {
     return [...responses, "]"];
   }
 
+  #sequence(sql: string, signal: CancelSignal): Promise<void> {
+    const run = async (): Promise<void> => {
+      for (const statement of clientStatementsOf(sql)) await this.#runStatement(statement, [], signal);
+    };
+    return mayShareTemporary(sql) ? this.#session.script.run(run) : run();
+  }
+
   /** A skipped step has neither a result nor an error. */
-  async #steps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
+  #steps<T>(batch: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
+    const isScript = batch.steps.length > 1 &&
+      batch.steps.some(({ stmt }) =>
+        mentionsTemporary(stmt.sql ?? this.#storedSql.get(stmt.sql_id ?? -1) ?? "")
+      );
+    return isScript ? this.#session.script.run(() => this.#runSteps(batch, run)) : this.#runSteps(batch, run);
+  }
+
+  async #runSteps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
     const outcomes: StepOutcome<T>[] = [];
     for (const { condition, stmt } of steps) {
       if (condition !== undefined && !isTrue(condition, outcomes, this.#session.isAutocommit)) {
@@ -212,7 +226,8 @@ export class Stream {
       }
       const outcome = await run(stmt).then(
         (result) => ({ result }),
-        (error) => ({ error: toHranaError(error) }),
+        // If earlier steps will be rolled back, the whole batch must fail.
+        (error) => this.#session.script.isHeld ? Promise.reject(error) : { error: toHranaError(error) },
       );
       if ("error" in outcome) this.responseBytes += outcome.error.message.length;
       outcomes.push(outcome);

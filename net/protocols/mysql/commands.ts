@@ -1,11 +1,13 @@
 import { Buffer } from "node:buffer";
 import type { CancelSignal } from "../../../core/base/ports.ts";
+import { mentionsTemporary } from "../../common/temporary_names.ts";
 import { Kept } from "../../server/service/client_memory.ts";
 import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import { toStatement } from "./sql/client_statement.ts";
 import { typeOf } from "./packets/column_types.ts";
 import { MysqlFailure, syntaxFailure } from "./failure.ts";
+import { failureOf } from "./failure_codes.ts";
 import type { Login } from "./packets/handshake.ts";
 import type { PacketWriter } from "./packets/packet_writer.ts";
 import { PayloadReader } from "./packets/payload_reader.ts";
@@ -160,6 +162,24 @@ export class Commands {
     const script = new Script(text, session);
     // mysqldump emits statements that consist only of a comment.
     if (!script.hasNext) return await reply.done(session.transactions.status);
+    try {
+      await this.#runScript(script, this.#allowsMultiStatements && mentionsTemporary(text), reply, signal);
+    } catch (error) {
+      const note = await session.transactions.session.script.abort(error);
+      if (note === "") throw error;
+      const { number, state, message } = failureOf(error);
+      throw new MysqlFailure(number, state, message + note);
+    }
+  }
+
+  /** @param mayShareTables whether the statements may create temporary tables, which then last until the end */
+  async #runScript(
+    script: Script,
+    mayShareTables: boolean,
+    reply: Reply,
+    signal: CancelSignal,
+  ): Promise<void> {
+    const session = this.#session;
     while (script.hasNext) {
       const translated = (await session.knownTables.withTables(() => script.next()))!;
       const isLast = !script.hasNext;
@@ -168,7 +188,12 @@ export class Commands {
           "The query contains multiple statements; enable multi-statement support in the client",
         );
       }
-      await this.#send(await session.run(toStatement(translated), [], "mysql", signal), reply, isLast);
+      const scope = session.transactions.session.script;
+      if (mayShareTables && !isLast) scope.begin();
+      const result = await session.run(toStatement(translated), [], "mysql", signal);
+      // USE and LOCK TABLES switch to another session.
+      if (mayShareTables && (isLast || scope !== session.transactions.session.script)) await scope.end();
+      await this.#send(result, reply, isLast);
     }
   }
 

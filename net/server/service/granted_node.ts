@@ -10,6 +10,7 @@ import type { Statement } from "../../../core/sql/values.ts";
 import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
+import { changesOnlyTemporary, temporaryQualifier } from "./temporary_access.ts";
 import {
   forbidden,
   may,
@@ -191,7 +192,8 @@ const OVERRIDES: {
   openPages: (client, name, at, timeoutMs) =>
     client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {
-    const { database, statements, idempotencyKey: key } = request;
+    const { database, idempotencyKey: key } = request;
+    const statements = request.statements.map(temporaryQualifier(client.principal, database));
     requirePlainCall(client.principal, request);
     requireTimeout(client.principal, request.timeoutMs);
     const caller = statements.some(({ sql }) => isCall(sql))
@@ -200,7 +202,7 @@ const OVERRIDES: {
     if (caller === undefined) requirePermission(client.principal, "write", database);
     for (const statement of statements) client.authorizeWrite(statement, database);
     await client.preventImplicitCreate(database);
-    const own = { ...request, caller, tokenId: client.principal.id };
+    const own = { ...request, statements, caller, tokenId: client.principal.id };
     if (key === undefined) return await client.node.write(own);
     try {
       return await client.node.write({ ...own, idempotencyKey: storedKey(client.principal, key) });
@@ -222,9 +224,11 @@ const OVERRIDES: {
     const own = { ...options, access, tokenId: principal.id };
     const transaction = await node.beginTransaction(database, own);
     const rethrow = (error: unknown) => Promise.reject(client.visibleError(error, database));
+    const qualify = temporaryQualifier(principal, database);
     return replacing(transaction, {
-      async run(statement, options) {
+      async run(sent, options) {
         await checkToken();
+        const statement = qualify(sent);
         requireTimeout(principal, options.timeoutMs);
         client.authorizeInTransaction(statement, database, access);
         const own = { ...statement, caller: client.callerFor(statement, database) };
@@ -431,14 +435,15 @@ class Client {
   }
 
   /**
-   * Authorizes a write. Statements that match `CHANGES_ROWS` need write permission. All others need schema
-   * permission, because they may change the schema or do maintenance. Only the first keyword is checked,
+   * Authorizes a write. Changes to rows and to temporary tables need write permission. All others need schema
+   * permission, because they may change the schema or do maintenance. Only the first words are checked,
    * because SQL with several statements is rejected later.
    */
   authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
     if (isCall(statement.sql)) return this.#authorizeCall(statement, database);
     requirePermission(this.principal, "write", database);
-    if (!CHANGES_ROWS.test(keywordOf(statement.sql))) requirePermission(this.principal, "schema", database);
+    if (CHANGES_ROWS.test(keywordOf(statement.sql)) || changesOnlyTemporary(statement.sql)) return;
+    requirePermission(this.principal, "schema", database);
   }
 
   authorizeInTransaction(

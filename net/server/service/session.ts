@@ -23,6 +23,7 @@ import { ConflictHistory } from "./conflict_history.ts";
 import type { ClientRetries } from "./expected_retries.ts";
 import { ForeignKeySetting } from "./foreign_key_setting.ts";
 import type { PendingResponses } from "./pending_responses.ts";
+import { ScriptTransaction } from "./script_transaction.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
@@ -98,6 +99,7 @@ export class Session {
   /** The time limit for statements that only read, or undefined for the default. */
   queryTimeoutMs: Milliseconds | undefined;
   readonly #node: SessionNode;
+  readonly script: ScriptTransaction;
   readonly #database: string;
   /** The format of subsequent results. */
   format: ResultFormat;
@@ -127,7 +129,7 @@ export class Session {
   committedIndex: LogIndex | undefined;
 
   constructor(node: SessionNode, database: string, options: SessionOptions) {
-    this.#node = node;
+    this.#node = this.script = new ScriptTransaction(node, (index) => this.committedIndex = index);
     this.#database = database;
     this.#options = options;
     this.format = options.format;
@@ -303,6 +305,7 @@ export class Session {
     this.#isClosed = true;
     const state = this.#state;
     this.#state = NONE;
+    if (this.script.isHeld) await this.script.close();
     if (state.kind === "open") await state.transaction.rollback();
   }
 

@@ -20,7 +20,7 @@ import {
   withTypes,
 } from "../sql/client_statement.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
-import { KnownTables } from "../tables/known_tables.ts";
+import type { KnownTables } from "../tables/known_tables.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
 import { VERSION } from "../packets/protocol.ts";
@@ -32,6 +32,7 @@ import { PointReads } from "./point_reads.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
 import { changeDatabases, killOther } from "./server_statements.ts";
+import { TemporaryTables } from "./temporary_tables.ts";
 import { withinWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
@@ -88,7 +89,7 @@ export class ClientSession implements ServerFacts {
   /** The last automatically generated row id. */
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
-  readonly knownTables: KnownTables;
+  readonly temporary: TemporaryTables;
   readonly pointReads: PointReads = new PointReads(this);
 
   constructor(deps: ClientSessionDeps) {
@@ -97,12 +98,16 @@ export class ClientSession implements ServerFacts {
     const nowMs = (): number => deps.clock.nowMs();
     this.#browser = new SchemaBrowser({ ...deps, variables: this.transactions.variables, nowMs });
     this.#locks = new SessionLocks(deps.locks, deps.connectionId);
-    this.knownTables = new KnownTables(deps.node);
+    this.temporary = new TemporaryTables(deps.node, this.transactions);
     this.#own = new OwnVariables(deps.memory);
   }
 
   get database(): string {
     return this.transactions.database;
+  }
+
+  get knownTables(): KnownTables {
+    return this.temporary.knownTables;
   }
 
   get countsFound(): boolean {
@@ -154,6 +159,10 @@ export class ClientSession implements ServerFacts {
     return this.knownTables.get(database, name);
   }
 
+  isTemporary(database: string, name: string): boolean {
+    return this.temporary.has(database, name);
+  }
+
   async columnsOf(table: string): Promise<readonly string[]> {
     const statement = only(`SELECT * FROM ${quotedName(table)}`);
     return (await this.transactions.session.describe(statement)).columns.map(({ name }) => name);
@@ -163,7 +172,8 @@ export class ClientSession implements ServerFacts {
   async resultColumnsOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
     const { database = this.database } = statement;
     if (statement.isSqliteDialect) return [];
-    return await this.#responses.columnsOf(statement, database, async () => {
+    const responses = this.temporary.isInUse ? new KnownResponses() : this.#responses;
+    return await responses.columnsOf(statement, database, async () => {
       const session = this.transactions.sessionFor(statement.database);
       return (await session.describe({ ...statement, text: withTypes(statement) })).columns;
     });
@@ -180,7 +190,17 @@ export class ClientSession implements ServerFacts {
    * @param values the parameter values that the client sent
    * @throws NodeError or MysqlFailure
    */
-  async run(
+  run(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const run = (): Promise<Result> => this.#run(statement, values, format, signal);
+    return statement.isTemporary || this.temporary.isInUse ? this.temporary.run(statement, run) : run();
+  }
+
+  async #run(
     statement: ClientStatement,
     values: readonly SqlParameter[],
     format: string,
@@ -253,8 +273,10 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Result> {
     const { command, kind, text } = statement;
+    const commits = CHANGES_SCHEMA.test(command) && !statement.isTemporary;
+    if (commits) this.temporary.requireNoneAtCommit(command);
     // Changing the collation is a write, which would wait for the client's own transaction.
-    if (command === "ALTER") await this.transactions.end(COMMIT);
+    if (commits && command === "ALTER") await this.transactions.end(COMMIT);
     if (await changeDatabases(this.#deps.node, text, this.database)) {
       this.knownTables.forget();
       return DONE;
@@ -263,7 +285,7 @@ export class ClientSession implements ServerFacts {
       this.transactions.requireWritePermission(statement.database);
       if (command !== "TRUNCATE") this.#checkSafeUpdates(statement);
     }
-    if (CHANGES_SCHEMA.test(command)) {
+    if (commits) {
       await this.transactions.end(COMMIT);
       return await this.#runInSqlite(statement, values, format, signal).finally(() =>
         this.knownTables.forget()
@@ -373,7 +395,7 @@ export class ClientSession implements ServerFacts {
     if (alterations.length > 0) {
       await alterTables(
         this.transactions.sessionFor(statement.database),
-        alterations,
+        statement,
         database,
         signal,
         isChecked,
@@ -381,7 +403,7 @@ export class ClientSession implements ServerFacts {
       return DONE;
     }
     if (text === "") return DONE;
-    const { node } = this.#deps;
+    const { node } = this.temporary;
     if (unless !== undefined && await hasTable(node, database, unless)) return DONE;
     if (isChecked && emptied.length > 0) {
       await requireUnreferenced(node, database, emptied, command === "TRUNCATE");
@@ -404,7 +426,8 @@ export class ClientSession implements ServerFacts {
   /** Returns the remaining SQLite statements if the client's statement translates to more than one. */
   async #following(statement: ClientStatement): Promise<readonly SqliteStatement[]> {
     const { command, more, database = this.database } = statement;
-    return command !== "TRUNCATE" || await hasCounters(this.#deps.node, database) ? more : more.slice(0, -1);
+    if (command !== "TRUNCATE" || statement.isTemporary) return more;
+    return await hasCounters(this.temporary.node, database) ? more : more.slice(0, -1);
   }
 
   /** Runs several SQLite statements atomically. */

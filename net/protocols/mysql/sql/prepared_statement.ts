@@ -74,6 +74,8 @@ export class PreparedStatement {
       fact: (name) => facts.fact(name),
       own: (name) => record(`@ ${name}`, () => facts.own(name)),
       lock: (call) => facts.lock(call),
+      isTemporary: (database, name) =>
+        record(`temporary ${database}/${name}`, () => facts.isTemporary?.(database, name) === true),
       table: (database, name) => record(`${database}/${name}`, () => facts.table(database, name)),
     };
   }

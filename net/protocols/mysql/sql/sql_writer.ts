@@ -55,6 +55,7 @@ export interface ServerFacts {
   lock(call: LockCall): SqlParameter;
   /** Returns a table's definition, or undefined if it is not loaded yet. See `TableNeeded`. */
   table(database: string, name: string): TableFacts | undefined;
+  isTemporary?(database: string, name: string): boolean;
 }
 
 /** A SQLite statement with the sources of its parameters `?1`, `?2` and so on. */
@@ -110,6 +111,9 @@ export class SqlWriter implements Context {
   readonly alterations: TableAlteration[] = [];
   action: Action | undefined;
   unless: string | undefined;
+  isTemporary = false;
+  /** The `keyOf` name of a new temporary table. In its query, that name still refers to the permanent table. */
+  hiddenTable: string | undefined;
   readonly emptied: string[] = [];
   readonly warnings: Warning[] = [];
   isDefinition = false;
@@ -271,7 +275,7 @@ export class SqlWriter implements Context {
         return `${gap || " "}${SCHEMA_OF_ALL}.${ofServer}`;
       }
       this.#databases.add("");
-      return gap + asName(text);
+      return (name === this.hiddenTable ? " main." : gap) + asName(text);
     }
     const name = plainName(database.text);
     const ofServer = serverTable(name, plainName(text));
@@ -279,7 +283,19 @@ export class SqlWriter implements Context {
       return `${database.gap}${SCHEMA_OF_ALL}.${/^\w+$/.test(ofServer) ? ofServer : "_"}`;
     }
     this.#databases.add(name);
-    return `${database.gap}main.${asName(text)}`;
+    return `${database.gap}${this.schemaOf(database, { text })}.${asName(text)}`;
+  }
+
+  /** Returns the SQLite schema that contains a table. */
+  schemaOf(database: Token | undefined, { text }: Pick<Token, "text">): "main" | "temp" {
+    const name = database === undefined ? this.facts.database : plainName(database.text);
+    return this.facts.isTemporary?.(name, toText(plainName(text)) ?? text) ? "temp" : "main";
+  }
+
+  /** Like `table`, for a statement that must never reach a permanent table. */
+  temporaryTable(database: Token | undefined, table: Token): string {
+    this.table(database, table);
+    return `temp.${asName(table.text)}`;
   }
 
   /** Translates a name of the form `database.table.column`, where the last token may be `*`. */
@@ -289,7 +305,7 @@ export class SqlWriter implements Context {
       return `${SCHEMA_OF_ALL}.${plainName(table!.text)}.${columnName(column!)}`;
     }
     this.#databases.add(name);
-    return `main.${columnName(table!)}.${columnName(column!)}`;
+    return `${this.schemaOf(database, table!)}.${columnName(table!)}.${columnName(column!)}`;
   }
 
   /** Translates one expression in the current scope. */

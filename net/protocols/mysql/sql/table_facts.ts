@@ -7,6 +7,7 @@ export interface Column {
   readonly name: string;
   /** The name of the column's table. */
   readonly table: string;
+  readonly isTemporary?: boolean;
   /** The MySQL type as it was declared, in lowercase except for the values of an ENUM or SET. */
   readonly declared: string;
   readonly type: MysqlType;
@@ -30,6 +31,11 @@ export interface Column {
    * other protocols create unmarked tables, which may hold any value in any form.
    */
   readonly isMarked: boolean;
+}
+
+/** Returns the SQLite schema that contains the column's table. */
+export function schemaOf({ isTemporary }: Column): "main" | "temp" {
+  return isTemporary === true ? "temp" : "main";
 }
 
 export interface TableFacts {

@@ -3,6 +3,7 @@
  * statement, and `expressions/` writes the expressions. Other statements are left for SQLite to accept or
  * reject.
  */
+import { createsTemporary } from "../../../common/temporary_names.ts";
 import { syntaxFailure, unsupported } from "../failure.ts";
 import { type Action, sessionAction } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
@@ -53,6 +54,8 @@ export interface Translated extends SqliteStatement {
   readonly action: Action;
   /** The statement is skipped if a table with this name exists. */
   readonly unless: string | undefined;
+  /** Whether the statement is a schema change to temporary tables only, which causes no implicit commit. */
+  readonly isTemporary: boolean;
   /** The tables that the statement drops or truncates. */
   readonly emptied: readonly string[];
   /** The database that qualifies the statement's tables, or undefined for the client's current database. */
@@ -154,6 +157,7 @@ export function translate(
     write: first?.write,
     more,
     alterations: writer.alterations,
+    isTemporary: writer.isTemporary || altersTemporary(writer) || createsTemporary(first?.text ?? ""),
     action: writer.action,
     unless: writer.unless,
     // In the SQLite dialect, a referenced table can be dropped or truncated if no row refers to it.
@@ -166,6 +170,16 @@ export function translate(
     locking: lockingOf(statement.tokens),
     isSqliteDialect: writer.isSqliteDialect,
   };
+}
+
+/** @throws MysqlFailure if a change to a temporary table is not supported */
+function altersTemporary({ alterations, facts, database = facts.database }: SqlWriter): boolean {
+  const found = alterations.find(({ table }) => table !== undefined && facts.isTemporary?.(database, table));
+  if (found === undefined) return false;
+  if (found.changes.every(({ kind }) => kind === "add key" || kind === "drop key")) return true;
+  throw unsupported(
+    `Changing the temporary table ${found.table}, except for its indexes (create another table)`,
+  );
 }
 
 /** Unsupported statements, each with the description and advice for its error message. */

@@ -9,6 +9,7 @@ import type { Session } from "../../../server/service/session.ts";
 import { statementsOf } from "../../../common/sql_text.ts";
 import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
+import { type ClientStatement, RELEASE, SAVEPOINT, UNDO } from "../sql/client_statement.ts";
 import { type PlannedStatement, planOf, type TableState } from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
 import { definitionTokens } from "../sql/definition/definition_tokens.ts";
@@ -35,19 +36,22 @@ const UNKNOWN_TO_OLDER: Readonly<Record<string, RegExp>> = {
 
 /**
  * Applies all alterations in one transaction.
- * @param session must not have an open transaction
+ * @param session must not have an open transaction, unless the table is temporary
  * @param needsTables whether a table referenced by a new foreign key must already exist; a dump may create
  * that table later
  * @throws NodeError, MysqlFailure
  */
 export async function alterTables(
   session: Session,
-  alterations: readonly TableAlteration[],
+  { alterations, isTemporary }: Pick<ClientStatement, "alterations" | "isTemporary">,
   database: string,
   signal: CancelSignal,
   needsTables = true,
 ): Promise<void> {
   const run: Run = async (sql, parameters = []) => {
+    if (isTemporary && (sql === STATE || sql === TRIGGERS)) {
+      sql = sql.replace("sqlite_schema", "sqlite_temp_schema");
+    }
     const { format } = session;
     session.format = AS_ROWS.format;
     try {
@@ -57,12 +61,14 @@ export async function alterTables(
       session.format = format;
     }
   };
-  await run("BEGIN IMMEDIATE");
+  const isInside = session.hasTransaction;
+  await run(isInside ? SAVEPOINT.text : "BEGIN IMMEDIATE");
   try {
     for (const alteration of alterations) await alterTable(run, alteration, database, needsTables);
-    await run("COMMIT");
+    await run(isInside ? RELEASE.text : "COMMIT");
   } catch (error) {
-    if (session.hasTransaction) await run("ROLLBACK");
+    if (isInside && !session.isAutocommit) await run(UNDO.text).then(() => run(RELEASE.text));
+    else if (!isInside && session.hasTransaction) await run("ROLLBACK");
     throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
   }
 }

@@ -31,8 +31,10 @@ export class KnownTables {
   readonly #cache: RecentMap<string, Known>;
   /** The definitions that were loaded for the current statement. They cannot expire while it is translated. */
   readonly #loaded = new Map<string, TableFacts>();
+  readonly #isTemporary: (database: string, table: string) => boolean;
 
-  constructor(node: Node) {
+  constructor(node: Node, isTemporary: (database: string, table: string) => boolean = () => false) {
+    this.#isTemporary = isTemporary;
     this.#node = node;
     const cache = CACHES.get(node) ?? new RecentMap<string, Known>(TABLES_KNOWN_MAX);
     CACHES.set(node, this.#cache = cache);
@@ -76,9 +78,10 @@ export class KnownTables {
     const index = this.#node.schemaIndex(database);
     const valid = this.#valid(key, index);
     const known = this.#cache.get(key);
-    const own = valid ?? await factsOf(this.#node, database, table, known?.facts);
+    const isTemporary = this.#isTemporary(database, table);
+    const own = valid ?? await factsOf(this.#node, database, table, known?.facts, isTemporary);
     const isCurrent = own === known?.facts && index === known.index && index !== null;
-    const facts = isCurrent ? own : await withRestrictions(this.#node, database, own);
+    const facts = isCurrent || isTemporary ? own : await withRestrictions(this.#node, database, own);
     this.#loaded.set(key, facts);
     if (valid !== undefined) return;
     // A missing table is not cached, because another client may create it at any moment.

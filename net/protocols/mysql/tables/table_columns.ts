@@ -25,9 +25,10 @@ import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../valu
 const SCHEMA =
   `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
   ORDER BY type NOT IN ('table', 'view'), type, rowid`;
+const TEMPORARY_SCHEMA = SCHEMA.replace("sqlite_schema", "sqlite_temp_schema");
 const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
     x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k)
-  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x WHERE l.schema = 'main' AND x.hidden <> 1 ORDER BY x.cid`;
+  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x WHERE l.schema = ?2 AND x.hidden <> 1 ORDER BY x.cid`;
 
 /** @param before an earlier result, which is returned again if the table's definition is unchanged */
 export async function factsOf(
@@ -35,15 +36,17 @@ export async function factsOf(
   database: string,
   table: string,
   before?: TableFacts,
+  isTemporary = false,
 ): Promise<TableFacts> {
-  const schema = (await rowsOf(node, database, SCHEMA, [table], "linearizable"))
-    .map(([type, name, sql]) => ({ type: String(type), name: String(name), sql: String(sql) }));
+  const schema =
+    (await rowsOf(node, database, isTemporary ? TEMPORARY_SCHEMA : SCHEMA, [table], "linearizable"))
+      .map(([type, name, sql]) => ({ type: String(type), name: String(name), sql: String(sql) }));
   const [first] = schema;
   if (first === undefined) return NO_TABLE;
   // The columns of a view depend on other tables.
   const isTable = first.sql.startsWith("CREATE TABLE");
   if (isTable && JSON.stringify(schema) === JSON.stringify(before?.schema)) return before!;
-  const rows = await rowsOf(node, database, FACTS, [table], "linearizable");
+  const rows = await rowsOf(node, database, FACTS, [table, isTemporary ? "temp" : "main"], "linearizable");
   // The table may have been dropped since the first query.
   if (rows.length === 0) return NO_TABLE;
   const text = isTable ? tableText(first.sql) : undefined;
@@ -75,6 +78,7 @@ export async function factsOf(
           event
         ),
         tableKeys,
+        isTemporary,
         isMarked,
       };
     },

@@ -6,6 +6,7 @@ import { matchesCase } from "../expressions/patterns.ts";
 import { added, builtIn, type Value } from "../expressions/value.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, toBinary } from "../literals.ts";
+import { schemaOf } from "../table_facts.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { wrongCount } from "./call_form.ts";
 
@@ -35,7 +36,9 @@ export function translateMatch(
   const columns = texts.map(({ column }) => `t.${inBackticks(toBinary(column!.name))}`);
   const terms = added(TEXT, "match_terms", search, flags, ...columns).sql;
   const counts = "(SELECT json_group_object(term, n) FROM (SELECT j.value AS term, count(*) AS n " +
-    `FROM main.${inBackticks(toBinary(table))} t, json_each(${terms}) j GROUP BY 1))`;
+    `FROM ${schemaOf(texts[0]!.column!)}.${
+      inBackticks(toBinary(table))
+    } t, json_each(${terms}) j GROUP BY 1))`;
   const score = added(DOUBLE, "match_score", counts, search, flags, ...texts);
   writer.scope.relevance ??= score;
   return { ...score, condition: unweighted };

@@ -345,8 +345,8 @@ class Plan {
     const { name } = this.#state;
     if (!this.#draft.counts()) return;
     this.#last.push(
-      plain(`DELETE FROM sqlite_sequence WHERE name = ${quoted(name)} COLLATE NOCASE`),
-      plain(`INSERT INTO sqlite_sequence (name, seq) VALUES (${quoted(name)}, ${next - 1n})`),
+      plain(`DELETE FROM main.sqlite_sequence WHERE name = ${quoted(name)} COLLATE NOCASE`),
+      plain(`INSERT INTO main.sqlite_sequence (name, seq) VALUES (${quoted(name)}, ${next - 1n})`),
     );
   }
 }

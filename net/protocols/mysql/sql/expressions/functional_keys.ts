@@ -9,6 +9,7 @@ import { BOOLEAN, DOUBLE, isNumeric, isTemporal, scaleOf } from "../../values/ty
 import { type KeyExpression, normalForm, withColumns } from "../definition/key_expressions.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, keyOf, toBinary } from "../literals.ts";
+import { schemaOf } from "../table_facts.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { foldedRange } from "./comparisons.ts";
 import { asCondition, compile, operation } from "./compiler.ts";
@@ -211,7 +212,7 @@ function matchingKey(writer: SqlWriter, node: Expression): Key | undefined {
   return {
     ...key,
     inQuery: withColumns(key.sql, names),
-    table: `main.${inBackticks(toBinary(column.table))}`,
+    table: `${schemaOf(column)}.${inBackticks(toBinary(column.table))}`,
   };
 }
 

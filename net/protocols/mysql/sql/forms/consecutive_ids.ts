@@ -6,7 +6,7 @@ import { noteOf } from "../definition/notes.ts";
 import { isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import type { Column, TableFacts } from "../table_facts.ts";
+import { type Column, schemaOf, type TableFacts } from "../table_facts.ts";
 import { hasTrigger } from "./assignments.ts";
 import type { Insertion, Rows } from "./inserted_rows.ts";
 import { omittedValue, repeatsKey, type RowValues, rowWithKey, sqlName } from "./key_lookups.ts";
@@ -37,8 +37,10 @@ export function withConsecutiveIds(
   const isSkipped = keys.map((key) =>
     `EXISTS (${rowWithKey(key, "1", valueOf)}) OR ${repeatsKey(key, valueOf, "position")}`
   );
-  const last = `max(coalesce((SELECT max(_rowid_) FROM main.${sqlName(id.table)}), 0), ` +
-    `coalesce((SELECT seq FROM sqlite_sequence WHERE name = ${quoted(toBinary(id.table))}), 0))`;
+  const last = `max(coalesce((SELECT max(_rowid_) FROM ${schemaOf(id)}.${sqlName(id.table)}), 0), ` +
+    `coalesce((SELECT seq FROM ${schemaOf(id)}.sqlite_sequence WHERE name = ${
+      quoted(toBinary(id.table))
+    }), 0))`;
   const given = valueOf(id).sql;
   const isLeading = `count(${given}) OVER () = max(iif(${given} IS NULL, 0, position)) OVER ()`;
   const start = `max(${last}, coalesce(max(CAST(${given} AS INTEGER)) OVER (), 0))`;

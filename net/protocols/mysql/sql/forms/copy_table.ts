@@ -16,11 +16,17 @@ const TIMESTAMP_TRIGGER = new RegExp(
 );
 const FOREIGN_KEY = new RegExp(`^(?:CONSTRAINT\\s+${QUOTED}\\s+)?FOREIGN\\s+KEY\\b`, "i");
 
-export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isConditional: boolean): void {
+/** @param table the translation of `to` */
+export function copyTable(
+  writer: SqlWriter,
+  to: TableName,
+  table: string,
+  from: TableName,
+  isConditional: boolean,
+): void {
   const { schema } = writer.existingTable(from);
   const condition = isConditional ? "IF NOT EXISTS " : "";
   writer.table(from.database, from.table);
-  const table = writer.table(to.database, to.table).trim();
   for (const { type, name, sql } of schema) {
     const text = toBinary(sql);
     if (type === "table") {

@@ -1,4 +1,4 @@
-import { syntaxFailure, unsupported } from "../../failure.ts";
+import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { CASE_SENSITIVE, isHidden, markersOf } from "../definition/marker.ts";
 import { columnText as parsedColumn, partText } from "../definition/table_text.ts";
 import { finds, freeName, nowFor, timestampTrigger } from "../definition/names.ts";
@@ -10,7 +10,7 @@ import { MysqlTokens } from "../mysql_tokens.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
 import { commentOf, declaredOf, storedIn } from "./definitions.ts";
 import { type TableDefinition, tableOf } from "../grammar/table_definition.ts";
-import { inBackticks, plainName, quoted, toBinary } from "../literals.ts";
+import { inBackticks, keyOf, plainName, quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { COLLATION, EXACT_COLLATION } from "../system_variables.ts";
 import { nameText } from "./alter_table.ts";
@@ -40,16 +40,22 @@ export function createTable(
 ): void {
   const definition = tableOf(tokens, start, isTemporary);
   const { name: { database, table }, columns, keys, isConditional, query, like } = definition;
-  if (isTemporary) {
-    throw unsupported(
-      "A temporary table (create a regular table and drop it afterward, or use WITH t AS (…))",
-    );
+  if (writer.schemaOf(database, table) === "temp") {
+    if (!isTemporary) {
+      throw unsupported(`Creating ${nameText(table)} while a temporary table has that name (drop it first)`);
+    }
+    if (isConditional) return void (writer.action = { kind: "nothing" });
   }
-  if (like !== undefined) return copyTable(writer, definition.name, like, isConditional);
+  if (isTemporary && keys.some(({ kind }) => kind === "FOREIGN")) {
+    throw new MysqlFailure(1215, "HY000", "Cannot add foreign key constraint to a temporary table");
+  }
+  const target = isTemporary ? writer.temporaryTable(database, table) : writer.table(database, table).trim();
+  if (like !== undefined) return copyTable(writer, definition.name, target, like, isConditional);
   const condition = isConditional ? "IF NOT EXISTS " : "";
-  const head = `CREATE TABLE ${condition}${writer.table(database, table).trim()}`;
-  if (isConditional) writer.unless = nameText(table);
-  if (query.length > 0) return filledTable(writer, definition, head);
+  const head = `CREATE TABLE ${condition}${target}`;
+  if (isTemporary) writer.hiddenTable = keyOf(table.text);
+  else if (isConditional) writer.unless = nameText(table);
+  if (query.length > 0) return filledTable(writer, definition, head, target);
   if (columns.length === 0) throw syntaxFailure(`The table ${table.text} needs columns`);
   const primary = keys.find(({ kind }) => kind === "PRIMARY");
   const traits = traitsOf(writer, definition);
@@ -75,8 +81,9 @@ export function createTable(
   const first = definition.options.findLast(({ name }) => name === "AUTO_INCREMENT");
   if (first !== undefined && own.some(({ counts }) => counts)) {
     const name = quoted(plainName(table.text));
-    writer.add(`INSERT INTO sqlite_sequence (name, seq) SELECT ${name}, ${BigInt(first.value.text) - 1n}
-      WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = ${name})`);
+    const counters = `${isTemporary ? "temp" : "main"}.sqlite_sequence`;
+    writer.add(`INSERT INTO ${counters} (name, seq) SELECT ${name}, ${BigInt(first.value.text) - 1n}
+      WHERE NOT EXISTS (SELECT 1 FROM ${counters} WHERE name = ${name})`);
   }
 }
 
@@ -162,8 +169,8 @@ function constraints(
 }
 
 /** Translates `CREATE TABLE t SELECT …`. The table gets the query's columns and no keys. */
-function filledTable(writer: SqlWriter, definition: TableDefinition, head: string): void {
-  const { name, columns, keys, query } = definition;
+function filledTable(writer: SqlWriter, definition: TableDefinition, head: string, target: string): void {
+  const { columns, keys, query } = definition;
   if (columns.length > 0 || keys.length > 0) {
     throw unsupported("CREATE TABLE with columns and a query (run CREATE TABLE, then INSERT … SELECT)");
   }
@@ -198,7 +205,7 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
   });
   for (const marker of markersOf(traits.ignoresCase)) parts.push(partText(marker));
   writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})`);
-  writer.add(`INSERT INTO ${writer.table(name.database, name.table).trim()} ${select}`);
+  writer.add(`INSERT INTO ${target} ${select}`);
 }
 
 /** Returns the MySQL definition of a column that stores a query's result column. */

@@ -135,21 +135,25 @@ export function drop(writer: SqlWriter, all: Tokens): void {
   const isConditional = isNext(tokens, 2, "IF", "EXISTS");
   const names = tokens.slice(isConditional ? 4 : 2);
   if (/^(?:CASCADE|RESTRICT)$/.test(names.at(-1)?.word ?? "") && names.length > 1) names.pop();
-  if (isTemporary) {
-    // Temporary tables never exist, and a regular table with the same name must not be dropped.
-    if (!isConditional) {
-      throw new MysqlFailure(1051, "42S02", `Unknown table '${toText(rawText(names).trim())}'`);
-    }
-    writer.action = { kind: "nothing" };
-    return;
-  }
+  const schemas = new Set<string>();
   const start = `DROP ${kind === "VIEW" ? "VIEW" : "TABLE"} ${isConditional ? "IF EXISTS " : ""}`;
   for (const part of listOf(names)) {
     const { database, table, end } = tableNameAt(part, 0);
     if (end < part.length) throw syntaxFailure(`Unexpected ${part[end]!.text} in DROP ${kind}`);
-    writer.add(start + writer.table(database, table).trim());
-    if (kind !== "VIEW") writer.emptied.push(nameText(table));
+    const schema = writer.schemaOf(database, table);
+    if (isTemporary && schema === "main") {
+      if (isConditional) continue;
+      throw new MysqlFailure(1051, "42S02", `Unknown table '${toText(rawText(part).trim())}'`);
+    }
+    schemas.add(schema);
+    writer.add(
+      start +
+        (schema === "temp" ? writer.temporaryTable(database, table) : writer.table(database, table).trim()),
+    );
+    if (kind !== "VIEW" && schema === "main") writer.emptied.push(nameText(table));
   }
+  writer.isTemporary = schemas.has("temp") && !schemas.has("main");
+  if (isTemporary && schemas.size === 0) writer.action = { kind: "nothing" };
 }
 
 /** Translates `RENAME TABLE a TO b, c TO d`. */
@@ -174,6 +178,13 @@ export function truncate(writer: SqlWriter, tokens: Tokens): void {
   for (const { name } of triggers) writer.add(`DROP TRIGGER ${inBackticks(name)}`);
   writer.add(`DELETE FROM ${writer.table(database, table).trim()}`);
   for (const { sql } of triggers) writer.add(sql);
-  writer.emptied.push(nameText(table));
-  writer.add(`DELETE FROM sqlite_sequence WHERE name = ${quoted(plainName(table.text))} COLLATE NOCASE`);
+  const schema = writer.schemaOf(database, table);
+  writer.isTemporary = schema === "temp";
+  if (!writer.isTemporary) writer.emptied.push(nameText(table));
+  else if (!writer.tableFacts({ database, table }).schema[0]?.sql.includes("PRIMARY KEY AUTOINCREMENT")) {
+    return;
+  }
+  writer.add(
+    `DELETE FROM ${schema}.sqlite_sequence WHERE name = ${quoted(plainName(table.text))} COLLATE NOCASE`,
+  );
 }

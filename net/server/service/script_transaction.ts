@@ -1,0 +1,243 @@
+import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
+import { type ForeignKeyMode, modeOf, modeStatement } from "../../../core/base/foreign_keys_switch.ts";
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { replacing } from "../../../core/base/replacing.ts";
+import { AS_ROWS } from "../../../core/base/settings.ts";
+import type {
+  CancelOutcome,
+  QueryRequest,
+  QueryResponse,
+  Transaction,
+  TransactionOptions,
+  TransactionRunOptions,
+  WriteRequest,
+  WriteResponse,
+} from "../../../core/service/sql.ts";
+import type { ClientState, EncodedFields, Statement } from "../../../core/sql/values.ts";
+import { createsTemporary, TemporaryNames } from "../../common/temporary_names.ts";
+import type { SessionNode } from "./session.ts";
+
+const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;
+const SAVEPOINT = "transaction_in_script";
+
+/** A transaction whose commit is postponed. */
+interface Held {
+  readonly transaction: Transaction;
+  readonly names: TemporaryNames;
+  readonly commitMs: Milliseconds;
+  /** The writer's foreign key mode, if it is known. */
+  mode?: ForeignKeyMode | undefined;
+  /** Whether the script has begun another transaction, and has written in it. */
+  hasSavepoint?: boolean;
+}
+
+/**
+ * Keeps a script's temporary objects from one statement to the next. A session sends its requests through this
+ * object. While the script has temporary objects, commits are postponed, and its transactions become savepoints.
+ *
+ * An error rolls back everything that was postponed, because a temporary table may hold the only copy of some rows.
+ */
+export class ScriptTransaction implements SessionNode {
+  readonly #node: SessionNode;
+  readonly #onCommit: (index: LogIndex) => void;
+  #isRunning = false;
+  #held: Held | undefined;
+  /** The latest transaction that began in a script. */
+  #latest: Pick<Held, "transaction" | "names"> | undefined;
+
+  /** @param onCommit receives the log index of each postponed commit */
+  constructor(node: SessionNode, onCommit: (index: LogIndex) => void) {
+    this.#node = node;
+    this.#onCommit = onCommit;
+  }
+
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
+  /** Whether a commit is postponed. If so, an error must end the script. */
+  get isHeld(): boolean {
+    return this.#held !== undefined;
+  }
+
+  /** Whether there are temporary objects that the next commit would keep. */
+  get keepsObjects(): boolean {
+    const latest = this.#latest;
+    return this.isHeld || (this.#isRunning && latest?.transaction.isOpen === true && !latest.names.isEmpty);
+  }
+
+  /** Runs `work` as one script. */
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    this.begin();
+    try {
+      const result = await work();
+      await this.end();
+      return result;
+    } catch (error) {
+      const note = await this.abort(error);
+      if (note === "" || !(error instanceof NodeError)) throw error;
+      throw new NodeError(error.code, error.message + note, error.details, { cause: error });
+    }
+  }
+
+  begin(): void {
+    this.#isRunning = true;
+  }
+
+  /** Commits the postponed statements. On failure, the caller must call `abort`. */
+  async end(): Promise<void> {
+    this.#isRunning = false;
+    if (this.#held?.hasSavepoint === true) {
+      throw new NodeError(
+        "statement_refused",
+        "Cannot finish the script: its last transaction is still open; add COMMIT, or drop its temporary objects before BEGIN",
+      );
+    }
+    if (this.#held !== undefined) await this.#commitIfDone(this.#held);
+  }
+
+  /** Rolls back the postponed statements, and returns the text to append to the error's message. */
+  async abort(error: unknown): Promise<string> {
+    const held = this.#held;
+    this.#isRunning = false;
+    this.#held = undefined;
+    if (held === undefined) return "";
+    await held.transaction.rollback();
+    return error instanceof NodeError && ERROR_CODES[error.code].mayHaveCommitted
+      ? ""
+      : "; the script was rolled back to before it created its temporary objects";
+  }
+
+  /** Rolls back when the client disconnects. The transaction stays in place, so the rest of the script fails. */
+  async close(): Promise<void> {
+    await this.#held?.transaction.rollback();
+  }
+
+  query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
+    if (this.#held === undefined) return this.#node.query(request);
+    const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed } = request;
+    return runIn(this.#held, { sql, parameters }, { format, rowShape, timeoutMs, signal, isDescribed })
+      .then((fields) => ({ fields, index: 0, ageMs: 0 }));
+  }
+
+  write(request: WriteRequest): Promise<WriteResponse> {
+    const isPostponed = this.isHeld || (this.#isRunning && createsTemporary(request.statements[0]!.sql));
+    return isPostponed ? this.#write(request) : this.#node.write(request);
+  }
+
+  async #write(request: WriteRequest): Promise<WriteResponse> {
+    const { database, statements, format, rowShape, timeoutMs, client, activityId } = request;
+    const held = this.#held ?? {
+      transaction: await this.#node.beginTransaction(database, {
+        access: "write",
+        timeoutMs,
+        client,
+        activityId,
+      }),
+      names: new TemporaryNames(),
+      commitMs: timeoutMs,
+      mode: modeOf(client),
+    };
+    try {
+      await setMode(held, client);
+      const fields = await runIn(held, statements[0]!, { format, rowShape, timeoutMs, needsWriter: true });
+      return { fields, ...await this.#commitIfDone(held), replayed: false };
+    } finally {
+      if (this.#held !== held) await held.transaction.rollback();
+    }
+  }
+
+  beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {
+    if (this.#held !== undefined) return this.#beginNested(this.#held, options);
+    const begun = this.#node.beginTransaction(database, options);
+    return this.#isRunning ? begun.then((transaction) => this.#postponing(transaction)) : begun;
+  }
+
+  cancel(database: string, id: string): Promise<CancelOutcome> {
+    return this.#node.cancel(database, id);
+  }
+
+  /** Wraps a transaction, so that its commit is postponed if it leaves temporary objects to the script. */
+  #postponing(transaction: Transaction): Transaction {
+    const names = new TemporaryNames();
+    this.#latest = { transaction, names };
+    let isPostponed = false;
+    return replacing(transaction, {
+      get isOpen(): boolean {
+        return !isPostponed && transaction.isOpen;
+      },
+      run: (statement, options) => runIn({ transaction, names }, statement, options),
+      commit: (commitMs) => {
+        isPostponed = this.#isRunning && !names.isEmpty;
+        return isPostponed
+          ? this.#commitIfDone({ transaction, names, commitMs })
+          : transaction.commit(commitMs);
+      },
+    });
+  }
+
+  async #beginNested(held: Held, { access, client }: TransactionOptions): Promise<Transaction> {
+    await setMode(held, client);
+    // The session can change the mode inside its transaction.
+    held.mode = undefined;
+    let [isOver, hasWritten] = [false, false];
+    const end = async (...verbs: string[]): Promise<void> => {
+      const hasSavepoint = hasWritten && !isOver;
+      isOver = true;
+      if (!hasSavepoint) return;
+      for (const verb of verbs) await runInternal(held, `${verb} ${SAVEPOINT}`);
+      held.hasSavepoint = false;
+    };
+    return {
+      isReadOnly: access === "read",
+      get isOpen(): boolean {
+        return !isOver && held.transaction.isOpen;
+      },
+      async run(statement, options) {
+        if (options.needsWriter === true && !hasWritten) {
+          if (access === "read") throw new NodeError("read_only", "Cannot write in a read-only transaction");
+          await runInternal(held, `SAVEPOINT ${SAVEPOINT}`);
+          held.hasSavepoint = hasWritten = true;
+        }
+        return await runIn(held, statement, options);
+      },
+      commit: async (timeoutMs) => {
+        await end("RELEASE");
+        return await (this.#held === held ? this.#commitIfDone(held) : held.transaction.commit(timeoutMs));
+      },
+      // If the changes cannot be undone separately, the script's next statement fails.
+      rollback: () => end("ROLLBACK TO", "RELEASE").catch(() => held.transaction.rollback()),
+    };
+  }
+
+  /** Commits, unless the script still needs its temporary objects. */
+  async #commitIfDone(held: Held): Promise<{ index: LogIndex }> {
+    this.#held = held;
+    if (this.#isRunning && !held.names.isEmpty) return { index: 0 };
+    const { index } = await held.transaction.commit(held.commitMs);
+    this.#held = undefined;
+    this.#onCommit(index);
+    return { index };
+  }
+}
+
+async function runIn(
+  { transaction, names }: Pick<Held, "transaction" | "names">,
+  statement: Statement,
+  options: TransactionRunOptions,
+): Promise<EncodedFields> {
+  const fields = await transaction.run(statement, options);
+  if (options.isDescribed !== true) names.note(statement.sql);
+  return fields;
+}
+
+async function runInternal(held: Held, sql: string): Promise<void> {
+  await runIn(held, { sql, parameters: [] }, INTERNAL);
+}
+
+async function setMode(held: Held, client: ClientState | undefined): Promise<void> {
+  const mode = modeOf(client);
+  if (mode !== held.mode) await runInternal(held, modeStatement(mode));
+  held.mode = mode;
+}

@@ -32,6 +32,15 @@ Deno.test("statements larger than memory and the log replicate, and survive a re
   await cluster.close();
 });
 
+Deno.test("a temporary table larger than memory spills", async () => {
+  const cluster = await start(2);
+  const statements = ["CREATE TEMP TABLE t (id, a, b)", fill(), "INSERT INTO main.t SELECT * FROM t"]
+    .map((sql) => ({ sql, parameters: [] }));
+  await cluster.finish(cluster.write(2, "", { kind: "batch", statements }));
+  strictEqual(await count(cluster, 2), 2_000);
+  await cluster.close();
+});
+
 Deno.test("a spilled write shares a batch, a key, a dry run and a savepoint like any other", async () => {
   const cluster = await start(1);
   await cluster.finish(cluster.write(1, fill(), { isDry: true }));

@@ -136,3 +136,19 @@ Deno.test("a statement that inserts nothing reports the connection's previous ro
     strictEqual((await first.run(sql)).lastInsertRowid, 7, sql);
   }
 });
+
+Deno.test("a script's statements commit together while it has temporary objects", async () => {
+  await using wire = await WireNode.start();
+  const [first, second] = await twoClients(wire);
+  const copy = "CREATE TEMP TABLE x AS SELECT * FROM t; DELETE FROM t;";
+  await first.run(
+    `INSERT INTO t VALUES (1, 1); ${copy} BEGIN; DROP TABLE x; ROLLBACK; ALTER TABLE x RENAME TO y;
+    INSERT INTO t SELECT a, 2 FROM y; DROP TABLE y; VACUUM`,
+  );
+  match((await first.failure(`${copy} DELETE FROM missing`))[1], /missing.*rolled back/);
+  match((await first.failure(`${copy} BEGIN; DELETE FROM x`))[1], /add COMMIT/);
+  await first.failure("COMMIT");
+  match((await first.failure("CREATE TEMP TABLE x (a);"))[1], /between BEGIN and COMMIT/);
+  await second.run("UPDATE t SET b = b + 1");
+  deepStrictEqual(await first.values("SELECT * FROM t"), [[1, 3]]);
+});

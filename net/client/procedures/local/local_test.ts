@@ -202,3 +202,17 @@ Deno.test("a module and a client can have separate migration lists", async () =>
   await db.migrate(own);
   await assert.rejects(db.migrate(["CREATE TABLE c (x)"]), /restore the original SQL/);
 });
+
+Deno.test("temporary tables last for one batch, migration, call or transaction, as on a node", async () => {
+  const create = "CREATE TEMP TABLE t AS SELECT 7 AS a";
+  const db = local({
+    m: procedures({ copy: (db) => void db.run(create) }, { migrations: [create, create] }),
+  });
+  await db.batch(["CALL m.copy()", "CALL m.copy()", create]);
+  await db.transaction(async (tx) => {
+    await tx.execute(create);
+    assert.deepEqual((await tx.query("SELECT a FROM t")).rows, [{ a: 7 }]);
+  });
+  await assert.rejects(db.query("SELECT a FROM t"), /no such table/);
+  await assert.rejects(db.execute(create), { code: "statement_refused" });
+});

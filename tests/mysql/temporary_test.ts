@@ -1,0 +1,70 @@
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { PacketClient } from "./packet_client.ts";
+import { withClient } from "./with_server.ts";
+
+async function errorOf(client: PacketClient, sql: string): Promise<number | undefined> {
+  const response = await client.query(sql);
+  return "error" in response ? response.error : undefined;
+}
+
+Deno.test("a temporary table hides a permanent one only from its own transaction", async () => {
+  await withClient(async (client, port) => {
+    const other = await PacketClient.connect(port);
+    await other.logIn("anyone");
+    const read = "SELECT a FROM main.t WHERE id = 5";
+    await client.run("CREATE TABLE t (id INT, a VARCHAR(9))", "INSERT INTO t VALUES (5, 'kept')", read);
+    for (
+      const end of ["COMMIT", "ROLLBACK", "BEGIN", "ROLLBACK TO s", "DROP TABLE t", "DROP TEMPORARY TABLE t"]
+    ) {
+      await client.run(
+        "BEGIN",
+        "SAVEPOINT s",
+        "CREATE TEMPORARY TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, a DECIMAL(4, 1) UNIQUE) AUTO_INCREMENT = 5",
+        "INSERT IGNORE INTO main.t (a) VALUES (1.26), (1.3)",
+      );
+      deepStrictEqual([await client.rows(read), await other.rows(read)], [[["1.3"]], [["kept"]]]);
+      await client.run("TRUNCATE t", end, "DROP TEMPORARY TABLE IF EXISTS t");
+      deepStrictEqual(await client.rows(read), [["kept"]], end);
+    }
+    await client.run(
+      "CREATE TEMPORARY TABLE t SELECT * FROM t WHERE t.id = 5",
+      "ALTER TABLE t ADD UNIQUE (id)",
+    );
+    strictEqual(await errorOf(client, "INSERT INTO t (id) VALUES (5)"), 1062);
+    for (const sql of ["ALTER TABLE t DROP a", "RENAME TABLE t TO u", "CREATE TABLE u (a INT)"]) {
+      strictEqual(await errorOf(client, sql), 1235, sql);
+    }
+    await client.run("COMMIT", "INSERT INTO t (id) VALUES (5)");
+    other.close();
+  });
+});
+
+Deno.test("an ORM's bulk update through a temporary table stays in its transaction", async () => {
+  await withClient(async (client) => {
+    const create =
+      "create temporary table if not exists HT_t (id bigint not null, primary key (id)) engine=MEMORY";
+    await client.run(
+      "CREATE TABLE t (id INT PRIMARY KEY, a INT, at DATETIME ON UPDATE CURRENT_TIMESTAMP, KEY (a))",
+      "INSERT INTO t (id, a) VALUES (1, 1), (2, 2)",
+    );
+    strictEqual(await errorOf(client, create), 1235);
+    await client.run("SET autocommit = 0");
+    for (const [end, sum] of [["ROLLBACK", "3"], ["COMMIT", "13"]] as const) {
+      await client.run(
+        create,
+        create,
+        "CREATE TEMPORARY TABLE copy LIKE t",
+        "REPLACE INTO copy SELECT * FROM t",
+      );
+      await client.execute("insert into HT_t (id) select id from copy where a > ?", [1n]);
+      await client.run("UPDATE copy SET a = 0, at = at", "DELETE c FROM copy c JOIN HT_t h ON h.id = c.id");
+      deepStrictEqual(await client.rows("SELECT * FROM copy"), [["1", "0", null]]);
+      await client.run(
+        "update t join ht_t using (id) set a = a + 10",
+        "drop temporary table HT_t, copy",
+        end,
+      );
+      deepStrictEqual(await client.rows("SELECT sum(a) FROM t"), [[sum]]);
+    }
+  });
+});

@@ -223,3 +223,14 @@ Deno.test("writes store and report what MySQL does", async (test) => {
     await test.step("unmarked tables", () => follow(client, UNMARKED));
   });
 });
+
+Deno.test("a multi-table DELETE applies a join's USING condition", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE a (id INT)", "CREATE TABLE b (id INT)");
+    await client.run("INSERT INTO a VALUES (1)", "INSERT INTO b VALUES (2)");
+    for (const start of ["DELETE FROM a USING", "DELETE a FROM"]) {
+      await client.run("INSERT INTO a VALUES (2)", `${start} a JOIN b USING (id)`);
+      deepStrictEqual(await client.rows("SELECT id FROM a"), [["1"]]);
+    }
+  });
+});

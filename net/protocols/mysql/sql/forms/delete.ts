@@ -20,7 +20,7 @@ import { joinedText } from "./from.ts";
 
 type Tokens = readonly Token[];
 
-const CLAUSES: ReadonlySet<string> = new Set("FROM USING WHERE ORDER LIMIT RETURNING".split(" "));
+const CLAUSES: ReadonlySet<string> = new Set("FROM WHERE ORDER LIMIT RETURNING".split(" "));
 const OPTIONS = /^(?:LOW_PRIORITY|QUICK|IGNORE)$/;
 
 /**
@@ -32,10 +32,15 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   writer.failsOnWarnings = !tokens.slice(0, first).some(({ word }) => word === "IGNORE");
   const clauses = clausesOf(tokens.slice(first), CLAUSES);
   const byName = (name: string): Clause | undefined => clauses.find((clause) => clause.name === name);
-  const [from, using] = [byName("FROM"), byName("USING")];
+  const from = byName("FROM");
   if (from === undefined) throw syntaxFailure("DELETE needs FROM and a table");
-  const named = clauses[0]!.name === "" ? clauses[0]!.body : using === undefined ? undefined : from.body;
-  const items = tablesOf((using ?? from).body);
+  const leading = clauses[0]!.name === "" ? clauses[0]!.body : undefined;
+  // Any USING other than the one after the target tables is a join condition.
+  const using = leading === undefined
+    ? from.body.findIndex(({ word }, at) => word === "USING" && from.body[at - 1]?.word !== ".")
+    : -1;
+  const named = using < 0 ? leading : from.body.slice(0, using);
+  const items = tablesOf(from.body.slice(using + 1));
   if (named !== undefined) return joined(writer, items, listOf(named).map(nameIn), clauses);
   const [table] = items;
   if (items.length !== 1) {

@@ -30,12 +30,14 @@ export function pagesOf(script: string): PageSource {
 }
 
 export class ComparedFiles {
+  /** The number of pages that the last task read. */
+  readCount = 0;
   readonly #sources: readonly [PageSource, PageSource];
   readonly #options: Parameters<typeof compareDatabases>[2];
 
   /** `from` and `to` are the SQL scripts that create the two databases. */
   constructor(from: string, to: string, engine?: EngineName, options: CompareOptions = {}) {
-    this.#sources = [pagesOf(from), pagesOf(to)];
+    this.#sources = [this.#counted(pagesOf(from)), this.#counted(pagesOf(to))];
     this.#options = {
       engineFor: enginesOf(engine),
       clock: new ManualClock(),
@@ -46,7 +48,16 @@ export class ComparedFiles {
     };
   }
 
+  #counted(source: PageSource): PageSource {
+    return {
+      pageSize: source.pageSize,
+      pageCount: () => source.pageCount(),
+      readPage: (page, into) => (this.readCount++, source.readPage(page, into)),
+    };
+  }
+
   run(task: DiffTask): Promise<DiffResult> {
+    this.readCount = 0;
     return compareDatabases(this.#sources, task, this.#options);
   }
 

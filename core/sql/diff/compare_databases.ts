@@ -3,7 +3,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { PageSource } from "../page_source.ts";
 import { type ComparedTable, compareTable, type TableSide, type TableTask } from "./compare_table.ts";
 import { ComparedDatabase, type ComparisonOptions, type Definition, folded } from "./compared_database.ts";
-import type { DiffResult, DiffTask } from "./diff_types.ts";
+import type { DiffResult, DiffTask, RowPlace } from "./diff_types.ts";
 import { RowCopies } from "./row_copies.ts";
 
 /** The two definitions of one schema object. Either side may be missing. */
@@ -11,6 +11,8 @@ interface Pair {
   readonly before: Definition | undefined;
   readonly after: Definition | undefined;
 }
+
+const FIRST_ROW: RowPlace = { passed: 0 };
 
 const latest = ({ before, after }: Pair): Definition => (after ?? before)!;
 
@@ -66,7 +68,11 @@ class Comparison {
       return { type, name, before: pair.before?.sql ?? null, after: pair.after?.sql ?? null };
     });
     const compared = this.#tables(pairs, only).map((pair) =>
-      this.#compare(pair, { start: { table: latest(pair).name, from: 0, to: 0 }, rowsMax, countsAll: true })
+      this.#compare(pair, {
+        start: { table: latest(pair).name, from: FIRST_ROW, to: FIRST_ROW },
+        rowsMax,
+        countsAll: true,
+      })
     );
     const tables = compared.map(({ diff }) => diff)
       .filter(({ added, changed, removed }) => added + changed + removed > 0);

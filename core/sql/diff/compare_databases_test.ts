@@ -198,9 +198,26 @@ Deno.test("compareDatabases() keeps counting when the response is full, and can 
   const listed = tables[0]!.rows.length;
   ok(listed > 0 && listed < 20, `${listed}`);
   deepStrictEqual(tables.map(({ added, rows }) => [added, rows.length]), [[1_000, listed], [1_000, 0]]);
-  deepStrictEqual(unlisted, [{ table: "a", from: 0, to: listed }, { table: "b", from: 0, to: 0 }]);
+  deepStrictEqual(unlisted.map(({ table, from, to }) => [table, from.passed, to.passed]), [["a", 0, listed], [
+    "b",
+    0,
+    0,
+  ]]);
   let looks = 0;
   const cancel = { isCancelled: () => ++looks > 40 };
   await rejects(new ComparedFiles(made, made, undefined, { cancel }).count(), { code: "cancelled" });
   strictEqual(looks, 41);
+});
+
+Deno.test("compareDatabases() resumes a listing without reading the earlier rows again", async () => {
+  for (const key of ["", ", PRIMARY KEY (b COLLATE NOCASE)", ", PRIMARY KEY (c, a)"]) {
+    const base = `CREATE TABLE t (a, b, c, v${key}); ${numbers(400)}
+      INSERT INTO t SELECT i, format('k%03d', i), unhex(format('%04x', i / 2)), zeroblob(3000) FROM n`;
+    for (const change of ["UPDATE t SET v = 1", "DELETE FROM t"]) {
+      const files = new ComparedFiles(base, `${base}; ${change} WHERE a = 400`);
+      const { answer } = await files.run({ kind: "list", start: (await files.count(0)).unlisted[0]! });
+      strictEqual("rows" in answer && answer.rows.length, 1);
+      ok(files.readCount < 20, `${key}: read ${files.readCount} pages`);
+    }
+  }
 });

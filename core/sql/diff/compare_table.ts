@@ -5,7 +5,7 @@
 import { type EngineStatement, type RowChange, StorageClass } from "../engine.ts";
 import { compareCells, isSameCell } from "./cell_order.ts";
 import type { ComparedDatabase, NextRow, TableShape } from "./compared_database.ts";
-import type { DiffPlace, RowDiff, TableDiff } from "./diff_types.ts";
+import type { DiffPlace, RowDiff, RowPlace, TableDiff } from "./diff_types.ts";
 import type { RowCopies } from "./row_copies.ts";
 import { matchRows, type RowMatching } from "./row_matching.ts";
 
@@ -44,6 +44,10 @@ class Cursor {
     this.hasRow = next();
   }
 
+  place(matching: RowMatching): RowPlace {
+    return { passed: this.passed, condition: this.hasRow ? matching.conditionFrom(this.row) : "0" };
+  }
+
   advance(): void {
     this.passed++;
     this.hasRow = this.#next();
@@ -53,11 +57,14 @@ class Cursor {
 export function compareTable(from: TableSide, to: TableSide, task: TableTask): ComparedTable {
   const shapes = [from.shape, to.shape].filter((shape) => shape !== undefined);
   const matching = matchRows(shapes, from.database.isUtf16 || to.database.isUtf16);
-  // Resume with OFFSET, which works for any kind of key. This is cheap enough, because skipping a row is many
-  // times faster than comparing it.
-  const read = <T>({ database, shape }: TableSide, passed: number, use: (cursor: Cursor) => T): T =>
+  // OFFSET works for any key, but reads all earlier rows again.
+  const read = <T>(
+    { database, shape }: TableSide,
+    { passed, condition }: RowPlace,
+    use: (cursor: Cursor) => T,
+  ): T =>
     database.read(
-      `${matching.select(shape)} LIMIT -1 OFFSET ${passed}`,
+      `${matching.select(shape, condition)} LIMIT -1 OFFSET ${condition === undefined ? passed : 0}`,
       (row, next) => use(new Cursor(row, next, passed)),
     );
   return read(from, task.start.from, (a) => read(to, task.start.to, (b) => merge(a, b, matching, task)));
@@ -77,7 +84,7 @@ function merge(from: Cursor, to: Cursor, matching: RowMatching, task: TableTask)
       if (rows.length < rowsMax && !copies.isFull) {
         rows.push(copies.copy(change, from.row, to.row, columns, order === 0 ? columns.filter(isOther) : []));
       } else {
-        unlisted ??= { table, from: from.passed, to: to.passed };
+        unlisted ??= { table, from: from.place(matching), to: to.place(matching) };
         if (!countsAll) break;
       }
       counts[change]++;

@@ -42,11 +42,19 @@ export interface SchemaDiff {
   readonly after: string | null;
 }
 
-/** A position in a table comparison. For each database, it gives the number of rows before the position. */
+/** A position in one database's copy of a table. */
+export interface RowPlace {
+  /** The number of rows before the position. */
+  readonly passed: number;
+  /** An SQL condition that selects exactly the remaining rows, if the key allows one. */
+  readonly condition?: string | undefined;
+}
+
+/** A position in a table comparison. */
 export interface DiffPlace {
   readonly table: string;
-  readonly from: number;
-  readonly to: number;
+  readonly from: RowPlace;
+  readonly to: RowPlace;
 }
 
 export type DiffTask =

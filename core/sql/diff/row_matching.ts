@@ -2,6 +2,7 @@
  * Plans how to match the rows of a table in two databases. The plan is a sort order in which both copies are
  * read. This module performs no I/O.
  */
+import { type EngineStatement, StorageClass } from "../engine.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { folded, type KeyColumn, type TableShape } from "./compared_database.ts";
 
@@ -26,10 +27,14 @@ export interface RowMatching {
    */
   readonly rowid: number | undefined;
   /** Builds one side's query, without LIMIT. `shape` is undefined if that side lacks the table. */
-  select(shape: TableShape | undefined): string;
+  select(shape: TableShape | undefined, condition?: string): string;
+  /** Returns a condition that selects the current row and all later ones, if the key allows one. */
+  conditionFrom(row: EngineStatement): string | undefined;
 }
 
 const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
+/** A longer key value is not written into a condition, which the main thread keeps for each table. */
+const LITERAL_BYTES_MAX = 256;
 
 const ascending = (column: number): OrderTerm => ({ column, collation: "BINARY", isDescending: false });
 
@@ -55,16 +60,42 @@ export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): Row
     .map(({ column, collation, isDescending }) =>
       `${column + 1} COLLATE ${quoted(collation)}${isDescending ? " DESC" : ""}`
     );
-  const select = (shape: TableShape | undefined): string => {
+  const select = (shape: TableShape | undefined, condition = "1"): string => {
     if (shape === undefined) return "SELECT 1 WHERE 0";
     const own = new Set(shape.columns.map(folded));
     const values = columns.map((name) => own.has(folded(name)) || name === rowidName ? quoted(name) : "NULL");
     if (key === undefined) { for (const value of [...values]) values.push(`typeof(${value})`); }
     if (hasTies) values.push(shape.keyMayBeNull ? rowidName! : "NULL");
-    return `SELECT ${values.join(", ")} FROM ${quoted(shape.name)} ORDER BY ${orderBy.join(", ")}`;
+    return `SELECT ${values.join(", ")} FROM ${quoted(shape.name)} WHERE ${condition} ORDER BY ${
+      orderBy.join(", ")
+    }`;
   };
   const keyColumns = key === undefined ? [] : [...new Set(terms.map(({ column }) => column))];
-  return { columns, key: keyColumns, order, rowid, select };
+  const canSeek = key !== undefined && !hasUtf16 && !terms.some(({ isDescending }) => isDescending);
+  const conditionFrom = (row: EngineStatement) => canSeek ? keyCondition(row, terms, columns) : undefined;
+  return { columns, key: keyColumns, order, rowid, select, conditionFrom };
+}
+
+function keyCondition(
+  row: EngineStatement,
+  terms: readonly OrderTerm[],
+  columns: readonly string[],
+): string | undefined {
+  const values = terms.map(({ column }) => literalOf(row, column));
+  if (values.includes(undefined)) return undefined;
+  const names = terms.map(({ column }) => quoted(columns[column]!));
+  const bounds = terms.map(({ collation }, at) => `${values[at]} COLLATE ${quoted(collation)}`);
+  return `(${names}) >= (${bounds})`;
+}
+
+/** NULL has no literal here because it is not unique, nor has REAL, which might not survive as text. */
+function literalOf(row: EngineStatement, column: number): string | undefined {
+  const type = row.columnType(column);
+  if (type === StorageClass.integer) return String(row.columnInteger(column));
+  if (type !== StorageClass.text && type !== StorageClass.blob) return undefined;
+  const bytes = type === StorageClass.text ? row.columnText(column) : row.columnBlob(column);
+  if (bytes.length > LITERAL_BYTES_MAX) return undefined;
+  return type === StorageClass.text ? `(x'${bytes.toHex()}' || '')` : `x'${bytes.toHex()}'`;
 }
 
 function columnsOf(shapes: readonly TableShape[]): string[] {

@@ -128,12 +128,18 @@ export class SnapshotFetch {
     const { disk, ownPages } = this.#deps;
     const { id, pageSize, pageCount } = database;
     const file = disk.openFile(stagedFile(id), "write");
-    const sums = new Uint32Array(pageCount);
+    let sums: PageSumWriter | undefined;
     const own = ownPages(database);
     try {
+      const writer = sums = new PageSumWriter(disk, stagedSums(id), pageSize);
+      const addSums = (bytes: Uint8Array): void => {
+        for (let at = 0; at < bytes.length; at += pageSize) {
+          writer.add(crc32(bytes.subarray(at, at + pageSize)));
+        }
+      };
       const stagedPages = Math.floor(file.size() / pageSize);
       const perChunk = Math.max(1, Math.floor(LIMITS.snapshotChunkBytesMax / pageSize));
-      const inFlight: Promise<void>[] = [];
+      const inFlight: Promise<Uint8Array>[] = [];
       for (let first = 1; first <= pageCount; first += perChunk) {
         const count = Math.min(perChunk, pageCount - first + 1);
         const isStaged = first + count - 1 <= stagedPages;
@@ -141,33 +147,22 @@ export class SnapshotFetch {
         const bytes = known ?? new Uint8Array(count * pageSize);
         const chunk: Chunk = { first, bytes, isKnown: known !== undefined };
         const done = this.#correct(sessionId, database, chunk).then((wrongCount) => {
-          for (let i = 0; i < count; i++) {
-            sums[first - 1 + i] = crc32(bytes.subarray(i * pageSize, (i + 1) * pageSize));
-          }
           if (wrongCount > 0 || !isStaged) file.writeAt(bytes, (first - 1) * pageSize);
+          return bytes;
         });
         // Prevent an unhandled rejection. The error surfaces when this chunk is awaited.
         done.catch(() => {});
         inFlight.push(done);
-        if (inFlight.length >= this.#chunksInFlightMax) await inFlight.shift();
+        if (inFlight.length >= this.#chunksInFlightMax) addSums(await inFlight.shift()!);
       }
-      await Promise.all(inFlight);
+      (await Promise.all(inFlight)).forEach(addSums);
       file.truncate(pageCount * pageSize);
       await file.sync();
-      await this.#writeSums(database, sums);
-    } finally {
-      own?.close();
-      file.close();
-    }
-  }
-
-  async #writeSums({ id, pageSize }: SnapshotDatabase, sums: Uint32Array): Promise<void> {
-    const writer = new PageSumWriter(this.#deps.disk, stagedSums(id), pageSize);
-    try {
-      for (const sum of sums) writer.add(sum);
       await writer.finish();
     } finally {
-      writer.close();
+      sums?.close();
+      own?.close();
+      file.close();
     }
   }
 

@@ -13,7 +13,7 @@ interface Span {
   endPosition: LogPosition;
 }
 
-/** Each remembered transaction is larger than all later ones, so the list is rarely longer than a few. */
+/** The sizes of the remembered transactions decrease, so there are rarely more than a few. */
 const LARGEST_MAX = 64;
 
 /** Tracks the transactions that take several log entries. */
@@ -21,8 +21,10 @@ export class TransactionSpans {
   /** The spans that can still affect `snapshotIndex`, ordered by their first entry. */
   #spans: Span[] = [];
   readonly #open = new Map<DatabaseId, Span>();
-  /** Earlier spans, oldest and largest first. */
+  /** Earlier spans, oldest first. Each is larger than all later ones with the same outcome. */
   #largest: Span[] = [];
+  /** The parts of transactions whose first part was compacted before this node started. */
+  readonly #partlyCompacted = { bytes: 0, endPosition: 0 };
 
   /** The databases that have an unfinished transaction at the tip. */
   get open(): DatabaseId[] {
@@ -42,9 +44,11 @@ export class TransactionSpans {
       this.#open.set(databaseId, span);
     }
     const span = this.#open.get(databaseId);
+    if (first && last) return;
+    const size = span ?? this.#partlyCompacted;
+    size.bytes += bytes;
+    size.endPosition = position + bytes;
     if (span === undefined) return;
-    span.bytes += bytes;
-    span.endPosition = position + bytes;
     span.isComplete = last;
     if (last) this.end(databaseId, index);
   }
@@ -80,18 +84,27 @@ export class TransactionSpans {
     }
     for (const span of this.#spans) {
       if (matters(span)) continue;
-      this.#largest = [...this.#largest.filter(({ bytes }) => bytes > span.bytes), span].slice(-LARGEST_MAX);
+      const kept = this.#largest.filter(({ bytes, isComplete }) =>
+        bytes > span.bytes || isComplete !== span.isComplete
+      );
+      this.#largest = [...kept, span].slice(-LARGEST_MAX);
     }
     this.#spans = this.#spans.filter(matters);
     return index;
   }
 
   /**
-   * Returns the position at which the last `bytes` of the log start, not counting the transactions in progress
-   * or the largest finished one. One large transaction therefore pushes nothing else out of the log.
+   * Returns the position at which the last `bytes` of the log start, not counting the transactions in progress,
+   * the largest completed one and the largest voided one. One large transaction therefore pushes nothing else out
+   * of the log, even if its first attempt timed out.
    */
   startOfLast(bytes: number, endPosition: LogPosition): LogPosition {
     const start = this.#spans.reduce((position, span) => position - span.bytes, endPosition - bytes);
-    return start - (this.#largest.find((span) => span.endPosition > start)?.bytes ?? 0);
+    const largest = (isComplete: boolean, from: LogPosition): number =>
+      this.#largest.find((span) => span.isComplete === isComplete && span.endPosition > from)?.bytes ?? 0;
+    // Skipping either transaction can bring the other within reach.
+    const voidedBytes = largest(false, start - largest(true, start));
+    const position = start - voidedBytes - largest(true, start - voidedBytes);
+    return position - (this.#partlyCompacted.endPosition > position ? this.#partlyCompacted.bytes : 0);
   }
 }

@@ -29,7 +29,10 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
   // The tests in these in-process files take seconds each.
-  [/^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|rollbacks_random)_test\.ts$/, CI_TOGETHER],
+  [
+    /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|rollbacks_random|spilled_readers)_test\.ts$/,
+    CI_TOGETHER,
+  ],
   [/^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],

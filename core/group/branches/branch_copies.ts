@@ -26,7 +26,7 @@ const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
 /**
  * How much the Raft log may grow while a branch is being copied, as a fraction of the log's size limit.
- * Growth is measured from the entry that created the branch.
+ * Growth is measured from the entry that created the branch, and excludes a large transaction.
  */
 const HELD_SHARE_MAX = 3 / 4;
 
@@ -59,8 +59,9 @@ export class BranchCopies {
    */
   get holdsFullLog(): boolean {
     const origin = this.#running?.branch.origin;
-    const { log, logBytesMax } = this.#deps;
-    return origin !== undefined && log.endPosition - origin.position > logBytesMax * HELD_SHARE_MAX;
+    const { log, logBytesMax, store } = this.#deps;
+    return origin !== undefined &&
+      origin.position < store.spans.startOfLast(logBytesMax * HELD_SHARE_MAX, log.endPosition);
   }
 
   /** Starts the next copy. Call on every tick and whenever entries are published. */

@@ -129,7 +129,7 @@ export class BranchMaker {
     term: number,
     deadlineMs: Milliseconds,
   ): Promise<void> {
-    const { clock, copies, driver, log, logBytesMax, nodeId } = this.#deps;
+    const { clock, copies, driver, log, logBytesMax, nodeId, store } = this.#deps;
     const [startMs, startPosition] = [clock.nowMs(), log.endPosition];
     const states = new Map<NodeId, CopyState | "asked">();
     const failure = (code: NodeError["code"], reason: string) =>
@@ -149,7 +149,7 @@ export class BranchMaker {
       const hasCopy = (id: NodeId): number => states.get(id) === "copied" ? 1 : 0;
       if (hasCopy(nodeId) === 1 && quorumValue(membership, hasCopy) === 1) return;
       const heldBytes = log.endPosition - startPosition;
-      if (heldBytes > logBytesMax * HELD_SHARE_MAX) {
+      if (startPosition < store.spans.startOfLast(logBytesMax * HELD_SHARE_MAX, log.endPosition)) {
         throw failure(
           "view_expired",
           `the Raft log grew by ${heldBytes} bytes during the copy; retry under a lighter write load, or raise --log-bytes`,

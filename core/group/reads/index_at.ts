@@ -1,12 +1,14 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { timeText } from "../../base/time_text.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeEntryBody } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { EntryType } from "../../raft/message.ts";
 
-/** Maximum bytes of entries read per scan step. */
+/** Maximum bytes of entries read per event loop turn. A large transaction can fall between two samples. */
 const SCAN_BYTES = 1024 * 1024;
 
 /**
@@ -15,7 +17,12 @@ const SCAN_BYTES = 1024 * 1024;
  * timestamps and then scans the remaining entries.
  * @throws NodeError `view_expired` if the whole log is newer than `wallMs`
  */
-export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIndex {
+export async function indexAt(
+  wallMs: Milliseconds,
+  store: PageStore,
+  log: Log,
+  clock: Clock,
+): Promise<LogIndex> {
   const range = store.times.around(wallMs);
   if (range === undefined) {
     const oldestMs = store.times.notBefore(0);
@@ -36,6 +43,8 @@ export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIn
       found = entry.index;
     }
     from += entries.length;
+    if (from <= last) await sleep(clock, 0);
+    from = Math.max(from, log.firstIndex());
   }
   return found;
 }

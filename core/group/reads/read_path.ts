@@ -257,9 +257,9 @@ export class ReadPath {
    * @throws NodeError if the client may not read the database that had this name at that time
    */
   async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
-    const { store, log } = this.#deps;
+    const { store, log, clock } = this.#deps;
     if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
-    const index = "index" in asOf ? asOf.index : indexAt(asOf.wallMs, store, log);
+    const index = "index" in asOf ? asOf.index : await indexAt(asOf.wallMs, store, log, clock);
     if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
     return index;
   }

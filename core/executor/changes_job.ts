@@ -1,6 +1,6 @@
 /** Reads one part of a database's change feed. An executor runs this job like a query. */
 import { NodeError } from "../base/errors.ts";
-import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
+import type { DatabaseId, LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { toBytes } from "../codec/frames.ts";
 import type { ChangesTask, DatabaseState } from "../sql/changes/change_reader.ts";
@@ -39,7 +39,10 @@ export function runChangesJob(
   const states = {
     before: olderIndex === undefined ? undefined : stateAt(olderIndex),
     after: stateAt(viewIndex),
-    changedPages: () => readers.withPages(databaseId, viewIndex, (pages) => pages.writtenSince(olderIndex!)),
+    changedPages: (countMax: number) =>
+      readers.withPages(databaseId, viewIndex, (pages) => pages.writtenSince(olderIndex!, countMax)),
+    isChanged: (page: PageNumber) =>
+      readers.withPages(databaseId, viewIndex, (pages) => pages.isWrittenSince(olderIndex!, page)),
   };
   return toBytes(readers.changeReader(databaseId).read(states, job, format));
 }

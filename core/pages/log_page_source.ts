@@ -71,10 +71,15 @@ export class LogPageSource implements FileHolder {
     return this.#recent.between(one, other);
   }
 
-  /** Returns the pages that were written after an earlier readable index, up to `at`. */
-  writtenSince(index: LogIndex): PageNumber[] {
+  /** Returns the pages that were written after an earlier readable index, up to `at`. See `writtenBetween`. */
+  writtenSince(index: LogIndex, countMax: number): PageNumber[] | undefined {
     const recent = this.#recent.between(index, this.at);
-    return recent === undefined ? this.#pages.writtenBetween(index, this.at) : [...new Set(recent)];
+    return recent === undefined ? this.#pages.writtenBetween(index, this.at, countMax) : [...new Set(recent)];
+  }
+
+  /** Whether the page has another version at `at` than at an earlier readable index. */
+  isWrittenSince(index: LogIndex, pageNumber: PageNumber): boolean {
+    return this.#pages.locate(pageNumber, index) !== this.#pages.locate(pageNumber, this.at);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
-import { type FeedChunk, Field, FIELDS } from "./feed.ts";
+import { type FeedChunk, Field, FIELDS, versionCount } from "./feed.ts";
 import { continuesRun, findInRuns, type PageRun, type PageVersion, withPagesOf } from "./page_run.ts";
 
 /**
@@ -136,16 +136,21 @@ export class PageIndex {
     return version === ZEROS ? undefined : version;
   }
 
-  /** Returns the pages that have a version after `from` and at or before `to`. Both must be readable. */
-  writtenBetween(from: LogIndex, to: LogIndex): PageNumber[] {
+  /**
+   * Returns the pages that have a version after `from` and at or before `to`, or undefined if there are more than
+   * `countMax`. Both indexes must be readable.
+   */
+  writtenBetween(from: LogIndex, to: LogIndex, countMax = Infinity): PageNumber[] | undefined {
+    const large = this.#large.filter(({ index }) => index > from && index <= to).map(({ runs }) => runs);
+    if (large.some((runs) => runs.length * versionCount(runs[0]!) > countMax)) return undefined;
     const pages: PageNumber[] = [];
     for (const [pageNumber, versions] of this.#versions) {
       let at = versions.length - VERSION_LENGTH;
       while (at >= 0 && (versions[at] as number) > to) at -= VERSION_LENGTH;
       if (at >= 0 && (versions[at] as number) > from) pages.push(pageNumber);
     }
-    const runs = this.#large.flatMap(({ index, runs }) => index > from && index <= to ? runs : []);
-    return Array.from(withPagesOf(runs, pages));
+    const all = withPagesOf(large.flat(), pages);
+    return all.length > countMax ? undefined : Array.from(all);
   }
 
   /** The number of pages indexed outside runs, including checkpointed ones that await cleanup. */

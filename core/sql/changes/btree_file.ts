@@ -130,6 +130,8 @@ export class BtreeFile {
   readonly encoding: TextEncoding;
   /** Page 1, which starts with the file header. */
   readonly header: Uint8Array;
+  /** The number of reads that missed the cache. */
+  readCount = 0;
   readonly #source: PageSource;
   readonly #usableBytes: number;
   readonly #cache: RecentMap<PageNumber, Uint8Array>;
@@ -147,6 +149,7 @@ export class BtreeFile {
   read(pageNumber: PageNumber): Uint8Array {
     let bytes = this.#cache.get(pageNumber);
     if (bytes !== undefined) return bytes;
+    this.readCount++;
     bytes = new Uint8Array(this.#source.pageSize);
     if (pageNumber > 0) this.#source.readPage(pageNumber, bytes);
     this.#cache.set(pageNumber, bytes);

@@ -12,7 +12,7 @@ import type { HolderHints } from "./changed_chains.ts";
 import { encodeChanges, type PlacedChange } from "./encode_changes.ts";
 import { type FeedTable, feedTables } from "./feed_tables.ts";
 import { changesOf, type Lookup, lookUp, lookupsOf, type Side } from "./row_lookups.ts";
-import { findTouchedTrees, type TouchedTrees } from "./touched_trees.ts";
+import { findTouchedTrees, listedPagesMax, scannedTrees, type TouchedTrees } from "./touched_trees.ts";
 import { differingCells, TreeCursor } from "./tree_difference.ts";
 
 export interface ChangesTask {
@@ -45,8 +45,9 @@ interface ComparedStates {
   /** Undefined for an empty database. */
   readonly before: DatabaseState | undefined;
   readonly after: DatabaseState;
-  /** Returns the pages that were written between the two states. */
-  changedPages(): readonly PageNumber[];
+  /** Returns the pages that were written between the two states, or undefined if there are too many. */
+  changedPages(countMax: number): readonly PageNumber[] | undefined;
+  isChanged(page: PageNumber): boolean;
 }
 
 /** The keys of one differing b-tree entry. */
@@ -58,13 +59,17 @@ interface Entry {
 const NO_PAGES: PageSource = { pageSize: 512, pageCount: () => 0, readPage: () => false };
 /** The approximate size of a change without its rows. */
 const CHANGE_BYTES = 128;
+/** A part ends after reading this many pages, even if it found no change. That takes about 0.1 s. */
+const PAGE_READS_MAX = 8_192;
+/** Consumers at different positions read different differences concurrently. Each takes up to 5 MiB. */
+const UNFINISHED_MAX = 4;
 
 /** Computes the row changes of one database. It keeps caches between calls, but never depends on them. */
 export class ChangeReader {
   readonly #tablesByCookie = new RecentMap<number, readonly FeedTable[]>(2);
   readonly #hints: HolderHints = {};
   /** Kept while a difference is read in parts, so that each part need not read all changed pages. */
-  #unfinished: { readonly key: string; readonly touched: TouchedTrees } | undefined;
+  readonly #unfinished = new RecentMap<string, TouchedTrees>(UNFINISHED_MAX);
 
   /** @throws NodeError */
   read(states: ComparedStates, task: ChangesTask, format: ResultFormat): ChangesPart {
@@ -81,10 +86,8 @@ export class ChangeReader {
       return { fields: encodeChanges([], format), isSchemaChanged: true };
     }
     const key = JSON.stringify([task.from, task.to, task.tables]);
-    const touched = states.before &&
-      (this.#unfinished?.key === key
-        ? this.#unfinished.touched
-        : findTouchedTrees(files.after, newer, states.changedPages(), this.#hints));
+    const listed = states.before && (this.#unfinished.get(key) ?? this.#list(states, files.after, newer));
+    const touched = states.before && (listed ?? scannedTrees(files.after, states.isChanged));
     const { entries, next: unscanned } = findEntries(files, older, newer, touched, task);
     const count = readRows(entries, states, files.after);
     const { changes, next = entries[count]?.place ?? unscanned } = placeChanges(
@@ -92,9 +95,14 @@ export class ChangeReader {
       task,
     );
     if (next === undefined && changes.length > 0) changes.push({ ...changes.pop()!, position: `${task.to}` });
-    if (next !== undefined && touched !== undefined) this.#unfinished = { key, touched };
-    else if (this.#unfinished?.key === key) this.#unfinished = undefined;
+    if (next !== undefined && listed !== undefined) this.#unfinished.set(key, listed);
+    else this.#unfinished.delete(key);
     return { fields: encodeChanges(changes, format), next, isSchemaChanged: false };
+  }
+
+  #list(states: ComparedStates, file: BtreeFile, tables: readonly FeedTable[]): TouchedTrees | undefined {
+    const changed = states.changedPages(listedPagesMax(file));
+    return changed && findTouchedTrees(file, tables, changed, this.#hints);
   }
 
   #tablesOf(state: DatabaseState | undefined, file: BtreeFile): readonly FeedTable[] {
@@ -146,6 +154,8 @@ function findEntries(
   const entries: Entry[] = [];
   let stepsLeft: number = LIMITS.changeStepsMax;
   let bytesLeft: number = LIMITS.changeBytesMax;
+  const readCount = (): number => files.before.readCount + files.after.readCount;
+  const readCountMax = readCount() + PAGE_READS_MAX;
   for (const table of newer.filter(({ root }) => root >= (start?.root ?? 0))) {
     const { root } = table;
     const before = new TreeCursor(files.before, olderRoots.get(table.name) ?? 0);
@@ -158,7 +168,11 @@ function findEntries(
       skip = start.skip;
     }
     for (const cells of differingCells(table, before, after, touched)) {
-      if (cells === undefined && --stepsLeft > 0) continue;
+      if (cells === undefined && --stepsLeft > 0) {
+        // Stop only at the next step, so that a part passes even a value with more pages than the limit.
+        if (readCount() > readCountMax) stepsLeft = 0;
+        continue;
+      }
       const place = { root, paths: [before.path, after.path], skip } as const;
       // A resumed entry may have no changes left, so it does not count.
       const isFull = entries.length >= changesMax + Math.sign(entries[0]?.place.skip ?? 0) || bytesLeft <= 0;

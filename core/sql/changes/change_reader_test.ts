@@ -37,6 +37,8 @@ class NativeDatabase {
   readCount = 0;
   /** The number of pages that the last `change` modified. */
   writeCount = 0;
+  /** The largest share of `readCount` that one part had. */
+  partReadCount = 0;
   readonly #path = Deno.makeTempFileSync();
   readonly #native = new DatabaseSync(this.#path);
   readonly #reader = new ChangeReader();
@@ -52,16 +54,24 @@ class NativeDatabase {
     const newer = Deno.readFileSync(this.#path);
     const changed = Array.from({ length: newer.length / PAGE_SIZE }, (_, at) => at + 1)
       .filter((page) => Buffer.compare(pageOf(older, page), pageOf(newer, page)) !== 0);
-    [this.readCount, this.writeCount] = [0, changed.length];
+    [this.readCount, this.partReadCount, this.writeCount] = [0, 0, changed.length];
+    const written = new Set(changed);
     using before = await this.#open(older);
     using after = await this.#open(newer);
     const found: Found[] = [];
     let { place } = task;
     do {
-      const states = { before, after, changedPages: () => changed };
+      const { readCount } = this;
+      const states = {
+        before,
+        after,
+        changedPages: (countMax: number) => changed.length > countMax ? undefined : changed,
+        isChanged: (page: number) => written.has(page),
+      };
       const part = this.#reader.read(states, { from: 1, to: 2, changesMax: 1_000, ...task, place }, "json");
       found.push(...JSON.parse(`{${Buffer.from(part.fields.bytes)}}`).changes);
       place = part.next;
+      this.partReadCount = Math.max(this.partReadCount, this.readCount - readCount);
     } while (place !== undefined);
     return found;
   }
@@ -115,6 +125,24 @@ for (const [kind, definition] of Object.entries(LARGE_TABLES)) {
     ]);
     await expect("UPDATE t SET v = substr(v, 1, 2999) || 'b' WHERE k = 12000", [["update", 12_000]]);
     strictEqual(database.writeCount, 2, "only the header and one overflow page");
+  });
+}
+
+for (const [kind, definition] of Object.entries(LARGE_TABLES)) {
+  Deno.test(`ChangeReader reads a large change of ${kind} in bounded parts`, async () => {
+    // The value in `wide` has more pages than one part may read.
+    using database = new NativeDatabase(
+      `CREATE TABLE t ${definition}; CREATE TABLE bulk (v);
+       ${numbers(2_000)} INSERT INTO t SELECT i, printf('%.*c', iif(i % 3, 3000, 20), 'a') FROM n;
+       CREATE TABLE wide AS SELECT zeroblob(4300000) AS v`,
+    );
+    const found = await database.change(
+      `INSERT INTO bulk VALUES (zeroblob(10000000)); DELETE FROM t WHERE k = 1200;
+       UPDATE t SET v = substr(v, 1, 2999) || 'b' WHERE k IN (1000, 1999)`,
+      { tables: ["t", "wide"] },
+    );
+    deepStrictEqual(summary(found).map(String).sort(), ["delete,1200", "update,1000", "update,1999"]);
+    ok(database.partReadCount < 17_000, `one part read ${database.partReadCount} pages`);
   });
 }
 

@@ -1,20 +1,46 @@
 import type { PageNumber } from "../../base/ids.ts";
-import { type BtreeFile, type BtreePage, MalformedTree, TREE_DEPTH_MAX } from "./btree_file.ts";
+import { type BtreeFile, type BtreePage, type Cell, MalformedTree, TREE_DEPTH_MAX } from "./btree_file.ts";
 import { findChangedChains, type HolderHints } from "./changed_chains.ts";
 import { compareTreeKeys, type FeedTable, treeKey } from "./feed_tables.ts";
 
 /** The parts of the newer state's tables that may differ from the older state. */
 export interface TouchedTrees {
   /** Includes the b-tree pages that changed or that hold a changed overflow chain. */
-  readonly pages: ReadonlySet<PageNumber>;
+  readonly pages: Pick<ReadonlySet<PageNumber>, "has">;
   /** Whether `pages` also includes their ancestors. If not, any interior page may lead to a change. */
   readonly hasAncestors: boolean;
-  /** See `ChangedChains`. */
-  readonly chains: ReadonlySet<PageNumber>;
+  /** Whether one of the cell's overflow pages changed. */
+  hasChangedChain(cell: Cell): boolean;
 }
 
 /** A tree has very roughly this many pages per interior page. */
 const FANOUT = 50;
+
+/**
+ * `findTouchedTrees` reads every changed page in one request, and keeps their numbers in memory. For the maximum,
+ * which is all that the default history holds without a large transaction, that takes a few seconds. Above the
+ * given share of the database, a scan costs little more.
+ */
+const LISTED_PAGES = { min: 4_096, share: 1 / 8, max: 131_072 };
+
+/** Returns the largest number of changed pages to pass to `findTouchedTrees`. */
+export function listedPagesMax({ pageCount }: BtreeFile): number {
+  return Math.max(LISTED_PAGES.min, Math.min(pageCount * LISTED_PAGES.share, LISTED_PAGES.max));
+}
+
+/** Describes a larger change. It needs no preparation or memory, but the comparison reads whole tables. */
+export function scannedTrees(file: BtreeFile, isChanged: (page: PageNumber) => boolean): TouchedTrees {
+  return {
+    pages: { has: (page) => isChanged(page) || holdsChain(file.page(page)) },
+    hasAncestors: false,
+    hasChangedChain: (cell) => cell.overflow !== 0 && file.chain(cell).some(isChanged),
+  };
+}
+
+function holdsChain(page: BtreePage): boolean {
+  for (let at = 0; at < page.cellCount; at++) if (page.cell(at).overflow !== 0) return true;
+  return false;
+}
 
 /** @param changed the pages that were written between the two states */
 export function findTouchedTrees(
@@ -26,9 +52,12 @@ export function findTouchedTrees(
   const existing = changed.filter((page) => page <= file.pageCount);
   const { chains, holders } = findChangedChains(file, existing, hints);
   const pages = new Set([...existing, ...holders]);
+  const hasChangedChain = startsOneOf(chains);
   // A page does not name its table, so each one may need a search in every table. For a large change, it is
   // cheaper to visit all interior pages.
-  if (pages.size * tables.length > file.pageCount / FANOUT) return { pages, hasAncestors: false, chains };
+  if (pages.size * tables.length > file.pageCount / FANOUT) {
+    return { pages, hasAncestors: false, hasChangedChain };
+  }
   for (const pageNumber of [...pages].filter((page) => file.mayBeTree(page))) {
     const page = file.page(pageNumber);
     for (const table of tables) {
@@ -37,7 +66,12 @@ export function findTouchedTrees(
       if (ancestors !== undefined) break;
     }
   }
-  return { pages, hasAncestors: true, chains };
+  return { pages, hasAncestors: true, hasChangedChain };
+}
+
+/** The result is cached, so it must not share a closure with the file and its pages. */
+function startsOneOf(chains: ReadonlySet<PageNumber>): (cell: Cell) => boolean {
+  return ({ overflow }) => chains.has(overflow);
 }
 
 /**

@@ -133,7 +133,7 @@ export function* differingCells(
   }
 }
 
-function isSameCell(a: Cell, b: Cell, { chains }: TouchedTrees): boolean {
-  return a.rowid === b.rowid && a.size === b.size && a.overflow === b.overflow && !chains.has(b.overflow) &&
-    Buffer.compare(a.local, b.local) === 0;
+function isSameCell(a: Cell, b: Cell, touched: TouchedTrees): boolean {
+  return a.rowid === b.rowid && a.size === b.size && a.overflow === b.overflow &&
+    Buffer.compare(a.local, b.local) === 0 && !touched.hasChangedChain(b);
 }

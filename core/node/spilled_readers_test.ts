@@ -1,20 +1,11 @@
 /** Tests the readers of changes with transactions that are larger than memory and the Raft log. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { ArchivingCluster, assertSameBytes } from "../../tests/support/archiving_cluster.ts";
+import { activeWrite, KIB, LIMITS } from "../../tests/support/large_transactions.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { EncodedFields } from "../sql/values.ts";
 
-const KIB = 1_024;
-const TUNING = {
-  limits: {
-    spillAfterBytes: 64 * KIB,
-    transactionBytesMax: 256 * KIB,
-    entryBytesMax: 32 * KIB,
-    cacheKib: 64,
-  },
-  logBytesMax: 1_024 * KIB,
-  checkpointBytes: 1,
-};
+const TUNING = { limits: LIMITS, logBytesMax: 1_024 * KIB, checkpointBytes: 1 };
 const MS = 60_000;
 /** Each row fills a page. */
 const ROWS = 600;
@@ -41,7 +32,7 @@ async function beginParts(cluster: NodeCluster, count: number) {
 
 async function cancelHalfway(cluster: NodeCluster): Promise<void> {
   const { written } = await beginParts(cluster, 40);
-  groupOf(cluster).writes.active("main")[0]!.cancel();
+  activeWrite(cluster).cancel();
   await rejects(cluster.finish(written), { code: "cancelled" });
   await cluster.advance(2_000, 50);
 }
@@ -150,4 +141,16 @@ Deno.test("a search for a time reads a bounded number of parts per event loop tu
   strictEqual(readCount, 1);
   strictEqual(await cluster.finish(found), index);
   await cluster.close();
+});
+
+Deno.test("the archive and a consumer find the overwritten pages of a transaction that is stored as runs", async () => {
+  await using archiving = await ArchivingCluster.start(1, {}, { checkpointBytes: 1 });
+  const cluster = await withTables(archiving.cluster);
+  await cluster.execute(FILL.replace("zeroblob(3000)", "format('%.42000c', 'a')"));
+  await archiving.settle();
+  await consume(cluster, "main");
+  // This statement changes only overflow pages, and too many for the change feed to list.
+  await cluster.execute("UPDATE t SET a = format('%.5000c%.37000c', 'a', 'b') WHERE rowid % 6");
+  strictEqual(await consume(cluster, "main"), 500);
+  await archiving.assertArchiveMatches();
 });

@@ -1,6 +1,7 @@
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Database } from "./database.ts";
 import type { PagesBody } from "./entry_body.ts";
+import type { FeedChunk } from "./feed.ts";
 
 /** Receives database changes in log order, for the archive. */
 export interface PageChanges {
@@ -12,7 +13,7 @@ export interface PageChanges {
    * read at startup.
    * @param timeMs the time of the last change
    */
-  published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: Float64Array): void;
+  published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: FeedChunk): void;
   /** Called when a database is dropped or replaced. */
   dropped(database: Database): void;
   /** Called when a drop or rollback leaves a name without a database. */

@@ -59,6 +59,18 @@ export function forEachVersion(
   }
 }
 
+/** Visits the first and last page number of each extent. */
+export function forEachExtent(
+  { extents, checksums }: PackedVersions,
+  visit: (first: PageNumber, last: PageNumber) => void,
+): void {
+  for (let extent = 0; extent < extents.length; extent += EXTENT_FIELDS) {
+    const first = extents[extent + Extent.pageNumber]!;
+    const end = extents[extent + EXTENT_FIELDS + Extent.at] ?? checksums.length;
+    visit(first, first + end - extents[extent + Extent.at]! - 1);
+  }
+}
+
 export function firstPosition({ extents }: PackedVersions): LogPosition | undefined {
   return extents[Extent.position];
 }

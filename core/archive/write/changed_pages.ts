@@ -2,8 +2,9 @@ import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Database } from "../../pages/database.ts";
 import type { PagesBody } from "../../pages/entry_body.ts";
-import { Field, FIELDS } from "../../pages/feed.ts";
+import { type FeedChunk, Field, FIELDS } from "../../pages/feed.ts";
 import type { PageChanges } from "../../pages/page_changes.ts";
+import { forEachExtent } from "../../pages/page_run.ts";
 import { PageSet } from "./page_set.ts";
 
 /** The changes to a database since some index. */
@@ -70,15 +71,21 @@ export class ChangedPages implements PageChanges {
     noted.timeMs = Math.max(noted.timeMs, wallMs);
   }
 
-  published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: Float64Array): void {
+  published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: FeedChunk): void {
     const noted = this.#databases.get(id) ?? this.#begin(id, before);
     const { newer } = noted;
+    noted.timeMs = timeMs;
+    if (!(versions instanceof Float64Array)) {
+      forEachExtent(versions, (first, last) => newer.pages.addRange(first, last));
+      newer.leastCount = Math.min(newer.leastCount, versions.pageCount);
+      noted.last = versions.index;
+      return;
+    }
     for (let at = 0; at < versions.length; at += FIELDS) {
       newer.pages.add(versions[at + Field.pageNumber] as number);
       newer.leastCount = Math.min(newer.leastCount, versions[at + Field.pageCount] as number);
     }
     noted.last = versions[versions.length - FIELDS + Field.index] as number;
-    noted.timeMs = timeMs;
   }
 
   dropped(database: Database): void {

@@ -67,7 +67,7 @@ export async function restoreDatabase(
   try {
     for (let { continues = 0 } = options;; continues = 0) {
       const { files, header } = await search.find(asOf);
-      if (continues === 0 && disk.exists(into)) disk.remove(into);
+      if (continues === 0 && disk.exists(into)) await disk.removeLarge(into);
       const later = files.filter(({ last }) => last > continues);
       requireFreeSpace(disk, header, later);
       const corruption = await unpackAll(deps, options, later);
@@ -78,7 +78,7 @@ export async function restoreDatabase(
       stored.passOver(corruption.name, corruption.reason);
     }
   } catch (error) {
-    if (disk.exists(into)) disk.remove(into);
+    if (disk.exists(into)) await disk.removeLarge(into);
     throw error;
   }
 }
@@ -123,12 +123,12 @@ async function unpackAll(
         };
       }
       before = { file, header };
-      disk.remove(pathOf(at));
+      await disk.removeLarge(pathOf(at));
       fetchNext();
     }
   } finally {
     await Promise.allSettled(fetches);
-    for (const at of fetches.keys()) if (disk.exists(pathOf(at))) disk.remove(pathOf(at));
+    for (const at of fetches.keys()) if (disk.exists(pathOf(at))) await disk.removeLarge(pathOf(at));
   }
 }
 

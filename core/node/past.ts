@@ -86,7 +86,7 @@ export class Past {
       const pageCount = await this.#addCode(path, restored);
       return { index: restored.index, pages: new ArchivedPages(disk, path, { ...restored, pageCount }) };
     } catch (error) {
-      disk.remove(path);
+      await disk.removeLarge(path);
       throw error;
     }
   }
@@ -147,7 +147,7 @@ export class Past {
     return {
       source: { file, pageSize, pageCount },
       shows: archivedPointInTime(restored),
-      close: () => disk.remove(file),
+      close: () => discard(disk, file),
     };
   }
 
@@ -300,7 +300,7 @@ export class Past {
       this.#requireArchived(database, asOf, restored);
       return restored;
     } catch (error) {
-      if (disk.exists(into)) disk.remove(into);
+      if (disk.exists(into)) await disk.removeLarge(into);
       if (!(error instanceof NodeError) || !IS_PAST.has(error.code)) throw error;
       // Omit the Raft log's error message if the database was dropped, or was created after the requested
       // time.
@@ -336,6 +336,11 @@ export class Past {
         "restore an earlier time, or run walraft status to see why",
     );
   }
+}
+
+/** Deletes a temporary file in the background. If that fails, the next startup deletes it. */
+function discard(disk: Disk, path: string): void {
+  disk.removeLarge(path).catch(() => {});
 }
 
 function tooManyFetches(database: string, count: number, value: number): NodeError {
@@ -381,6 +386,6 @@ class ArchivedPages implements PageView {
 
   close(): void {
     this.#file.close();
-    this.#disk.remove(this.#path);
+    discard(this.#disk, this.#path);
   }
 }

@@ -62,7 +62,7 @@ export async function findVerificationFailure(
     return await findDifference(deps, state, options.into);
   } finally {
     state?.view.close();
-    if (disk.exists(options.into)) disk.remove(options.into);
+    if (disk.exists(options.into)) await disk.removeLarge(options.into);
   }
 }
 

@@ -127,7 +127,7 @@ export class BranchCopies {
       this.#failed(branch, error);
     } finally {
       source.releaseLog(hold);
-      removeDraft(disk, branch);
+      await removeDraft(disk, branch);
     }
   }
 

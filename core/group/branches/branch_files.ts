@@ -36,6 +36,8 @@ export async function placeBranch(disk: Disk, store: PageStore, branch: Database
 }
 
 /** Frees the disk space of a copy that was not installed. */
-export function removeDraft(disk: Disk, branch: Database): void {
+export async function removeDraft(disk: Disk, branch: Database): Promise<void> {
+  const path = databaseFile(draftName(branch));
+  if (disk.exists(path)) await disk.removeLarge(path);
   removeFiles(disk, draftName(branch));
 }

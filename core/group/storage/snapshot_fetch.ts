@@ -64,6 +64,8 @@ const CHUNKS_IN_FLIGHT_MAX = LIMITS.snapshotDatabasesAtOnceMax;
  * full window may exceed on a slow link.
  */
 const RETRY_CHUNKS_IN_FLIGHT_MAX = 4;
+/** One sync of a whole large file could outlast the leader's timeout for an idle download. */
+const CHUNKS_PER_SYNC = 64;
 
 /**
  * Downloads a snapshot from the leader into staged files. Pages that this node already has, including pages
@@ -154,6 +156,7 @@ export class SnapshotFetch {
         done.catch(() => {});
         inFlight.push(done);
         if (inFlight.length >= this.#chunksInFlightMax) addSums(await inFlight.shift()!);
+        if ((first - 1 + count) % (perChunk * CHUNKS_PER_SYNC) === 0) await file.sync();
       }
       (await Promise.all(inFlight)).forEach(addSums);
       file.truncate(pageCount * pageSize);

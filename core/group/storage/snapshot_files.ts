@@ -108,7 +108,11 @@ export async function placeSnapshot(
 async function placeFiles(disk: Disk, { name, ...meta }: StagedDatabase): Promise<void> {
   const { databaseId } = meta;
   if (disk.exists(stagedSums(databaseId))) disk.rename(stagedSums(databaseId), sumFile(name));
-  if (disk.exists(stagedFile(databaseId))) disk.rename(stagedFile(databaseId), databaseFile(name));
+  if (disk.exists(stagedFile(databaseId))) {
+    // The rename would otherwise delete the old file on this thread.
+    if (disk.exists(databaseFile(name))) await disk.removeLarge(databaseFile(name));
+    disk.rename(stagedFile(databaseId), databaseFile(name));
+  }
   // Writing the `.meta` file syncs the directory, which also makes the two renames durable. If the node
   // crashes before the sync, it repeats the renames and the write from the manifest.
   await writeCheckpointMeta(disk, name, meta);

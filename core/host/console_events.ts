@@ -92,6 +92,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   cors_origin_ignored: "warn",
   idempotency_key_ignored: "warn",
   mysql_account_ambiguous: "warn",
+  mysql_grants_unreviewed: "warn",
   few_files: "warn",
   host_unidentified: "warn",
   permission_missing: "warn",

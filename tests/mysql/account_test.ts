@@ -179,6 +179,8 @@ for (const isNew of [true, false]) {
         String(await admin.rows("SHOW GRANTS FOR a")),
         isNew ? /SELECT, SHOW VIEW ON `d`/ : /ALL PRIVILEGES ON `d`/,
       );
+      for (const _ of [1, 2]) await accountOf("a", "p");
+      if (!isNew) match(JSON.stringify(events.pop()), /mysql_grants_unreviewed.*"a@%"/);
       match(await warningsOf("GRANT INSERT ON e.* TO a"), /also received SELECT, UPDATE, DELETE/);
       strictEqual(await warningsOf("GRANT ALL ON *.* TO a"), "");
       match(await warningsOf("REVOKE DROP ON f.* FROM a"), /still has DROP/);

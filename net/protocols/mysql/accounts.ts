@@ -29,7 +29,7 @@ const MINOR_PRIVILEGES: ReadonlySet<string> = new Set([
 /** Every user has these privileges. */
 const UNRESTRICTED: ReadonlySet<string> = new Set(["USAGE", "LOCK TABLES"]);
 const NEW_RULES = "walraft compat --release 0.5";
-/** Limits the memory and log lines for ambiguous logins. One command fixes all accounts. */
+/** Limits the memory and log lines for login warnings. One command fixes all accounts. */
 const REPORTED_ACCOUNTS_MAX = 1_000;
 const NOTE = "user of MySQL's clients";
 const PRIVILEGES: Readonly<Record<Grant["right"], readonly string[]>> = {
@@ -254,19 +254,37 @@ export class Accounts {
   }
 }
 
-/** Called when a login on an upgraded cluster uses another account than MySQL would. */
-export type OnAmbiguousLogin = (account: string, mostSpecific: string) => void;
+/** Logs each warning about an account on an upgraded cluster once. */
+export class LoginWarnings {
+  readonly #events: EventSink;
+  readonly #reported = new Set<string>();
 
-/** Returns a function that logs one warning per account. */
-export function ambiguousLoginReporter(events: EventSink): OnAmbiguousLogin {
-  const reported = new Set<string>();
-  const advice =
-    `MySQL would use the most specific account; review both with SHOW GRANTS, then run "${NEW_RULES}"`;
-  return (account, mostSpecific) => {
-    if (reported.has(account) || reported.size >= REPORTED_ACCOUNTS_MAX) return;
-    reported.add(account);
-    events.event("mysql_account_ambiguous", { account, mostSpecific, advice });
-  };
+  constructor(events: EventSink) {
+    this.#events = events;
+  }
+
+  /** Reports a login that uses another account than MySQL would. */
+  ambiguous(account: string, mostSpecific: string): void {
+    if (!this.#isNew(`host ${account}`)) return;
+    const advice =
+      `MySQL would use the most specific account; review both with SHOW GRANTS, then run "${NEW_RULES}"`;
+    this.#events.event("mysql_account_ambiguous", { account, mostSpecific, advice });
+  }
+
+  /** Reports a `schema` permission. A stored grant does not show which privileges the GRANT statement named. */
+  unreviewed(account: string): void {
+    if (!this.#isNew(`grants ${account}`)) return;
+    const advice =
+      "This account can drop tables and databases, even if it was granted only TRIGGER, INDEX, " +
+      `REFERENCES or CREATE VIEW; use REVOKE DROP if that is unintended, then run "${NEW_RULES}"`;
+    this.#events.event("mysql_grants_unreviewed", { account, advice });
+  }
+
+  #isNew(key: string): boolean {
+    if (this.#reported.has(key) || this.#reported.size >= REPORTED_ACCOUNTS_MAX) return false;
+    this.#reported.add(key);
+    return true;
+  }
 }
 
 /**
@@ -280,7 +298,7 @@ export async function accountOf(
   proof: Uint8Array,
   nonce: Uint8Array,
   address: string,
-  onAmbiguousLogin: OnAmbiguousLogin,
+  warnings: LoginWarnings,
 ): Promise<Principal | undefined> {
   // If the first attempt fails, retry with a linearizable read, because this node may not have the latest
   // password yet.
@@ -298,7 +316,11 @@ export async function accountOf(
       if (!access.compatibility.isAtLeast("0.5")) found = inRelease04;
     }
     if (found === undefined) continue;
-    if (mostSpecific !== undefined && found !== mostSpecific) onAmbiguousLogin(found.id, mostSpecific.id);
+    if (mostSpecific !== undefined && found !== mostSpecific) warnings.ambiguous(found.id, mostSpecific.id);
+    if (found.role !== "admin" && found.grants.some(({ right }) => right === "schema")) {
+      await access.compatibility.refresh();
+      if (!access.compatibility.isAtLeast("0.5")) warnings.unreviewed(found.id);
+    }
     return principalOf(found);
   }
   return undefined;

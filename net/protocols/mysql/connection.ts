@@ -6,7 +6,7 @@ import { ADMIN, type Principal } from "../../common/principal.ts";
 import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
-import { accountOf, Accounts, type OnAmbiguousLogin } from "./accounts.ts";
+import { accountOf, Accounts, type LoginWarnings } from "./accounts.ts";
 import { Commands } from "./commands.ts";
 import type { ConnectionTable } from "./connection_table.ts";
 import { MysqlFailure } from "./failure.ts";
@@ -43,7 +43,7 @@ interface MysqlConnectionDeps extends ServedMessagesDeps {
   readonly clock: Clock;
   /** The client's IP address. */
   readonly address: string;
-  readonly onAmbiguousLogin: OnAmbiguousLogin;
+  readonly loginWarnings: LoginWarnings;
 }
 
 const BEFORE_GREETING = -1;
@@ -219,11 +219,11 @@ export class MysqlConnection extends ServedMessages<Packet> {
   }
 
   async #admit(user: string, proof: Uint8Array): Promise<Principal> {
-    const { access, address, nonce, onAmbiguousLogin } = this.#deps;
+    const { access, address, nonce, loginWarnings } = this.#deps;
     if (access.isOpen) return ADMIN;
     const password = await access.passwordOf(user);
     if (password?.digests.some((digest) => isPassword(proof, digest, nonce))) return password.principal;
-    const account = await accountOf(access, user, proof, nonce, address, onAmbiguousLogin);
+    const account = await accountOf(access, user, proof, nonce, address, loginWarnings);
     if (account !== undefined) return account;
     const used = proof.length > 0 ? "YES" : "NO";
     throw new MysqlFailure(

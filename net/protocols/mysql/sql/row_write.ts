@@ -1,4 +1,5 @@
 /** Describes a translated INSERT, REPLACE, UPDATE or DELETE, so that the session need not parse the SQL again. */
+import type { SqlValue } from "../../../../core/sql/values.ts";
 import type { ClientValue, ParameterSources } from "./parameter_sources.ts";
 import type { Column, TableFacts } from "./table_facts.ts";
 
@@ -15,6 +16,8 @@ export interface RowWrite {
    * cannot be reported.
    */
   readonly generatesIds?: readonly (boolean | ClientValue)[];
+  /** The ids that an INSERT specifies as literals. */
+  readonly literalIds?: readonly SqlValue[] | undefined;
   /** The SQL to run instead if the statement fails with an integer overflow. `newRows` resolves its placeholders. */
   readonly fallback?: string;
   /** Whether an INSERT has IGNORE. */

@@ -65,7 +65,9 @@ export async function runWrite(
     const returned = write?.returned;
     if (returned?.kind === "optional" ? needsIds(write!, generated) : returned !== undefined) {
       const sql = returned!.kind === "optional" ? `${text} RETURNING _rowid_` : text;
-      return fromRows(returned!, await place.rows(sql, parameters), generated);
+      const idSources = new Set<unknown>(write!.generatesIds);
+      const given = [...write!.literalIds ?? [], ...parameters.filter((_, at) => idSources.has(sources[at]))];
+      return fromRows(returned!, await place.rows(sql, parameters), generated, new Set(given.map(String)));
     }
     const fields = await place.run(text, parameters);
     if (fields === undefined || fields.bytes.length > 0) return fields?.bytes ?? NOTHING;
@@ -91,15 +93,25 @@ function needsIds({ skipsRows }: RowWrite, generated: readonly boolean[]): boole
   return generated.includes(true) && (skipsRows === true || generated.includes(false));
 }
 
-/** @param generated see `RowWrite.generatesIds` */
-function fromRows(returned: Returned, rows: Rows, generated: readonly boolean[]): Written {
+/**
+ * @param generated see `RowWrite.generatesIds`
+ * @param given the explicit ids, which identify their rows if the statement skipped others
+ */
+function fromRows(
+  returned: Returned,
+  rows: Rows,
+  generated: readonly boolean[],
+  given: ReadonlySet<string>,
+): Written {
   const ids = rows.map(([id]) => integerOf(id));
   if (returned.kind === "counter") {
     return { changes: rows.length, insertId: ids.at(-1) ?? 0, lastId: ids.at(-1) };
   }
   const updated = returned.kind === "upserted" ? updatedRows(rows) : [];
   const isOneByOne = rows.length === generated.length;
-  const lastId = ids.find((_, at) => updated[at] !== true && generated[isOneByOne ? at : 0] === true);
+  const lastId = generated.includes(true)
+    ? ids.find((id, at) => updated[at] !== true && (isOneByOne ? generated[at] : !given.has(String(id))))
+    : undefined;
   const insertId = generated.length === 0 ? 0 : lastId ?? ids.at(-1) ?? 0;
   if (returned.kind !== "upserted") {
     return { changes: rows.length + Number(rows[0]?.[1] ?? 0), insertId, lastId };

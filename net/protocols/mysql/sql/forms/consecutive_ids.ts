@@ -15,7 +15,7 @@ const NEW = "walraft_new";
 
 /**
  * Gives the last ids to the rows that are expected to be duplicates, so the ids are unique even if that expectation
- * is wrong. If a row with an explicit id follows one without, SQLite generates the ids.
+ * is wrong. Each explicit id that exceeds the earlier ones starts a new run of rows, which is numbered separately.
  */
 export function withConsecutiveIds(
   writer: SqlWriter,
@@ -24,7 +24,7 @@ export function withConsecutiveIds(
 ): Rows {
   if (rows.count === 1 || replaces || (upsert === undefined && writer.failsOnWarnings)) return rows;
   if (rows.slots.length === 0 || writer.isDefinition || writer.isSqliteDialect) return rows;
-  if (rows.count !== undefined && rows.ids?.at(-1) === false) return rows;
+  if (rows.count !== undefined && rows.ids?.every((each) => each === false)) return rows;
   const id = assignableId(facts);
   const keys = facts.keys.filter(({ isPartial, parts }) =>
     !isPartial && !parts.some(({ column }) => column.isId)
@@ -42,15 +42,19 @@ export function withConsecutiveIds(
       quoted(toBinary(id.table))
     }), 0))`;
   const given = valueOf(id).sql;
-  const isLeading = `count(${given}) OVER () = max(iif(${given} IS NULL, 0, position)) OVER ()`;
-  const start = `max(${last}, coalesce(max(CAST(${given} AS INTEGER)) OVER (), 0))`;
-  const rank = `row_number() OVER (ORDER BY ${given} IS NOT NULL, skipped, position)`;
-  const next = `iif(${given} IS NULL AND ${isLeading}, ${start} + ${rank}, ${given})`;
+  const highestSoFar = (sql: string): string =>
+    `max(${last}, coalesce(max(${sql}) OVER (ORDER BY position), 0))`;
+  // After an explicit id, numbering continues as if the earlier generated ids had ended at that id.
+  const start = highestSoFar(`CAST(${given} AS INTEGER) - generated_count`);
+  const rank = `row_number() OVER (ORDER BY ${given} IS NOT NULL, run, skipped, position)`;
+  const next = `coalesce(${given}, ${rows.ids === undefined ? last : start} + ${rank})`;
+  const runs = rows.ids === undefined ? "0 AS run" : `${highestSoFar(`CAST(${given} AS INTEGER)`)} AS run, ` +
+    `sum(${given} IS NULL) OVER (ORDER BY position) AS generated_count`;
   const slots = rows.ids === undefined ? [...rows.slots, { name: sqlName(id.name), column: id }] : rows.slots;
   const list = slots.map(({ column }, at) =>
     `${column === id ? next : `column${at + 1}`} AS column${at + 1}`
   );
-  const sql = `SELECT ${list.join(", ")} FROM (SELECT *, ${isSkipped.join(" OR ")} AS skipped ` +
+  const sql = `SELECT ${list.join(", ")} FROM (SELECT *, ${runs}, ${isSkipped.join(" OR ")} AS skipped ` +
     `FROM (SELECT *, row_number() OVER () AS position FROM (${rows.numbered})) AS ${NEW}) AS ${NEW} ` +
     "ORDER BY position LIMIT -1";
   return { ...rows, slots, sql, numbered: sql };

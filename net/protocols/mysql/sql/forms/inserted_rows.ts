@@ -1,4 +1,5 @@
 /** Writes the SQLite INSERT for a list of rows or a query. */
+import type { SqlValue } from "../../../../../core/sql/values.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { warn } from "../../values/assignment.ts";
 import { type MysqlType, UNKNOWN } from "../../values/types.ts";
@@ -65,6 +66,7 @@ export interface Rows {
   readonly count: number | undefined;
   /** See `RowWrite.generatesIds`. It is undefined if the rows have no id column. */
   readonly ids: readonly (boolean | ClientValue)[] | undefined;
+  readonly literalIds?: readonly SqlValue[];
 }
 
 export const DO_NOTHING = " ON CONFLICT DO NOTHING";
@@ -108,6 +110,7 @@ export function insertValues(
   }
   const idAt = given.findIndex(({ column }) => column?.isId);
   const ids: (boolean | ClientValue)[] = [];
+  const literalIds: SqlValue[] = [];
   const end = `${implied.map((sql, at) => at + given.length === 0 ? sql : `, ${sql}`).join("")})`;
   let sql = "VALUES ";
   for (const [number, row] of rows.entries()) {
@@ -116,11 +119,19 @@ export function insertValues(
     for (let at = 0; at < row.length; at += 1) {
       const value = converters[at]?.of(row[at]!, first + number) ?? plainValue(writer, row[at]!);
       if (at === idAt) ids.push(value.parameter ?? value.constant === null);
+      if (at === idAt && value.constant !== undefined) literalIds.push(value.constant);
       sql += at === 0 ? value.sql : `, ${value.sql}`;
     }
     sql += end;
   }
-  add(writer, insertion, { slots, sql, numbered: sql, count: rows.length, ids: idAt < 0 ? undefined : ids });
+  add(writer, insertion, {
+    slots,
+    sql,
+    numbered: sql,
+    count: rows.length,
+    ids: idAt < 0 ? undefined : ids,
+    literalIds,
+  });
 }
 
 /** The values are converted outside the query, because its DISTINCT, ORDER BY and LIMIT must see the originals. */
@@ -234,6 +245,7 @@ function add(writer: SqlWriter, insertion: Insertion, given: Rows): void {
     table: facts,
     newRows: writer.newRows(values, from),
     generatesIds: hasId ? rows.ids ?? [true] : [],
+    literalIds: rows.literalIds,
     skipsRows: !writer.failsOnWarnings,
     isUpsert: upsert !== undefined,
     returned: report?.returned ?? (canReturn ? { kind: "optional" } : undefined),

@@ -146,5 +146,8 @@ Deno.test("a result column is named as the query spells it, except on an upgrade
     }
     await client.run("SET walraft_release = '0.4'");
     deepStrictEqual(namesOf(await client.query("SELECT ID, username FROM p")), "id,userName");
+    deepStrictEqual(await client.value("SELECT @@warning_count"), "2");
+    await client.run("SELECT id, username AS name FROM p");
+    deepStrictEqual(await client.rows("SHOW WARNINGS"), []);
   });
 });

@@ -4,6 +4,44 @@ import { withClient } from "./with_server.ts";
 
 /** These results were checked against MySQL 8.4. */
 const AS_IN_MYSQL: Readonly<Record<string, Program>> = {
+  "time_zone in views": [
+    ["CREATE TABLE e (id INT, ts TIMESTAMP NULL, dt DATETIME)"],
+    ["INSERT INTO e VALUES (1, '2026-01-01 23:00:00', '1970-01-02')"],
+    ["CREATE VIEW days AS SELECT DATE(ts), COUNT(*) AS n FROM e WHERE ts > '2026-01-02' GROUP BY 1"],
+    ["CREATE VIEW nested (day) AS SELECT `DATE(ts)` FROM e, (SELECT * FROM days) d"],
+    ["CREATE VIEW plain AS SELECT * FROM e"],
+    ["CREATE VIEW latest AS WITH c AS (SELECT ts FROM plain) SELECT MAX(ts) AS at FROM c"],
+    ["CREATE VIEW twice AS SELECT * FROM e UNION SELECT * FROM e"],
+    ["CREATE VIEW seconds AS SELECT UNIX_TIMESTAMP(dt) FROM e"],
+    ["CREATE VIEW clock AS SELECT NOW() AS at"],
+    ["SET time_zone = '+02:00'"],
+    ["SELECT * FROM days", "2026-01-02|1"],
+    ["WITH e AS (SELECT 1 WHERE 0) SELECT nested.day FROM nested", "2026-01-02"],
+    ["SELECT l.at FROM latest l JOIN plain p ON p.ts = l.at", "2026-01-02 01:00:00"],
+    ["SELECT ts FROM twice", "2026-01-02 01:00:00"],
+    ["SELECT * FROM seconds", "79200"],
+    ["SELECT at = NOW() FROM clock", "1"],
+    ["SELECT /*+ SET_VAR(time_zone = '-01:00') */ at FROM latest", "2026-01-01 22:00:00"],
+  ],
+  SET_VAR: [
+    ["CREATE TABLE h (id INT PRIMARY KEY, up INT, c CHAR(1), FOREIGN KEY (up) REFERENCES h (id) ON DELETE CASCADE)"],
+    ["INSERT /*+ SET_VAR(sql_mode = 'NO_ZERO_DATE') */ INTO h VALUES (1, NULL, 'ab'), (2, 1, 'c')"],
+    ["BEGIN"],
+    ["REPLACE /*+ SET_VAR(foreign_key_checks=OFF) */ INTO h VALUES (1, NULL, 'd')"],
+    ["INSERT /*+ SET_VAR(foreign_key_checks=0) */ INTO h VALUES (1, 9, 'e')", 1062],
+    ["INSERT INTO h VALUES (3, 9, 'e')", 1452],
+    ["COMMIT"],
+    ["DELETE /*+ SET_VAR(sql_safe_updates = ON) */ FROM h", 1175],
+    [
+      "SELECT /*+ BKA(h) set_var(sql_select_limit = 1) SET_VAR(sql_select_limit = 2) */ c FROM h ORDER BY c",
+      "c",
+    ],
+    ["SELECT 1 / 3, (SELECT /*+ SET_VAR(div_precision_increment = 1) */ 1)", "0.3|1"],
+    ["SELECT 1 / 3 /*+ SET_VAR(div_precision_increment = 1) */", "0.3333"],
+    ["SELECT /*+ SET_VAR(group_concat_max_len = 2K) */ @@group_concat_max_len", "2048"],
+    ["SELECT /*+ SET_VAR(sql_mode = 'PIPES_AS_CONCAT') */ 1 || 2", "1"],
+    ["SELECT /*+ SET_VAR(autocommit = 0) SET_VAR(time_zone = 'none') */ @@autocommit", "1"],
+  ],
   time_zone: [
     ["CREATE TABLE e (id INT PRIMARY KEY, ts TIMESTAMP NULL, dt DATETIME, KEY (ts))"],
     ["SET time_zone = '+02:00'"],
@@ -140,11 +178,36 @@ Deno.test("a named time zone follows daylight saving time, and a TIMESTAMP keeps
   });
 });
 
+Deno.test("with a time zone, a write fails if its trigger would use a time in UTC", async () => {
+  await withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE t (n INT PRIMARY KEY, ts TIMESTAMP NULL)",
+      "CREATE TABLE utc (n INT, at TIMESTAMP DEFAULT NOW() ON UPDATE NOW())",
+      "CREATE TABLE wall (n INT, dt DATETIME DEFAULT NOW() ON UPDATE NOW())",
+      "CREATE TRIGGER chained AFTER DELETE ON utc FOR EACH ROW INSERT INTO wall (n) VALUES (1)",
+      "SET time_zone = '+01:00'",
+    );
+    const bodies: Program = [
+      ["IF OLD.n > 0 THEN INSERT INTO utc (n) SELECT COUNT(*) FROM wall; UPDATE utc SET n = n * 2; END IF"],
+      ["UPDATE utc SET n = HOUR(OLD.ts)", 1235],
+      ["INSERT INTO utc VALUES (1, '2026-01-02')", 1235],
+      ["UPDATE IGNORE wall SET n = 1", 1235],
+      ["DELETE FROM utc", 1235],
+    ];
+    for (const [body, ...expected] of bodies) {
+      await client.run(`CREATE TRIGGER g AFTER DELETE ON t FOR EACH ROW ${body}`);
+      await runProgram(client, [["REPLACE INTO t (n) VALUES (1)", ...expected], ["DROP TRIGGER g"]]);
+    }
+  });
+});
+
 Deno.test("a setting that is not implemented fails only the statements that it affects", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, c CHAR(3), at DATETIME)",
-      "CREATE VIEW v AS SELECT NOW() AS at",
+      "SET walraft_dialect = sqlite",
+      "CREATE VIEW v AS SELECT CURRENT_TIMESTAMP AS at",
+      "SET walraft_dialect = mysql",
       "CREATE TRIGGER g BEFORE UPDATE ON t FOR EACH ROW SET NEW.at = NOW()",
     );
     const cases = [
@@ -169,5 +232,12 @@ Deno.test("a setting that is not implemented fails only the statements that it a
       deepStrictEqual((await client.rows("SHOW WARNINGS")).map(([, code]) => code), ["1235"], name);
       await client.run(sql, `SET walraft_release = DEFAULT, ${name} = DEFAULT`);
     }
+    await runProgram(client, [
+      ["SET foreign_key_checks = 'no'", 1231],
+      ["SELECT /*+ SET_VAR(timestamp = 5) */ NOW()", 1235],
+      ["SET walraft_release = '0.4'"],
+      ["SELECT /*+ SET_VAR(div_precision_increment = 1) */ 1 / 3", "0.3333"],
+      ["SELECT @@warning_count", "1"],
+    ]);
   });
 });

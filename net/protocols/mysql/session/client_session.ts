@@ -80,7 +80,7 @@ export class ClientSession implements ServerFacts {
   readonly #browser: SchemaBrowser;
   readonly #responses = new KnownResponses();
   readonly #locks: SessionLocks;
-  /** The warnings from the last write statement. */
+  /** The warnings from the last statement that used a table or caused a warning. */
   #warnings: readonly Warning[] = [];
   /** The session that is running an autocommit write, if any. `cancelWrite` cancels that write. */
   #writing: Session | undefined;
@@ -196,7 +196,11 @@ export class ClientSession implements ServerFacts {
     format: string,
     signal: CancelSignal,
   ): Promise<Result> {
-    const run = (): Promise<Result> => this.#run(statement, values, format, signal);
+    const run = (): Promise<Result> =>
+      this.transactions.withOverrides(
+        statement.overrides,
+        () => this.#run(statement, values, format, signal),
+      );
     return statement.isTemporary || this.temporary.isInUse ? this.temporary.run(statement, run) : run();
   }
 
@@ -542,11 +546,11 @@ export class ClientSession implements ServerFacts {
   #counted(
     result: Written | Uint8Array,
     database: string,
-    { tables, kind, warnings }: ClientStatement,
+    { tables, kind, warnings, namesTables }: ClientStatement,
   ): Result {
     if (result instanceof Uint8Array) {
       this.#changes = -1;
-      if (warnings.length > 0) this.#warnings = warnings;
+      if (warnings.length > 0 || namesTables) this.#warnings = warnings;
       return { bytes: result, database, tables, isOfCall: kind === "call" };
     }
     this.#warnings = warnings;

@@ -23,7 +23,7 @@ import {
 } from "../sql/client_statement.ts";
 import type { Locking } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
-import { type Setting, Variables } from "../sql/settings.ts";
+import { type Overrides, type Setting, Variables } from "../sql/settings.ts";
 import type { Warning } from "../values/assignment.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
@@ -387,6 +387,17 @@ export class ClientTransactions {
     this.#withSettings(this.session);
     if (!wasAutocommit && this.#isAutocommit) await this.end(COMMIT);
     return warning;
+  }
+
+  /** Runs one statement with the variables that its hints set. */
+  withOverrides<T>(overrides: Overrides | undefined, run: () => Promise<T>): Promise<T> {
+    if (overrides === undefined) return run();
+    const apply = (values: Overrides | undefined): void => {
+      this.variables.overrides = values;
+      this.#withSettings(this.session);
+    };
+    apply(overrides);
+    return run().finally(() => apply(undefined));
   }
 
   get #isAutocommit(): boolean {

@@ -66,6 +66,7 @@ const SPACE = /[ \t\n\r\f]+/y;
 /** In MySQL, `--` starts a comment only if whitespace follows. Otherwise it is two minus signs. */
 const LINE_COMMENT = /(?:#|--(?=[\0-\x20]|$))[^\n]*/y;
 const VERSION_COMMENT = /\/\*!(\d{5,6})?/y;
+const HINTS = /\s*\/\*\+([^]*?)\*\//y;
 /** The version that the server reports, 8.0.36. */
 const VERSION_NUMBER = 80_036;
 const SPECIAL = { "'": /['\\]/g, '"': /["\\]/g };
@@ -126,6 +127,12 @@ export class MysqlTokens {
   /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string {
     return this.#text.slice(start, end);
+  }
+
+  /** Returns the optimizer hints in the comment that directly follows a token, or an empty string. */
+  hintsAfter({ end }: MysqlToken): string {
+    HINTS.lastIndex = end;
+    return HINTS.exec(this.#text)?.[1] ?? "";
   }
 
   #read(): MysqlToken | undefined {

@@ -67,12 +67,16 @@ const LEVELS = ["READ-UNCOMMITTED", "READ-COMMITTED", "REPEATABLE-READ", "SERIAL
 /** Returns the operator's setting for the current database, if there is one. */
 type Configured = (name: keyof Compatibility) => string | undefined;
 
+/** Values that apply to only one statement, by variable name. */
+export type Overrides = ReadonlyMap<string, string | number>;
+
 /** The system variables of one connection: the defaults and the client's overrides. */
 export class Variables {
   readonly #own = new Map<string, string | number>();
   readonly #snapshotIsolation: boolean;
   readonly #configured: Configured;
   #hasChosenPipes = false;
+  overrides: Overrides | undefined;
 
   /** @param snapshotIsolation the listener's default for `innodb_snapshot_isolation` */
   constructor(snapshotIsolation = true, configured: Configured = () => undefined) {
@@ -82,7 +86,7 @@ export class Variables {
 
   get(name: string): string | number | undefined {
     name = ALIASES.get(name) ?? name;
-    return this.#own.get(name) ?? this.#defaultOf(name);
+    return this.overrides?.get(name) ?? this.#own.get(name) ?? this.#defaultOf(name);
   }
 
   #defaultOf(name: string): string | number | undefined {
@@ -219,6 +223,7 @@ function validated(name: string, value: string): string | MysqlFailure {
   }
   switch (name) {
     case "autocommit":
+    case "foreign_key_checks":
     case "sql_safe_updates":
       return SWITCH.test(value) ? value : invalidValue(name, value, "ON or OFF");
     case "completion_type":

@@ -7,10 +7,11 @@ import type { Warning } from "../values/assignment.ts";
 import { BIGINT, type MysqlType, TEXT, typeOfValue, UNKNOWN } from "../values/types.ts";
 import type { Action } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
+import { requireNoZoneInTriggers } from "./definition/zone_dependence.ts";
 import { columnName, compile } from "./expressions/compiler.ts";
 import { hexLiteral, inConnectionCollation, stringLiteral } from "./expressions/literal_values.ts";
 import { Scope, type Source } from "./expressions/scope.ts";
-import { requireNoClockInTriggers } from "./expressions/session_zone.ts";
+import { zoneOf } from "./expressions/session_zone.ts";
 import { type Context, Level, type Value } from "./expressions/value.ts";
 import { type Query, queryOf } from "./forms/query.ts";
 import { ExpressionParser } from "./grammar/expressions.ts";
@@ -82,7 +83,9 @@ const STRICT = /STRICT_|TRADITIONAL/i;
 
 export class SqlWriter implements Context {
   readonly facts: ServerFacts;
-  readonly statement: Statement;
+  statement: Statement;
+  /** The database that holds the tables of the view that is being translated. See `inView`. */
+  viewDatabase: Token | undefined;
   /** Whether the client uses the SQL dialect of version 0.2. See `sqlite_dialect/`. */
   readonly isSqliteDialect: boolean;
   readonly parser: ExpressionParser = new ExpressionParser(this);
@@ -91,7 +94,7 @@ export class SqlWriter implements Context {
   readonly pipeMeanings: Pipes[] = [];
   readonly tables = new QueryTablesReader();
   /** The columns of each query that WITH defines. The map key is `keyOf(name)`. */
-  readonly queries = new Map<string, Source["columns"]>();
+  queries = new Map<string, Source["columns"]>();
   /** The names that the current expression can refer to. */
   scope = new Scope(undefined);
   /** The nesting depth of the current expression. */
@@ -178,7 +181,7 @@ export class SqlWriter implements Context {
   add(text: string, write?: RowWrite): void {
     // Check the length first, so that V8 never has to flatten an oversized concatenated string.
     if (text.length > LIMITS.statementBytesMax) throw tooLong();
-    if (write !== undefined) requireNoClockInTriggers(this, write);
+    if (write !== undefined) requireNoZoneInTriggers(this, write);
     const whole = `${this.prefix} ${text.trimStart()}`.trim();
     this.#written.push({ ...this.#sources.numbered(whole), into: this.into, ...write && { write } });
     this.prefix = "";
@@ -212,6 +215,15 @@ export class SqlWriter implements Context {
     const result = write();
     this.depth -= QUERY_DEPTH;
     this.scope = scope;
+    return result;
+  }
+
+  /** Translates a view's query, which cannot refer to the names in the client's statement. */
+  inView<T>(database: Token, view: Statement, write: () => T): T {
+    const { statement, viewDatabase, queries, pipes } = this;
+    [this.statement, this.viewDatabase, this.queries, this.pipes] = [view, database, new Map(), "OR"];
+    const result = this.inScope(write, null);
+    [this.statement, this.viewDatabase, this.queries, this.pipes] = [statement, viewDatabase, queries, pipes];
     return result;
   }
 
@@ -305,7 +317,9 @@ export class SqlWriter implements Context {
       return `${SCHEMA_OF_ALL}.${plainName(table!.text)}.${columnName(column!)}`;
     }
     this.#databases.add(name);
-    return `${this.schemaOf(database, table!)}.${columnName(table!)}.${columnName(column!)}`;
+    // With a time zone, a subquery may replace a view, and SQLite allows no schema name before its alias.
+    const schema = zoneOf(this) === undefined ? `${this.schemaOf(database, table!)}.` : "";
+    return `${schema}${columnName(table!)}.${columnName(column!)}`;
   }
 
   /** Translates one expression in the current scope. */

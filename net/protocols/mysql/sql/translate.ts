@@ -28,11 +28,13 @@ import { requireTimelyValues } from "./forms/trigger.ts";
 import { update } from "./forms/update.ts";
 import { listOf } from "./grammar/clauses.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
+import { overridesOf, withOverrides } from "./hints.ts";
 import { type Locking, lockingOf } from "./locking.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import { decidePipes, hasUndecidedPipes } from "./pipes.ts";
 import type { QueryTables } from "./query_tables.ts";
 import { requireSupportedSettings } from "./setting_effects.ts";
+import type { Overrides } from "./settings.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
 import type { MysqlType } from "../values/types.ts";
 import { passesThrough, sqliteStatement } from "./sqlite_dialect/text.ts";
@@ -63,11 +65,13 @@ export interface Translated extends SqliteStatement {
   /** Whether the statement references tables outside `information_schema`. */
   readonly namesTables: boolean;
   readonly tables: QueryTables;
-  /** Warnings about literals that were changed to fit their columns. */
+  /** Warnings from translation, such as for a literal that was changed to fit its column. */
   readonly warnings: readonly Warning[];
   /** The number of parameters that the client must supply. */
   readonly parameterCount: number;
   readonly locking: Locking | undefined;
+  /** The variables that the statement's hints set. */
+  readonly overrides: Overrides | undefined;
   readonly isSqliteDialect: boolean;
 }
 
@@ -132,10 +136,14 @@ const EXPLAINED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
  */
 export function translate(
   statement: Statement,
-  facts: ServerFacts,
+  session: ServerFacts,
   parameterTypes: readonly MysqlType[],
 ): Translated {
+  const warnings: Warning[] = [];
+  const overrides = overridesOf(statement, session, warnings);
+  const facts = overrides === undefined ? session : withOverrides(session, overrides);
   const writer = new SqlWriter(statement, facts, parameterTypes);
+  for (const warning of warnings) writer.warnings.push(warning);
   if (hasUndecidedPipes(writer)) {
     decidePipes(
       writer,
@@ -168,6 +176,7 @@ export function translate(
     warnings: writer.warnings,
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),
+    overrides,
     isSqliteDialect: writer.isSqliteDialect,
   };
 }

@@ -2,19 +2,16 @@
  * Implements `time_zone`. Expressions work with local times. A TIMESTAMP column of a marked table holds UTC, and is
  * converted when it is read or written. SQL that is stored in a schema always runs in UTC.
  */
-import { eventOf } from "../../../../../core/base/mysql_triggers.ts";
 import { inZone, UTC } from "../../values/time_zones.ts";
 import { DATETIME, isNumeric } from "../../values/types.ts";
-import { isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { quoted, toBinary } from "../literals.ts";
-import type { RowWrite } from "../row_write.ts";
-import { requireDefault, settingOf, unsupportedMode } from "../setting_effects.ts";
-import type { Column, TableFacts } from "../table_facts.ts";
+import { settingOf, unsupportedMode } from "../setting_effects.ts";
+import type { Column } from "../table_facts.ts";
 import { addedFor, type Context, isGiven, precomputed, type Value } from "./value.ts";
 
 /** Matches a string, or a keyword with which SQLite reads the clock. */
 const CLOCK_OR_STRING = /'[^']*'|\bCURRENT_(TIMESTAMP|DATE|TIME)\b/gi;
-const USES_ZONE = /\bCURRENT_(?:TIMESTAMP|DATE|TIME)\b|'now'\)|'unixepoch'\)/i;
+export const USES_ZONE = /\bCURRENT_(?:TIMESTAMP|DATE|TIME)\b|'now'\)|'unixepoch'\)/i;
 
 /** Returns the client's time zone, or undefined for UTC. */
 export function zoneOf({ facts, isDefinition }: Context): string | undefined {
@@ -76,25 +73,4 @@ export function withLocalClock(context: Context, column: Column | undefined, sql
 export function localDefault(context: Context, column: Column | undefined): string {
   const sql = `(${withLocalClock(context, column, toBinary(column?.defaultSql ?? "NULL"))})`;
   return holdsUtc(column) ? toLocal(context, { sql, type: DATETIME }).sql : sql;
-}
-
-/** @throws MysqlFailure if one of these views or triggers would use UTC in place of the client's zone */
-export function requireNoClock(context: Context, objects: TableFacts["schema"]): void {
-  if (zoneOf(context) === undefined) return;
-  const found = objects.find((each) => USES_ZONE.test(each.sql) && !isTimestampTrigger(each));
-  if (found === undefined) return;
-  requireDefault(
-    context.facts,
-    "time_zone",
-    `Using the ${found.type} ${found.name}, which computes times in UTC,`,
-  );
-}
-
-export function requireNoClockInTriggers(context: Context, { table, verb, isUpsert }: RowWrite): void {
-  if (zoneOf(context) === undefined) return;
-  const events = isUpsert === true ? [verb, "UPDATE"] : [verb];
-  requireNoClock(
-    context,
-    table.schema.filter(({ type, sql }) => type === "trigger" && events.includes(eventOf(sql))),
-  );
 }

@@ -4,7 +4,7 @@ import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { compile } from "../expressions/compiler.ts";
 import type { Source } from "../expressions/scope.ts";
-import { holdsUtc, requireNoClock } from "../expressions/session_zone.ts";
+import { holdsUtc } from "../expressions/session_zone.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -14,6 +14,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { checkMergedColumns, lateralTable } from "./lateral.ts";
 import { queryOf, sourceColumns } from "./query.ts";
 import { conditionOf } from "./select.ts";
+import { zonedView } from "./zoned_views.ts";
 
 type Tokens = readonly Token[];
 
@@ -71,7 +72,7 @@ function joinCondition(writer: SqlWriter, rest: Tokens): string {
 
 /** @param first see `Source.first` */
 function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, first: number): string {
-  const { database, table, values, alias } = item;
+  const { table, values, alias } = item;
   if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
   let text: string;
   let columns: Source["columns"];
@@ -91,18 +92,7 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
     text = `${table.text}(${
       writer.parser.list(values.inner).map((each) => forSqlite(writer, compile(writer, each)).sql).join(", ")
     })`;
-  } else {
-    text = writer.table(database, table).trim();
-    const isDefined = database === undefined && writer.queries.has(keyOf(table.text));
-    const facts = isDefined ? undefined : writer.tableFacts(item);
-    if (facts?.schema[0]?.type === "view") requireNoClock(writer, [facts.schema[0]]);
-    else keys = facts?.keys;
-    columns = facts === undefined
-      ? writer.queries.get(keyOf(table.text))
-      : facts.columns.length > 0
-      ? facts.source
-      : undefined;
-  }
+  } else [text, columns, keys] = namedTable(writer, item);
   if (writer.scope.sources.length >= TABLES_MAX) {
     throw new MysqlFailure(1116, "HY000", `Too many tables; a join can use at most ${TABLES_MAX}`);
   }
@@ -121,6 +111,31 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
   return alias === undefined || item.isLateral === true
     ? text
     : `${text} AS ${alias.kind === "string" ? name : asName(alias.text)}`;
+}
+
+/** Translates the name of a table, a view or a WITH query. */
+function namedTable(
+  writer: SqlWriter,
+  item: TableItem,
+): readonly [text: string, Source["columns"], Source["keys"]?] {
+  const { table, alias, database = writer.viewDatabase } = item;
+  if (item.database === undefined && writer.queries.has(keyOf(table.text))) {
+    return [asName(table.text), writer.queries.get(keyOf(table.text))];
+  }
+  const text = writer.table(database, table).trim();
+  const facts = writer.tableFacts({ database, table });
+  if (writer.viewDatabase !== undefined && writer.schemaOf(database, table) === "temp") {
+    requireDefault(writer.facts, "time_zone", "Using a view while a temporary table hides one of its tables");
+  }
+  if (facts.schema[0]?.type !== "view") {
+    return [text, facts.columns.length > 0 ? facts.source : undefined, facts.keys];
+  }
+  const query = zonedView(writer, database, facts);
+  if (query === undefined) return [text, facts.source];
+  return [
+    `(${query.text()})${alias === undefined ? ` AS ${asName(table.text)}` : ""}`,
+    sourceColumns(query.columns),
+  ];
 }
 
 /** Translates a parenthesized join, whose tables belong to the enclosing scope. */

@@ -1,5 +1,6 @@
 /** Translates the column list of SELECT and RETURNING. */
 import { syntaxFailure, unsupported } from "../../failure.ts";
+import { warn } from "../../values/assignment.ts";
 import { columnName, compile } from "../expressions/compiler.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
 import { asRead, holdsUtc } from "../expressions/session_zone.ts";
@@ -189,7 +190,7 @@ function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
   const given = alias && (alias.kind === "string" ? alias.text : plainName(alias.text));
   const name = given ?? defaultName(writer, expression, tokens);
   // A column of a LATERAL subquery becomes a function call.
-  const isNamed = given !== undefined || (use !== "subquery" && isRespelled(writer, expression)) ||
+  const isNamed = given !== undefined || isRespelled(writer, expression, use) ||
     (use !== "subquery" && (expression.kind !== "column" || value.sql.endsWith(")")) && name !== value.sql);
   const qualifier = tokens[0]!.kind === "group"
     ? ""
@@ -204,12 +205,19 @@ function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
 }
 
 /** Whether a column needs an alias, because SQLite would report its declared spelling instead of the query's. */
-function isRespelled(writer: SqlWriter, expression: Expression): boolean {
-  if (expression.kind !== "column") return false;
+function isRespelled(writer: SqlWriter, expression: Expression, use: QueryUse): boolean {
+  if (use === "subquery" || expression.kind !== "column") return false;
   const [name, table] = [expression.path.at(-1)!.text, expression.path.at(-2)?.text];
   const found = writer.scope.ownColumn(table && keyOf(table), keyOf(name));
-  return found !== undefined && found.name !== plainName(name) && found.keepsName !== true &&
-    writer.isAtLeast("0.5");
+  if (found === undefined || found.name === plainName(name) || found.keepsName === true) return false;
+  if (writer.isAtLeast("0.5")) return true;
+  if (use === "result") {
+    const message =
+      `The result column ${toText(plainName(name))} is named ${toText(found.name)}, as before ` +
+      "walraft 0.5; to use the query's spelling, add an alias or run walraft compat --release 0.5";
+    warn(writer.warnings, 1235, message);
+  }
+  return false;
 }
 
 function defaultName(writer: SqlWriter, expression: Expression, tokens: Tokens): string {

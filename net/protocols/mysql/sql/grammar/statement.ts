@@ -10,6 +10,8 @@ export interface Statement {
   /** Whether `?` placeholders are allowed. */
   readonly isPrepared: boolean;
   readonly parameterCount: number;
+  /** The text of all optimizer hint comments. */
+  readonly hints: string;
   /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string;
 }
@@ -21,6 +23,7 @@ export interface Statement {
 const REJECTED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
 /** The number of leading tokens to search for TRIGGER, as in `CREATE DEFINER=a@b TRIGGER`. */
 const HEAD_LENGTH = 8;
+const TAKES_HINTS: ReadonlySet<string> = new Set(["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
 /**
  * Reads the next statement, up to its semicolon.
@@ -34,6 +37,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let list = tokens;
   let count = 0;
   let parameterCount = 0;
+  let hints = "";
   /** The open blocks and CASE expressions in a trigger body. Semicolons inside them do not end the statement. */
   let blocks: string[] | undefined;
   for (let token = source.next(); token !== undefined; token = source.next()) {
@@ -43,6 +47,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
     // heartbeats.
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
+      if (TAKES_HINTS.has(word)) hints += source.hintsAfter(token);
       if (blocks !== undefined && open.length === 0) trackBlocks(blocks, word, tokens.at(-1)!.word);
       else if (word === "TRIGGER" && tokens[0]?.word === "CREATE" && tokens.length < HEAD_LENGTH) blocks = [];
     } else if (kind === "symbol") {
@@ -73,7 +78,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   }
   if (open.length > 0) throw syntaxFailure('The statement has an unclosed "("');
   const textOf = (start: number, end: number): string => source.textOf(start, end);
-  return { tokens, isPrepared, parameterCount, textOf };
+  return { tokens, isPrepared, parameterCount, hints, textOf };
 }
 
 /** Opens or closes a block. BEGIN and END can also be column names, and IF can also be a function. */

@@ -81,3 +81,43 @@ INSERT INTO tag VALUES (NULL, 'b', 1), (NULL, 'y', 2), (0, 'y', 3), (NULL, 'd', 
 SELECT LAST_INSERT_ID(), ROW_COUNT() -- 7,6
 INSERT IGNORE INTO tag (name) SELECT 'x' UNION ALL SELECT 'a' UNION ALL SELECT 'e'
 SELECT * FROM tag ORDER BY id -- 1,a,0 2,b,1 3,z,0 4,c,0 7,y,3 8,d,4 11,x,0 12,e,0
+TRUNCATE tag
+INSERT IGNORE INTO tag (id, name) VALUES (NULL, 'a'), (NULL, 'a'), (NULL, 'b'), (10, 'c')
+INSERT IGNORE INTO tag (id, name) VALUES (NULL, 'a'), (20, 'd'), (NULL, 'a'), (NULL, 'e'), (15, 'f'), (NULL, 'g'), (30, 'h')
+SELECT LAST_INSERT_ID() -- 21
+INSERT INTO tag (id, name) VALUES (40, 'i'), (NULL, 'a'), (NULL, 'j'), (42, 'k'), (50, 'l') ON DUPLICATE KEY UPDATE n = 0
+SELECT LAST_INSERT_ID() -- 41
+SELECT id FROM tag ORDER BY name -- 1 2 10 20 21 15 22 30 40 41 42 50
+
+-- A trigger's update that changes nothing. As in a dump, one trigger is older than the table that it updates.
+CREATE TABLE sale (id INT, n INT)
+CREATE TRIGGER sold AFTER INSERT ON sale FOR EACH ROW UPDATE stock SET n = n - NEW.n WHERE id = NEW.id
+CREATE TABLE stock (id INT PRIMARY KEY, n INT DEFAULT 0, at DATETIME DEFAULT '2020-01-01' ON UPDATE NOW())
+CREATE TRIGGER returned AFTER DELETE ON sale FOR EACH ROW IF OLD.id > 0 THEN INSERT INTO stock (id) VALUES (OLD.id + 2) ON DUPLICATE KEY UPDATE n = n + OLD.n; END IF
+INSERT INTO stock (id) VALUES (1), (2), (3), (4)
+INSERT INTO sale VALUES (1, 0), (2, 1)
+DELETE FROM sale
+SELECT n, at > '2021-01-01' FROM stock ORDER BY id -- 0,0 -1,1 0,0 1,1
+CREATE TRIGGER counted AFTER UPDATE ON stock FOR EACH ROW UPDATE total SET n = -1
+INSERT INTO sale VALUES (1, 0)
+SELECT n FROM total -- -1
+
+-- A table that references itself
+CREATE TABLE tree (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES tree (id) ON DELETE CASCADE ON UPDATE CASCADE)
+INSERT INTO tree VALUES (1, NULL), (2, 1), (3, 2), (4, 4), (5, 1), (6, 5)
+UPDATE tree SET id = 9 WHERE id = 1 -- 1451
+INSERT INTO tree VALUES (2, 1) ON DUPLICATE KEY UPDATE id = 9 -- 1451
+UPDATE tree SET id = IF(id = 3, 9, id)
+DELETE FROM tree WHERE id = 5
+TRUNCATE log
+CREATE TRIGGER pruned AFTER DELETE ON tree FOR EACH ROW INSERT INTO log (what) VALUES (OLD.id)
+REPLACE INTO tree VALUES (9, 2)
+DELETE FROM tree WHERE id = 4 OR (SELECT tree.up) = 2
+SELECT what FROM log ORDER BY id -- 9 4 9
+
+-- Malformed clauses
+CREATE TABLE a (id INT)
+DELETE FROM a WHERE id > 0 WHERE id = 1 -- 1064
+UPDATE a SET id = 1 SET id = 2 -- 1064
+DELETE FROM a ORDER BY id LIMT 1 -- 1064
+INSERT INTO a VALUES (1) VALUES (2) -- 1064

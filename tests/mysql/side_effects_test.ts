@@ -46,3 +46,27 @@ Deno.test("SQLite's triggers keep SQLite's rules, and older timestamp triggers f
     await client.run("CREATE TRIGGER removed AFTER DELETE ON p FOR EACH ROW UPDATE total SET n = 0");
     await rejects(client.run("REPLACE INTO p VALUES (2)"), /total\.at would then fire itself/);
   }));
+
+Deno.test("a cascade that would fire its own table's triggers fails, or warns on an upgraded cluster", () =>
+  withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE log (id INT)",
+      "CREATE TABLE t (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES t (id) ON DELETE CASCADE)",
+      "CREATE TRIGGER removed AFTER DELETE ON t FOR EACH ROW INSERT INTO log VALUES (OLD.id)",
+      "INSERT INTO t VALUES (1, NULL), (2, 1), (3, 2)",
+    );
+    const writes = [
+      "DELETE FROM t",
+      "DELETE FROM t AS a WHERE a.id = 2",
+      "DELETE FROM t ORDER BY id LIMIT 1",
+      "DELETE a FROM t a JOIN t b ON b.up = a.id",
+      "DELETE t, log FROM t LEFT JOIN log USING (id)",
+      "REPLACE INTO t VALUES (2, 1)",
+      "REPLACE INTO t SELECT 1, NULL",
+    ];
+    for (const sql of writes) await rejects(client.run(sql), /delete the referencing rows first/, sql);
+    await client.run("DELETE /*+ SET_VAR(foreign_key_checks = OFF) */ FROM t WHERE id = 1");
+    deepStrictEqual(await client.rows("SELECT * FROM log"), [["1"]]);
+    await client.run("SET walraft_release = '0.4'", "DELETE FROM t WHERE id = 2");
+    strictEqual(await client.value("SELECT @@warning_count"), "1");
+  }));

@@ -96,7 +96,7 @@ function followsMysql({ hasGuard, timestamp }: Trigger): boolean {
   return hasGuard || timestamp !== undefined;
 }
 
-/** Returns the statement's writes without those of its triggers and foreign key actions. */
+/** Returns the writes that the statement makes directly, rather than through triggers or foreign key actions. */
 function ownWrites(sql: string, writes: readonly RowAccess[]): readonly RowAccess[] {
   const { table, event } = writes[0]!;
   return writes.filter((write) =>

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { MysqlFailure, nullRejected } from "../failure.ts";
+import { MysqlFailure, nullRejected, unsupported } from "../failure.ts";
 import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
 import { type Decimal, decimalOf, digitsOf, isInt64, NUMERIC_PREFIX } from "../values/decimals.ts";
@@ -162,6 +162,21 @@ export const VALUE_FUNCTIONS: Functions = {
       `Cannot add or update a child row: a foreign key constraint fails (no such row in table ${
         textOf(parent)
       })`,
+    );
+  }),
+  reject_cascade: strict(2, ([table]) => {
+    throw unsupported(
+      `ON DELETE CASCADE within ${
+        textOf(table)
+      }, which has a delete trigger (delete the referencing rows first),`,
+    );
+  }),
+  reject_key_change: strict(2, ([table]) => {
+    throw new MysqlFailure(
+      1451,
+      "23000",
+      "Cannot delete or update a parent row: a foreign key constraint fails " +
+        `(ON UPDATE cannot cascade within table ${textOf(table)}; clear the references to the row first)`,
     );
   }),
   reject_parent: strict(2, ([child]) => {

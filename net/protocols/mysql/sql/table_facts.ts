@@ -78,6 +78,9 @@ export interface ForeignKey {
   readonly columns: readonly Column[];
   readonly parent: string;
   readonly parentColumns: readonly string[];
+  /** The actions in uppercase, such as CASCADE. */
+  readonly onDelete: string;
+  readonly onUpdate: string;
 }
 
 /** The name of the constraint that marks a table as following MySQL's storage rules. It ends with a version. */

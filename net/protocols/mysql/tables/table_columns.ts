@@ -167,7 +167,8 @@ async function keysOf(
 }
 
 const FOREIGN_KEYS = `SELECT id, "table", json_group_array("from" ORDER BY seq), json_group_array(
-    coalesce("to", (SELECT p.name FROM pragma_table_info(f."table") p WHERE p.pk = f.seq + 1), '') ORDER BY seq)
+    coalesce("to", (SELECT p.name FROM pragma_table_info(f."table") p WHERE p.pk = f.seq + 1), '') ORDER BY seq),
+    on_delete, on_update
   FROM pragma_foreign_key_list(?1) f GROUP BY id ORDER BY id DESC`;
 
 async function foreignKeysOf(
@@ -176,13 +177,15 @@ async function foreignKeysOf(
   columns: readonly Column[],
 ): Promise<readonly ForeignKey[]> {
   const rows = await rowsOf(node, database, FOREIGN_KEYS, [columns[0]?.table ?? ""], "linearizable");
-  return rows.map(([id, parent, from, to]) => ({
+  return rows.map(([id, parent, from, to, onDelete, onUpdate]) => ({
     id: Number(id),
     columns: (JSON.parse(String(from)) as string[]).flatMap((name) =>
       columns.filter((each) => each.name === name)
     ),
     parent: String(parent),
     parentColumns: JSON.parse(String(to)),
+    onDelete: String(onDelete),
+    onUpdate: String(onUpdate),
   }));
 }
 

@@ -4,7 +4,7 @@
  * a sentinel, which the other triggers check. SQLite restores the value when the writing trigger ends.
  */
 import { eventOf, GUARD, SENTINEL, type StoredTrigger } from "../../../../../core/base/mysql_triggers.ts";
-import { inBackticks } from "../literals.ts";
+import { inBackticks, quoted } from "../literals.ts";
 import { definitionTokens } from "./definition_tokens.ts";
 import { HIDDEN } from "./marker.ts";
 import { noteOf } from "./notes.ts";
@@ -23,9 +23,19 @@ export function isTimestampTrigger({ name, sql }: StoredTrigger): boolean {
   return name.includes(".") && sql.endsWith(" WHERE rowid = new.rowid; END") && noteOf(sql) === undefined;
 }
 
-/** Whether a delete trigger follows MySQL's rules. Those of release 0.4 and of other protocols follow SQLite's. */
+/** Whether a delete trigger follows MySQL's rules. Triggers from release 0.4 or other protocols follow SQLite's. */
 export function isMysqlDeleteTrigger({ sql }: StoredTrigger): boolean {
   return eventOf(sql) === "DELETE" && sql.includes(`WHEN ${GUARD}`);
+}
+
+/**
+ * Returns the condition that a table's only update triggers are timestamp triggers. It is evaluated at run time,
+ * because the table may gain triggers after the condition is stored.
+ */
+export function hasOnlyTimestamps(table: string): string {
+  return "(SELECT min(name LIKE '%.%' AND sql LIKE '% WHERE rowid = new.rowid; END') FROM sqlite_schema " +
+    `WHERE type = 'trigger' AND tbl_name = ${quoted(table)} COLLATE NOCASE ` +
+    "AND substr(sql, instr(sql, ' ON '), -6) NOT IN ('INSERT', 'DELETE')) IS 1";
 }
 
 /**

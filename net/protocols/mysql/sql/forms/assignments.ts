@@ -6,7 +6,7 @@ import { LIMITS } from "../../../../../core/base/limits.ts";
 import { eventOf, timestampOf } from "../../../../../core/base/mysql_triggers.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
 import { noteOf } from "../definition/notes.ts";
-import { isTimestampTrigger } from "../definition/trigger_guards.ts";
+import { hasOnlyTimestamps, isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
 import { asRead, localDefault, withLocalClock, zoneOf } from "../expressions/session_zone.ts";
@@ -14,10 +14,11 @@ import { isGiven, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
 import { isName, nameToken } from "../grammar/tables.ts";
-import { asName, inBackticks, keyOf } from "../literals.ts";
+import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { inStoredForm, keysWithDates, type RowValues, sqlName } from "./key_lookups.ts";
+import { restrictedValue } from "./self_references.ts";
 import { ColumnValues, type StoredValue } from "./stored_values.ts";
 
 type Tokens = readonly Token[];
@@ -254,10 +255,30 @@ export function setText(
   // Use a correlated subquery, which SQLite evaluates after the other conditions. Otherwise, an error in a
   // value for an unmatched row would fail the statement.
   const differs = changes.every(({ value }) => isGiven(value)) ? `(${tests})` : `(SELECT ${tests})`;
+  const list = pairs.map(([name, sql], at) => {
+    const column = changes[at]?.column;
+    return `${name} = ${column ? restrictedValue(writer, target.facts, target.name, column, sql) : sql}`;
+  });
   return {
-    list: pairs.map(([name, sql]) => `${name} = ${sql}`).join(", "),
-    differs: isCompared ? differs : undefined,
+    list: list.join(", "),
+    differs: isCompared ? differs : triggerFilter(writer, target, changes, differs),
   };
+}
+
+/**
+ * Returns the condition with which an update in a trigger's body skips unchanged rows, so that they keep their
+ * timestamps. A dump may create the trigger before the table that it updates.
+ */
+function triggerFilter(
+  writer: SqlWriter,
+  { facts: { schema }, name }: Target,
+  changes: readonly Change[],
+  differs: string,
+): string | undefined {
+  const isNeeded = writer.isDefinition && !writer.isSqliteDialect &&
+    !changes.some(({ isVolatile }) => isVolatile) &&
+    (schema.length === 0 || schema.some(isTimestampTrigger));
+  return isNeeded ? `iif(${differs}, true, NOT ${hasOnlyTimestamps(plainName(name))})` : undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { syntaxFailure } from "../../failure.ts";
-import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
+import { type Clause, listOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { plainName } from "../literals.ts";
@@ -8,6 +8,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import {
   aloneText,
   calledAs,
+  filtered,
   FOUND_ROWS_TABLE,
   foundText,
   isUnfiltered,
@@ -15,8 +16,10 @@ import {
   returningText,
   targetOf,
   whereText,
+  writeClauses,
 } from "./joined_rows.ts";
 import { joinedText } from "./from.ts";
+import { cascadeTests } from "./self_references.ts";
 
 type Tokens = readonly Token[];
 
@@ -30,7 +33,7 @@ const OPTIONS = /^(?:LOW_PRIORITY|QUICK|IGNORE)$/;
 export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   const first = tokens.findIndex(({ word }, at) => at > 0 && !OPTIONS.test(word));
   writer.failsOnWarnings = !tokens.slice(0, first).some(({ word }) => word === "IGNORE");
-  const clauses = clausesOf(tokens.slice(first), CLAUSES);
+  const clauses = writeClauses(writer, tokens.slice(first), CLAUSES);
   const byName = (name: string): Clause | undefined => clauses.find((clause) => clause.name === name);
   const from = byName("FROM");
   if (from === undefined) throw syntaxFailure("DELETE needs FROM and a table");
@@ -49,14 +52,11 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   const write = { ...description(writer, table!), isUnfiltered: isUnfiltered(clauses) };
   if (byName("LIMIT") !== undefined) {
     const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, joinedText(writer, items), clauses)}`;
-    return writer.add(`DELETE FROM ${aloneText(writer, table!)} WHERE _rowid_ IN (${rows})`, write);
+    return deleteFound(writer, table!, rows, write);
   }
-  writer.add(
-    `DELETE FROM ${joinedText(writer, items, true)}${whereText(writer, clauses)}${
-      returningText(writer, clauses)
-    }`,
-    write,
-  );
+  const target = joinedText(writer, items, true);
+  const where = filtered(whereText(writer, clauses), cascadeTests(writer, write.table, calledAs(table!)));
+  writer.add(`DELETE FROM ${target}${where}${returningText(writer, clauses)}`, write);
 }
 
 function description(writer: SqlWriter, item: TableItem): RowWrite {
@@ -87,10 +87,7 @@ function joined(
     const rows = `SELECT ${calledAs(targets[0]!)}._rowid_${
       foundText(writer, joinedText(writer, items), clauses)
     }`;
-    return writer.add(
-      `DELETE FROM ${nameOnly(writer, targets[0]!)} WHERE _rowid_ IN (${rows})`,
-      description(writer, targets[0]!),
-    );
+    return deleteFound(writer, targets[0]!, rows);
   }
   const ids = targets.map((target, at) => `${calledAs(target)}._rowid_ AS r${at}`);
   writer.add(
@@ -100,14 +97,19 @@ function joined(
   );
   for (const same of tables.values()) {
     const rows = same.map((target) => `SELECT r${targets.indexOf(target)} FROM ${FOUND_ROWS_TABLE}`);
-    writer.add(
-      `DELETE FROM ${nameOnly(writer, same[0]!)} WHERE _rowid_ IN (${rows.join(" UNION ALL ")})`,
-      description(writer, same[0]!),
-    );
+    deleteFound(writer, same[0]!, rows.join(" UNION ALL "));
   }
   writer.add(`DROP TABLE ${FOUND_ROWS_TABLE}`);
 }
 
-function nameOnly(writer: SqlWriter, item: TableItem): string {
-  return aloneText(writer, { ...item, alias: undefined });
+/** @param rows a query for the rowids to delete */
+function deleteFound(
+  writer: SqlWriter,
+  item: TableItem,
+  rows: string,
+  write = description(writer, item),
+): void {
+  const table = { ...item, alias: undefined };
+  const where = filtered(` WHERE _rowid_ IN (${rows})`, cascadeTests(writer, write.table, calledAs(table)));
+  writer.add(`DELETE FROM ${aloneText(writer, table)}${where}`, write);
 }

@@ -135,8 +135,11 @@ function insertOf(tokens: Tokens): Insert {
   const clauses = clausesOf(tokens.slice(at), ENDS);
   const rest = clauses.filter((clause) => clause.name !== "");
   const source = clauses[0]?.name === "" ? clauses[0].body : NO_TOKENS;
-  const [first] = clausesOf(source, source[0]?.word === "SET" ? ONLY_SET : CLAUSES);
+  const [first, second] = clausesOf(source, source[0]?.word === "SET" ? ONLY_SET : CLAUSES);
   const isQuery = first?.name === "SELECT" || first?.name === "WITH" || first?.name === "";
+  if (!isQuery && second !== undefined && first!.name !== "DEFAULT" && first!.body.at(-1)?.word !== "AS") {
+    throw syntaxFailure(`Unexpected ${second.name} after ${first!.name}; separate the items with commas`);
+  }
   const query = isQuery ? source : NO_TOKENS;
   return { verb, name, alias, query, rest, ...givenRows(first, columns, isQuery) };
 }

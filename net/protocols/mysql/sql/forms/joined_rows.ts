@@ -3,7 +3,7 @@
  * rows.
  */
 import { syntaxFailure, unsupported } from "../../failure.ts";
-import type { Clause } from "../grammar/clauses.ts";
+import { type Clause, clausesOf } from "../grammar/clauses.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { resultsOf } from "./results.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -16,6 +16,25 @@ import { conditionOf, limitText, orderingText } from "./select.ts";
 export const FOUND_ROWS_TABLE = inBackticks("walraft found rows");
 
 const nameOf = (token: Token): string => plainName(token.text).toLowerCase();
+
+/**
+ * Splits an UPDATE or DELETE into clauses.
+ * @throws MysqlFailure for a repeated clause or a malformed ORDER BY, which translation might otherwise omit
+ */
+export function writeClauses(
+  writer: SqlWriter,
+  tokens: readonly Token[],
+  names: ReadonlySet<string>,
+): readonly Clause[] {
+  const clauses = clausesOf(tokens, names);
+  const seen = new Set<string>();
+  for (const { name, body } of clauses) {
+    if (seen.has(name)) throw syntaxFailure(`The statement has two ${name} clauses; merge them`);
+    seen.add(name);
+    if (name === "ORDER" && !writer.isSqliteDialect) writer.parser.orderings(body);
+  }
+  return clauses;
+}
 
 /** Returns the table's alias or name, quoted. */
 export function calledAs({ table, alias }: TableItem): string {
@@ -57,6 +76,14 @@ export function isUnfiltered(clauses: readonly Clause[]): boolean {
 export function whereText(writer: SqlWriter, clauses: readonly Clause[]): string {
   const where = clauses.find(({ name }) => name === "WHERE");
   return where === undefined ? "" : ` WHERE ${conditionOf(writer, where.body).sql}`;
+}
+
+/** Adds conditions to a WHERE clause, which may be empty. */
+export function filtered(where: string, conditions: readonly (string | undefined)[]): string {
+  const tests = conditions.filter((each) => each !== undefined);
+  if (tests.length === 0) return where;
+  const own = where === "" ? [] : [`(${where.slice(" WHERE ".length)})`];
+  return ` WHERE ${[...own, ...tests].join(" AND ")}`;
 }
 
 export function returningText(writer: SqlWriter, clauses: readonly Clause[]): string {

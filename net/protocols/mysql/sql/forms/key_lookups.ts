@@ -1,8 +1,10 @@
 /** Builds the subqueries that look up a new row's values in unique keys and in the parents of foreign keys. */
+import { UNKNOWN } from "../../values/types.ts";
 import { compare } from "../expressions/comparisons.ts";
 import { hasAnyForm } from "../expressions/date_forms.ts";
-import { type Context, isGiven, operand, type Value } from "../expressions/value.ts";
-import { inBackticks, toBinary } from "../literals.ts";
+import { added, type Context, isGiven, operand, type Value } from "../expressions/value.ts";
+import { inBackticks, quoted, toBinary } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, ForeignKey, KeyPart, TableFacts, UniqueKey } from "../table_facts.ts";
 
 /** Returns a column's value in the row that is being written. */
@@ -63,6 +65,17 @@ export function hasParent({ columns, parent, parentColumns }: ForeignKey, valueO
   return `(${values.map((sql) => `${sql} IS NULL`).join(" OR ")} OR EXISTS (SELECT 1 ${
     renamed(parent, parentColumns.map(sqlName))
   } WHERE ${tests}))`;
+}
+
+/** Whether the statement may use `rejection` to apply MySQL's foreign key rules to each row. */
+export function checksEachRow(writer: SqlWriter): boolean {
+  return writer.isAtLeast("0.5") && writer.facts.hasVersion8 === true && !writer.isSqliteDialect &&
+    !writer.isDefinition && writer.facts.variable("foreign_key_checks") !== 0;
+}
+
+/** Returns a condition that fails if the query returns a value, and is true otherwise. */
+export function rejection(name: string, table: string, query: string): string {
+  return `${added(UNKNOWN, name, quoted(toBinary(table)), `(${query})`).sql} IS NULL`;
 }
 
 /** Returns the unique keys in which SQLite would miss a duplicate, because a date may be stored in another form. */

@@ -4,12 +4,18 @@
  */
 import { eventOf } from "../../../../../core/base/mysql_triggers.ts";
 import { nameOf, tokensOf } from "../../../../../core/base/sql_tokens.ts";
-import { UNKNOWN } from "../../values/types.ts";
-import { added } from "../expressions/value.ts";
-import { quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { TableFacts } from "../table_facts.ts";
-import { hasParent, repeatsKey, type RowValues, rowWithKey, sqlName } from "./key_lookups.ts";
+import {
+  checksEachRow,
+  hasParent,
+  rejection,
+  repeatsKey,
+  type RowValues,
+  rowWithKey,
+  sqlName,
+} from "./key_lookups.ts";
+import { cascadeTests } from "./self_references.ts";
 
 /** Longer lists of rows are not repeated in the SQL, which could exceed the size limit of a statement. */
 const ROWS_LENGTH_MAX = 16 * 1024;
@@ -26,16 +32,16 @@ export function referenceTests(
   from: string | undefined,
 ): readonly string[] {
   const keys = facts.keys.filter(({ isPartial }) => !isPartial);
-  const isChecked = writer.isAtLeast("0.5") && writer.facts.hasVersion8 && !writer.isSqliteDialect &&
-    writer.facts.variable("foreign_key_checks") !== 0;
-  if (!isChecked || keys.length === 0) return [];
   const table = sqlName(facts.columns[0]!.table);
+  const cascades = cascadeTests(writer, facts, table)
+    .flatMap((test) => keys.map((key) => `(${rowWithKey(key, test, valueOf)}) IS NOT false`));
+  if (!checksEachRow(writer) || keys.length === 0) return [];
   const children = (facts.restrictions ?? []).flatMap(({ child, from, to }) => {
     if (mayChange(facts, child) || to.includes(null)) return [];
     const same = from.map((name, at) => `${table}.${sqlName(to[at]!)} = ${sqlName(child)}.${sqlName(name)}`);
     const found = `(SELECT 1 FROM ${sqlName(child)} WHERE ${same.join(" AND ")})`;
     return keys.map((key) => rejection("reject_parent", child, rowWithKey(key, found, valueOf)));
-  });
+  }).concat(cascades);
   if (from === undefined || from.length > ROWS_LENGTH_MAX) return children;
   const repeats = keys.map((key) => repeatsKey(key, valueOf, "NULL")).join(" OR ");
   const repeated = `SELECT 1 FROM (SELECT ${repeats} AS repeats${from}) WHERE repeats`;
@@ -43,11 +49,6 @@ export function referenceTests(
     facts.references.filter(({ parent }) => !mayChange(facts, parent))
       .map((each) => `(${hasParent(each, valueOf)} OR ${rejection("reject_orphan", each.parent, repeated)})`),
   );
-}
-
-/** Returns a condition that fails if the query returns a value, and is true otherwise. */
-function rejection(name: string, table: string, query: string): string {
-  return `${added(UNKNOWN, name, quoted(toBinary(table)), `(${query})`).sql} IS NULL`;
 }
 
 /** Whether the statement or its triggers may write to the other table of a foreign key. */

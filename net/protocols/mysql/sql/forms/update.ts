@@ -1,6 +1,6 @@
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { isGiven } from "../expressions/value.ts";
-import { type Clause, clausesOf } from "../grammar/clauses.ts";
+import type { Clause } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { keyOf, plainName, toText } from "../literals.ts";
@@ -20,6 +20,7 @@ import {
 import {
   aloneText,
   calledAs,
+  filtered,
   FOUND_ROWS_TABLE,
   foundText,
   isUnfiltered,
@@ -27,6 +28,7 @@ import {
   returningText,
   targetOf,
   whereText,
+  writeClauses,
 } from "./joined_rows.ts";
 import { fromText, joinedText } from "./from.ts";
 import { hasParent, sqlName } from "./key_lookups.ts";
@@ -47,7 +49,7 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
     verb = `UPDATE OR ${tokens[start + 1]?.word}`;
     start += 2;
   }
-  const [first, set, ...clauses] = clausesOf(tokens.slice(start), CLAUSES);
+  const [first, set, ...clauses] = writeClauses(writer, tokens.slice(start), CLAUSES);
   if (first?.name !== "" || set?.name !== "SET") throw syntaxFailure("UPDATE needs a table and SET");
   writer.failsOnWarnings = !verb.endsWith("IGNORE");
   const items = tablesOf(first.body);
@@ -141,14 +143,6 @@ function needsOrder(
   throw unsupported(
     "UPDATE … ORDER BY of a unique key in a table with a BEFORE INSERT trigger (update one row at a time)",
   );
-}
-
-/** Adds conditions to a WHERE clause, which may be empty. */
-function filtered(where: string, conditions: readonly (string | undefined)[]): string {
-  const tests = conditions.filter((each) => each !== undefined);
-  if (tests.length === 0) return where;
-  const own = where === "" ? [] : [`(${where.slice(" WHERE ".length)})`];
-  return ` WHERE ${[...own, ...tests].join(" AND ")}`;
 }
 
 /** Returns the conditions that UPDATE IGNORE uses to skip rows that violate a foreign key. */

@@ -83,9 +83,12 @@ class Reader {
 
 async function withDirectory(
   body: (directory: string, start: StartExecutor) => Promise<void>,
-  { countMax = 2, ...options }: Partial<ExecutorOptions> & { countMax?: number } = {},
+  { countMax = 2, prefix = "walraft-executor,", ...options }: Partial<ExecutorOptions> & {
+    countMax?: number;
+    prefix?: string;
+  } = {},
 ): Promise<void> {
-  const dataDirectory = await Deno.makeTempDir({ prefix: "walraft-executor," });
+  const dataDirectory = await Deno.makeTempDir({ prefix });
   const program = new URL("../../../main.ts", import.meta.url).href;
   try {
     await body(
@@ -122,6 +125,23 @@ Deno.test("an executor returns results, cancels a job on request, and can be kil
     executor.process.terminate();
     match(await executor.death.promise, /SIGKILL/);
   });
+});
+
+Deno.test("a SQL executor can spill, but cannot write to the Raft log or a database file", async () => {
+  const program = import.meta.resolve("../../../tests/support/writing_executor.ts");
+  const limits = { spillAfterBytes: 65_536, temporaryBytesMax: 262_144, cacheKib: 64 };
+  const sort = COUNT.replace(/n$/, "(SELECT 1 FROM n GROUP BY format('%-9000d', i))");
+  // A permission cannot name a path with a comma, so that case works like a compiled binary.
+  for (const prefix of ["walraft-executor-", "walraft-executor,"]) {
+    await withDirectory(async (directory, start) => {
+      await using executor = new Reader(start);
+      match(await executor.read([sort, [500]])[0]!, /\[\[500\]\]/);
+      deepStrictEqual([...Deno.readDirSync(`${directory}/tmp`)], []);
+      for (const path of ["db/main.db", "raft/log/1", "tmp/upload"]) {
+        match(await executor.read(["SELECT try_write(?)", [`${directory}/${path}`]])[0]!, /NotCapable/);
+      }
+    }, { program, limits, prefix });
+  }
 });
 
 Deno.test("an executor reports a statement that computes or sleeps for 100 ms", async () => {

@@ -73,3 +73,11 @@ Deno.test("a read that begins during a large transaction survives the forced com
   await rejects(read(), { code: "view_expired" });
   await cluster.close();
 });
+
+Deno.test("a large write does not start over when another write in its batch times out", async () => {
+  const cluster = await start(1);
+  const short = () => cluster.write(1, fill(1), { timeoutMs: 100 }).catch(() => {});
+  await cluster.finish(Promise.all([short(), short(), cluster.write(1, fill()), short()]));
+  strictEqual(cluster.events.filter(({ name }) => name === "large_commit_begun").length, 1);
+  await cluster.close();
+});

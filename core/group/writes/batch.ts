@@ -65,10 +65,13 @@ export class Batch implements WriteLockHolder {
     try {
       const running = pool.write(database, { kind: "write", requests, ...work });
       this.#stop = running.stop;
-      results = await this.#writer.noted(await running.results, () => {
+      const ran = await running.results;
+      results = await this.#writer.noted(ran, () => {
         this.#hasSpilled = true;
+        // The write that spilled ran last. A shorter timeout of another write must not discard its work.
+        const spilled = this.#writes.findLast((_, i) => !ran.unfinished?.includes(i)) ?? this.#writes[0]!;
         return {
-          deadlineMs: this.#writes.reduce((first, { deadlineMs }) => Math.min(first, deadlineMs), Infinity),
+          deadlineMs: spilled.deadlineMs,
           sparePages: this.#sparePages,
           stopped: () => this.#cancelled.size > 0 ? cancelledByOthers("Write stopped") : undefined,
         };

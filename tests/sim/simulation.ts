@@ -285,6 +285,8 @@ class Simulation {
   async #commitInParts(): Promise<void> {
     const { machines, network } = this.#cluster;
     network.upgradeAll();
+    // The nodes receive the new versions in the next step.
+    await this.#step();
     const before = this.#history.counts.get(IN_PARTS);
     const sql = `INSERT INTO groups VALUES (0, 0, randomblob(${FILLER_BYTES}))`;
     await this.#again(

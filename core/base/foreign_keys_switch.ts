@@ -5,11 +5,16 @@ const COMMENTS = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/g;
 /** A word, a number, a string or a quoted name. */
 const VALUE = String.raw`(?:[-+]\s*)?(?:[\w\x80-\uffff]+|\d+(?:\.\d*)?(?:e[-+]?\d+)?)|${QUOTED}`;
 const named = (name: string): string => `(?:\\b${name}|["'\`[]${name}["'\`\\]])`;
-const FOREIGN_KEYS = new RegExp(
-  String.raw`^\s*PRAGMA\s*(?:${named("main")}\s*\.\s*)?${named("foreign_keys")}` +
-    String.raw`\s*(?:==?|\()\s*(${VALUE})(?:\s*\))?[\s;]*$`,
-  "i",
-);
+const assignment = (name: string): RegExp =>
+  new RegExp(
+    String.raw`^\s*PRAGMA\s*(?:${named("main")}\s*\.\s*)?${named(name)}` +
+      String.raw`\s*(?:==?|\()\s*(${VALUE})(?:\s*\))?[\s;]*$`,
+    "i",
+  );
+const FOREIGN_KEYS = assignment("foreign_keys");
+const DEFERRAL = assignment("defer_foreign_keys");
+
+export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 
 /** With `guarded`, foreign keys are enforced, but a statement fails if a foreign key action changes rows. */
 export type ForeignKeyMode = "on" | "off" | "guarded";
@@ -31,9 +36,26 @@ export function isSwitchedOn(value: string): boolean {
  * function, so they always agree.
  */
 export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
+  return switchOf(FOREIGN_KEYS, sql);
+}
+
+/**
+ * Returns whether the next transaction defers foreign keys, after a statement outside a transaction. SQLite keeps
+ * `PRAGMA defer_foreign_keys` until a statement that uses a table commits.
+ */
+export function defersAfter(
+  { kind, text }: { readonly kind: string; readonly text: string },
+  before: boolean,
+): boolean {
+  if (kind !== "read") return before && kind !== "write" && kind !== "call";
+  const setting = switchOf(DEFERRAL, text);
+  return setting === undefined ? before && !/\bFROM\b/i.test(text) : setting === "on";
+}
+
+function switchOf(pattern: RegExp, sql: string): "on" | "off" | undefined {
   // Other statements can be long, so do not search them for comments.
   if (!/^PRAGMA/i.test(withoutBlank(sql))) return undefined;
-  const [, value] = FOREIGN_KEYS.exec(sql.replace(COMMENTS, " ")) ?? [];
+  const [, value] = pattern.exec(sql.replace(COMMENTS, " ")) ?? [];
   if (value === undefined) return undefined;
   return isSwitchedOn(unquote(value.replace(/^\+\s*/, ""))) ? "on" : "off";
 }

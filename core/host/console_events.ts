@@ -91,6 +91,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   access_refused: "warn",
   cors_origin_ignored: "warn",
   idempotency_key_ignored: "warn",
+  idempotency_key_reused: "warn",
+  old_behavior_kept: "warn",
   mysql_account_ambiguous: "warn",
   mysql_grants_unreviewed: "warn",
   few_files: "warn",

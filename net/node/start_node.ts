@@ -88,7 +88,8 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     onWait: (reason) => void (waitsFor = reason),
   });
   const { createDatabases, mysqlSnapshotIsolation } = options;
-  const access = new Access(node, { clock, random, token: adminToken(options, clock, events), ...verifiers });
+  const token = adminToken(options, clock, events);
+  const access = new Access(node, { clock, random, events, token, ...verifiers });
   keepLastRelease(node, access, options, isFrom04);
   const [waits, pages] = [newWaits(clock, events), forPages(node, access, options)];
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);

@@ -17,7 +17,8 @@ import { decodeRequest } from "../../common/dqlite/request_codec.ts";
 import type { Response } from "../../common/dqlite/response.ts";
 import { writeResponse } from "../../common/dqlite/response_codec.ts";
 
-export interface DqliteConnectionDeps extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases"> {
+export interface DqliteConnectionDeps
+  extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases" | "compatibility"> {
   readonly memory: ClientMemory;
   /**
    * Returns the node service, restricted to the client's permissions.
@@ -83,10 +84,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 
   async #open(version: ProtocolVersion): Promise<Dispatcher> {
-    const { createDatabases, memory } = this.#deps;
+    const { createDatabases, memory, compatibility } = this.#deps;
     const node = await this.#deps.nodeFor(this.#clientName);
     this.admit();
-    return new Dispatcher({ node, createDatabases, memory }, version);
+    return new Dispatcher({ node, createDatabases, memory, compatibility }, version);
   }
 
   /**

@@ -9,6 +9,7 @@ import { FAILURE } from "../../common/dqlite/failure_codes.ts";
 import type { ProtocolVersion } from "../../common/dqlite/handshake.ts";
 import type { Request } from "../../common/dqlite/request.ts";
 import { SqlRequests } from "./sql_requests.ts";
+import type { CompatibilitySettings } from "../../server/service/compatibility.ts";
 
 /** The value that dqlite sends. Clients ignore it. */
 const HEARTBEAT_TIMEOUT_MS = 15_000;
@@ -18,6 +19,7 @@ export interface DispatcherDeps {
   /** Whether Open creates a database that does not exist, as dqlite does. */
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
+  readonly compatibility: CompatibilitySettings;
 }
 
 /** Routes the requests of one connection to their handlers. */
@@ -27,9 +29,9 @@ export class Dispatcher {
   readonly #cluster: ClusterRequests;
   readonly #calls: CallRequests;
 
-  constructor({ node, createDatabases, memory }: DispatcherDeps, version: ProtocolVersion) {
+  constructor({ node, createDatabases, memory, compatibility }: DispatcherDeps, version: ProtocolVersion) {
     this.#version = version;
-    this.#sql = new SqlRequests(node, createDatabases, memory);
+    this.#sql = new SqlRequests(node, createDatabases, memory, compatibility);
     this.#cluster = new ClusterRequests(node);
     this.#calls = new CallRequests(node, memory);
   }

@@ -25,6 +25,7 @@ import type {
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import { mayShareTemporary } from "../../common/temporary_names.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
+import type { CompatibilitySettings } from "../../server/service/compatibility.ts";
 
 /** A connection has at most one database, which always has this ID. */
 const DATABASE_ID = 0;
@@ -35,6 +36,7 @@ export class SqlRequests {
   readonly #node: Databases & Sql;
   readonly #createDatabases: boolean;
   readonly #memory: ClientMemory;
+  readonly #compatibility: CompatibilitySettings;
   readonly #kept: Kept;
   readonly #statements: StatementTable<StatementText>;
   #session: Session | undefined;
@@ -42,7 +44,13 @@ export class SqlRequests {
   #lastInsertRowid: number | bigint = 0;
 
   /** @param createDatabases whether Open creates a missing database */
-  constructor(node: Databases & Sql, createDatabases: boolean, memory: ClientMemory) {
+  constructor(
+    node: Databases & Sql,
+    createDatabases: boolean,
+    memory: ClientMemory,
+    compatibility: CompatibilitySettings,
+  ) {
+    this.#compatibility = compatibility;
     this.#memory = memory;
     this.#kept = new Kept(memory);
     this.#statements = new StatementTable(this.#kept);
@@ -59,7 +67,8 @@ export class SqlRequests {
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
     const { responses, calls } = this.#memory;
-    this.#session = new Session(this.#node, name, { format: "dqlite", responses, calls });
+    const compatibility = this.#compatibility;
+    this.#session = new Session(this.#node, name, { format: "dqlite", responses, calls, compatibility });
     return respond({ kind: "database", databaseId: DATABASE_ID });
   }
 

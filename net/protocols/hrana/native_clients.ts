@@ -2,101 +2,125 @@
  * Keeps `PRAGMA foreign_keys` across the streams of libSQL's native client, which embedded replicas use. That client
  * closes its stream after each statement outside a transaction, and only its TCP connection identifies it.
  */
-import type { ForeignKeyMode } from "../../../core/base/foreign_keys_switch.ts";
-import type { Milliseconds } from "../../../core/base/ids.ts";
-import { LIMITS } from "../../../core/base/limits.ts";
-import type { Clock } from "../../../core/base/ports.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { Cluster } from "../../../core/service/cluster.ts";
 import type { HttpRequest, RequestConnection } from "../../server/http/http_message.ts";
 import { batonOf } from "./baton.ts";
+import type { ForeignKeySwitches } from "./foreign_key_switches.ts";
 import { joinJson, type Json } from "./stream.ts";
 
 /** What the node that received a request knows about its native client. */
 export interface NativeClient {
-  /** The mode for a new stream, or undefined if the connection has no setting. */
-  readonly foreignKeys?: ForeignKeyMode | undefined;
-  /** Whether the client's next request may arrive on another connection. */
-  readonly isProxied: boolean;
+  /** The connection's setting, if it has one. */
+  readonly foreignKeys?: "on" | "off" | undefined;
 }
 
 interface ConnectionState {
-  readonly key: string;
+  /** The database and token. */
+  readonly client: string;
   /** The baton in the last response. */
   baton?: string | undefined;
-  foreignKeys?: ForeignKeyMode | undefined;
+  foreignKeys?: "on" | "off" | undefined;
+  isClosed?: boolean;
 }
 
 const NATIVE_VERSION = /^libsql-remote-\d/;
 const PROXY_HEADERS = ["via", "forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"];
-/** Matches the field that `report` adds. It is in the first two parts and the first 200 bytes of a response. */
+/** Matches the field that reports a new setting. It is in the first two parts and the first 200 bytes of a response. */
 const REPORTED = /^\{"baton":[^,]*,"base_url":null,"foreign_keys":"(on|off)"/;
 const HEAD_BYTES = 200;
 const UTF8 = new TextDecoder();
 
-/**
- * If a client turned foreign keys off and its connection no longer identifies it, any stream with the same key may
- * belong to that client. Such streams start in the mode `guarded`. A key stands for a database and a token.
- */
+/** Tracks the setting of each connection. `GuardedSession` serves the connections that have none. */
 export class NativeClients {
-  readonly #clock: Clock;
+  readonly #node: Pick<Cluster, "isReady">;
+  readonly #switches: ForeignKeySwitches;
   readonly #connections = new WeakMap<RequestConnection, ConnectionState>();
-  readonly #guardedUntilMs = new RecentMap<string, Milliseconds>(LIMITS.hranaStreamsMax);
+  /** The connections with foreign keys off, and the IDs of their switches. */
+  readonly #switchIds = new Map<ConnectionState, string>();
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(node: Pick<Cluster, "isReady">, switches: ForeignKeySwitches) {
+    this.#node = node;
+    this.#switches = switches;
   }
 
   /** Serves a request on the node that received it, and records the setting that the response reports. */
   async serve(
     { connection, headers, version }: HttpRequest,
-    key: string,
+    client: string,
     baton: string | undefined,
-    respond: (client: NativeClient) => Promise<Json>,
+    respond: (native: NativeClient) => Promise<Json>,
   ): Promise<Json> {
-    const known = connection && this.#connections.get(connection);
-    const state: ConnectionState = known?.key === key ? known : { key };
-    if (connection !== undefined && state !== known) {
-      if (known !== undefined) this.#lose(known);
-      this.#connections.set(connection, state);
-      connection.onClose = (wasDropped) => {
-        if (wasDropped) this.#lose(state);
-      };
-    }
-    const isProxied = connection === undefined || version === "1.0" ||
-      headers.get("connection") === "close" ||
-      PROXY_HEADERS.some((name) => headers.has(name)) || (baton !== undefined && baton !== state.baton);
-    if (isProxied) this.#lose(state);
-    const response = await respond({ foreignKeys: state.foreignKeys ?? this.modeOf(key), isProxied });
+    const state = connection === undefined ? { client, isClosed: true } : this.#stateOf(connection, client);
+    const hasMoved = baton !== undefined && baton !== state.baton;
+    const previous = hasMoved ? this.#switchIds.keys().find((each) => each.baton === baton) : undefined;
+    if (previous !== undefined) this.#forget(previous);
+    const isProxied = hasMoved || version === "1.0" || headers.get("connection") === "close" ||
+      PROXY_HEADERS.some((name) => headers.has(name));
+    if (isProxied) this.#forget(state);
+    const response = await respond({ foreignKeys: state.foreignKeys });
     const head = joinJson(response.slice(0, 2).map((part) => part.slice(0, HEAD_BYTES)));
     state.baton = batonOf(head);
     const setting = REPORTED.exec(UTF8.decode(head))?.[1] as "on" | "off" | undefined;
-    if (!isProxied) state.foreignKeys = setting ?? state.foreignKeys;
-    if (setting === "on") this.#guardedUntilMs.delete(key);
+    if (setting === undefined) return response;
+    await this.#record(state, setting, !isProxied && !state.isClosed).catch((error) => {
+      if (!(error instanceof NodeError)) throw error;
+      // An unrecorded ON can only make later statements fail.
+      if (setting === "off") throw notRecorded(error);
+    });
     return response;
   }
 
-  /** Returns `guarded` if a stream without a known setting may belong to a client that turned foreign keys off. */
-  modeOf(key: string): "guarded" | undefined {
-    return this.#clock.nowMs() < (this.#guardedUntilMs.get(key) ?? -Infinity) ? "guarded" : undefined;
+  #stateOf(connection: RequestConnection, client: string): ConnectionState {
+    const known = this.#connections.get(connection);
+    if (known?.client === client) return known;
+    if (known !== undefined) this.#forget(known);
+    const state: ConnectionState = { client };
+    this.#connections.set(connection, state);
+    connection.onClose = (wasDropped) => {
+      state.isClosed = true;
+      const id = this.#switchIds.get(state);
+      // A TCP proxy closes its connections to a node that is not ready.
+      if (id === undefined || wasDropped || !this.#node.isReady()) return this.#forget(state);
+      this.#switchIds.delete(state);
+      // After a failure, the switch counts as lost, which is safe.
+      this.#switches.markClosed(client, id).catch(() => {});
+    };
+    return state;
   }
 
-  /** Runs on the node that holds the stream. Returns the response field that reports a client's new setting. */
-  report(key: string, { isProxied }: NativeClient, setting: "on" | "off"): string {
-    if (setting === "on") this.#guardedUntilMs.delete(key);
-    else if (isProxied) this.#guard(key);
-    return `,"foreign_keys":"${setting}"`;
+  /** @param isDirect whether the client's next request will arrive on the same connection */
+  async #record(state: ConnectionState, setting: "on" | "off", isDirect: boolean): Promise<void> {
+    const known = this.#switchIds.get(state);
+    if (setting === "on") {
+      return await this.#switches.remove(state.client, known).finally(() => {
+        this.#forget(state);
+        if (isDirect) state.foreignKeys = "on";
+      });
+    }
+    const id = known ?? this.#switches.newId();
+    if (isDirect) {
+      state.foreignKeys = "off";
+      this.#switchIds.set(state, id);
+      this.#switches.open.add(id);
+    }
+    await this.#switches.add(state.client, id);
   }
 
-  #lose(state: ConnectionState): void {
-    if (state.foreignKeys === "off") this.#guard(state.key);
+  #forget(state: ConnectionState): void {
+    const id = this.#switchIds.get(state);
+    if (id !== undefined) this.#switches.open.delete(id);
+    this.#switchIds.delete(state);
     state.foreignKeys = undefined;
-  }
-
-  #guard(key: string): void {
-    this.#guardedUntilMs.set(key, this.#clock.nowMs() + LIMITS.hranaLostSettingMsMax);
   }
 }
 
 export function isNativeClient({ headers }: HttpRequest): boolean {
   return NATIVE_VERSION.test(headers.get("x-libsql-client-version") ?? "");
+}
+
+function notRecorded(cause: NodeError): NodeError {
+  const message = `Cannot record PRAGMA foreign_keys = OFF (${cause.message}); run it again. ` +
+    "Any other statements in this request have run";
+  return new NodeError("commit_unknown", message, {}, { cause });
 }

@@ -1,5 +1,6 @@
 import { doesNotMatch, match } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { AS_ROWS } from "../../../core/base/settings.ts";
 import { request } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
@@ -15,8 +16,11 @@ const REFILL = ["INSERT OR IGNORE INTO parent VALUES (1)", "REPLACE INTO child V
 const DELETE = "DELETE FROM parent";
 const RESULT = "SELECT iif(count(*), 'kept', 'cascaded') AS result FROM child";
 const REJECTED = /would change rows of child.*kept/;
+const DROP = ["BEGIN", "DROP TABLE parent", "COMMIT"];
+const PROXY = { via: "1.1 proxy" };
 
-Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascades fail", async () => {
+/** Node 1 is the leader. */
+async function start() {
   const cluster = await NodeCluster.start(2);
   await cluster.execute("CREATE TABLE parent (id INTEGER PRIMARY KEY)");
   await cluster.execute("CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES parent ON DELETE CASCADE)");
@@ -24,63 +28,125 @@ Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascade
   let skippedMs = 0;
   const clock = {
     nowMs: () => real.nowMs() + skippedMs,
-    wallMs: () => real.wallMs(),
+    wallMs: () => real.wallMs() + skippedMs,
     after: real.after.bind(real),
   };
-  const services = [1, 2].map((id) =>
-    new HranaService(cluster.node(id), openAccess(cluster.node(id), real), true, clock, new SeededRandom(id))
-  );
-  for (const service of services) {
-    /** Returns a function that sends statements as the native client does, and returns all responses. */
-    const connect = (connection: () => RequestConnection, more = {}) => {
-      const headers = { "x-libsql-client-version": "libsql-remote-0.9.30", ...more };
-      let baton: string | null = null;
-      const send = async (...requests: object[]): Promise<string> => {
-        const http = { ...request({ headers }), connection: connection() };
-        const message = {
-          database: "main",
-          kind: "pipeline",
-          request: PipelineRequest.parse({ baton, requests }),
-        } as const;
-        const text = new TextDecoder().decode(
-          joinJson(await cluster.finish(service.handle(message, http.signal, http))),
-        );
-        baton = JSON.parse(text).baton;
-        return text;
-      };
-      return async (...statements: string[]): Promise<string> => {
-        let [responses, isInside] = ["", false];
-        for (const sql of statements) {
-          isInside = sql === "BEGIN" || (isInside && sql !== "COMMIT");
-          await send({ type: "describe", sql });
-          responses += await send({ type: "execute", stmt: { sql } }, ...isInside ? [] : [{ type: "close" }]);
-        }
-        return responses;
-      };
+  const random = new SeededRandom(1);
+  const services = new Map<number, HranaService>();
+  const restart = (): void => {
+    for (const { id, node } of cluster.members) {
+      services.set(id, new HranaService(node, openAccess(node, real), true, clock, random));
+    }
+  };
+  /** Returns a function that sends statements as the native client does, and returns all responses. */
+  const connect = (id: number, connection: () => RequestConnection, more = {}) => {
+    const headers = { "x-libsql-client-version": "libsql-remote-0.9.30", ...more };
+    let baton: string | null = null;
+    const send = async (...requests: object[]): Promise<string> => {
+      const http = { ...request({ headers }), connection: connection() };
+      const message = {
+        database: "main",
+        kind: "pipeline",
+        request: PipelineRequest.parse({ baton, requests }),
+      } as const;
+      const response = await cluster.finish(services.get(id)!.handle(message, http.signal, http));
+      const text = new TextDecoder().decode(joinJson(response));
+      baton = JSON.parse(text).baton;
+      return text;
     };
-    const direct = (connection: RequestConnection = {}, more = {}) => connect(() => connection, more);
+    return async (...statements: string[]): Promise<string> => {
+      let [responses, isInside] = ["", false];
+      for (const sql of statements) {
+        isInside = sql === "BEGIN" || (isInside && sql !== "COMMIT");
+        await send({ type: "describe", sql });
+        responses += await send({ type: "execute", stmt: { sql } }, ...isInside ? [] : [{ type: "close" }]);
+      }
+      return responses;
+    };
+  };
+  restart();
+  return {
+    cluster,
+    restart,
+    connect,
+    direct: (id: number, connection: RequestConnection = {}, more = {}) =>
+      connect(id, () => connection, more),
+    skipAnHour: () => skippedMs += LIMITS.hranaLostSettingMsMax,
+  };
+}
 
+Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascades fail", async () => {
+  const { cluster, connect, direct } = await start();
+  for (const id of [1, 2]) {
     const connection: RequestConnection = {};
-    const replica = direct(connection);
+    const replica = direct(id, connection);
     for (const deletion of [[DELETE], ["BEGIN", ON, DELETE, "COMMIT"]]) {
       doesNotMatch(await replica(...REFILL, OFF, ...deletion, RESULT), /error|cascaded/);
     }
-    match(await direct()(...REFILL, DELETE, RESULT), /cascaded/);
+    for (const other of [1, 2]) match(await direct(other)(...REFILL, DELETE, RESULT), /cascaded/);
     match(await replica(...REFILL, ON, DELETE, RESULT, OFF), /cascaded/);
     connection.onClose?.(true);
-    match(await direct()(...REFILL, DELETE, RESULT), REJECTED);
-    skippedMs += LIMITS.hranaLostSettingMsMax;
-    match(await direct()(DELETE, RESULT), /cascaded/);
+    match(await direct(id)(...REFILL, DELETE, RESULT, ON), REJECTED);
 
-    for (const proxied of [connect(() => ({})), direct(undefined, { via: "1.1 proxy" })]) {
+    for (const proxied of [connect(id, () => ({})), direct(id, {}, PROXY)]) {
       match(await proxied(OFF, ...REFILL, DELETE, RESULT), REJECTED);
-      match(await proxied("BEGIN", "DROP TABLE parent", "COMMIT", RESULT), REJECTED);
+      match(await proxied(...DROP, RESULT), REJECTED);
       doesNotMatch(await proxied("BEGIN", OFF, DELETE, "COMMIT", RESULT), /error|cascaded/);
       match(await proxied(ON, ...REFILL, DELETE, RESULT), /cascaded/);
     }
-    const other = direct(undefined, { "x-libsql-client-version": "libsql-remote-go-1" });
+    const other = direct(id, {}, { "x-libsql-client-version": "libsql-remote-go-1" });
     match(await other(OFF, ...REFILL, DELETE, RESULT), /cascaded/);
   }
-  for (const service of services) await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("a lost setting guards all nodes across restarts, time and other replicas' migrations", async () => {
+  const { cluster, direct, restart, skipAnHour } = await start();
+  await direct(2)(...REFILL, OFF, OFF);
+  for (const event of [restart, skipAnHour]) {
+    event();
+    for (const headers of [{}, PROXY]) await direct(1, {}, headers)(OFF, ON);
+    for (const id of [1, 2]) match(await direct(id)(DELETE, RESULT), REJECTED);
+  }
+  await direct(1)(ON);
+  match(await direct(2)(DELETE, RESULT), /cascaded/);
+  await cluster.close();
+});
+
+Deno.test("behind an undetected proxy, DROP TABLE does not cascade", async () => {
+  const { cluster, direct } = await start();
+  const connection: RequestConnection = {};
+  await direct(2, connection)(...REFILL, OFF);
+  match(await direct(2)(...DROP, RESULT), REJECTED);
+  connection.onClose?.(false);
+  match(await direct(1)("DROP TABLE parent", RESULT), REJECTED);
+  match(await direct(1)(DELETE, RESULT, ON), /cascaded/);
+  match(await direct(1)(...REFILL, ...DROP, RESULT), /cascaded/);
+  await cluster.close();
+});
+
+Deno.test("with a 0.4 leader, a follower keeps the setting or rejects the write", async () => {
+  const { cluster, direct } = await start();
+  cluster.node(2).isUpgraded = (version = 7) => version <= 7;
+  cluster.node(1).handleForwarded(
+    "hrana",
+    () => Promise.reject(new Error("The leader would lose the setting")),
+  );
+  doesNotMatch(await direct(2)(...REFILL, OFF, DELETE, RESULT, ON), /error|cascaded/);
+  match(await direct(2, {}, PROXY)(...REFILL, OFF, DELETE, RESULT), /older version.*kept/);
+  await cluster.close();
+});
+
+Deno.test("v1/foreign_key_switches.sql: a stored switch stays in effect", async () => {
+  const { cluster, direct } = await start();
+  await cluster.finish(cluster.node(1).createDatabase("_walraft", false, 10_000));
+  const script = await Deno.readTextFile(
+    new URL("../../../tests/formats/v1/foreign_key_switches.sql", import.meta.url),
+  );
+  const statements = script.trim().split("\n").map((sql) => ({ sql, parameters: [] }));
+  await cluster.finish(
+    cluster.node(1).write({ ...AS_ROWS, database: "_walraft", kind: "batch", statements, timeoutMs: 10_000 }),
+  );
+  match(await direct(1)(...REFILL, DELETE, RESULT), REJECTED);
   await cluster.close();
 });

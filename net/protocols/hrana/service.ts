@@ -2,8 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock, Random } from "../../../core/base/ports.ts";
-import type { Cluster } from "../../../core/service/cluster.ts";
-import type { Sql } from "../../../core/service/sql.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
 import type { HttpRequest } from "../../server/http/http_message.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
@@ -16,6 +15,8 @@ import { mayCommit, onlyReads } from "./may_commit.ts";
 import { isNativeClient, type NativeClient, NativeClients } from "./native_clients.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
+import { ForeignKeySwitches } from "./foreign_key_switches.ts";
+import { GuardedSession, GUARDS_FOREIGN_KEYS } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { StreamTable } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
@@ -56,17 +57,18 @@ const UTF8 = new TextEncoder();
  * the stream.
  */
 export class HranaService {
-  readonly #node: Cluster & Sql;
+  readonly #node: NodeService;
   readonly #access: Access;
   readonly #createDatabases: boolean;
   readonly #streams: StreamTable;
+  readonly #switches: ForeignKeySwitches;
   readonly #natives: NativeClients;
   readonly #retries = new ExpectedRetries();
   readonly memory: ClientMemory;
 
   /** @param createDatabases whether the first write to a missing database creates it */
   constructor(
-    node: Cluster & Sql,
+    node: NodeService,
     access: Access,
     createDatabases: boolean,
     clock: Clock,
@@ -78,7 +80,8 @@ export class HranaService {
     this.#access = access;
     this.#createDatabases = createDatabases;
     this.#streams = new StreamTable(node.nodeId, clock, random);
-    this.#natives = new NativeClients(clock);
+    this.#switches = new ForeignKeySwitches(node, clock, random);
+    this.#natives = new NativeClients(node, this.#switches);
     node.handleForwarded(HRANA, async (body) => {
       const message = JSON.parse(new TextDecoder().decode(body)) as HranaMessage;
       const isNew = !("baton" in message.request) || message.request.baton === undefined;
@@ -159,6 +162,10 @@ export class HranaService {
    * only if it has no state. In that case, this method closes the existing stream.
    */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
+    // A 0.4 leader would lose a native client's foreign key setting, but accepts it with each forwarded statement.
+    if (message.native && this.#node.isUpgraded() && !this.#node.isUpgraded(GUARDS_FOREIGN_KEYS)) {
+      return false;
+    }
     return this.#needsLeader(requestsOf(message)) &&
       (baton === undefined || this.#streams.closeUnused(baton, ownerOf(message)));
   }
@@ -282,7 +289,7 @@ export class HranaService {
         // walraft's client uses this log index to get read-your-writes consistency on any node.
         const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
         const [{ native }, setting] = [message, stream.takeForeignKeys()];
-        const reported = native && setting ? this.#natives.report(keyOf(message), native, setting) : "";
+        const reported = native && setting ? `,"foreign_keys":"${setting}"` : "";
         return [`"baton":${JSON.stringify(next)},"base_url":null${reported}${index}`];
       });
     } catch (error) {
@@ -299,18 +306,21 @@ export class HranaService {
     const node = this.#access.nodeFor(client);
     const { responses, calls } = this.memory;
     const retries = this.#retries.of(() => keyOf({ database, principal }));
-    const foreignKeys = native &&
-      (native.foreignKeys ?? this.#natives.modeOf(keyOf({ database, principal })));
+    const foreignKeys = native?.foreignKeys;
+    const { compatibility } = this.#access;
     const options = {
       format: HRANA,
       responses,
       calls,
       retries,
       foreignKeys,
+      compatibility,
       mayBeMissing: this.#createDatabases,
     };
-    const { compatibility } = this.#access;
-    return new Stream(new Session(node, database, options), client, this.memory, async () => {
+    const session = native !== undefined && foreignKeys === undefined
+      ? new GuardedSession(node, database, options, () => this.#switches.list(keyOf({ database, principal })))
+      : new Session(node, database, options);
+    return new Stream(session, client, this.memory, async () => {
       await compatibility.refresh();
       return compatibility.get(database, "libsqlUniqueCode") ??
         RELEASE_SETTINGS[compatibility.release(database)]?.libsqlUniqueCode ?? undefined;

@@ -1,5 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import type { Clock, Random } from "../../../core/base/ports.ts";
+import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
@@ -17,6 +17,7 @@ import { UserCalls } from "./user_calls.ts";
 export interface AccessDeps {
   readonly clock: Clock;
   readonly random: Random;
+  readonly events?: EventSink;
   /** The admin token or its file. Without it, any client that can reach the node has full access. */
   readonly token?: string | AdminTokenFile | undefined;
   readonly signed?: SignedTokens | undefined;
@@ -52,11 +53,11 @@ export class Access {
   readonly #digests = new RecentMap<string, Uint8Array>(DIGESTS_MAX);
   readonly #userCalls = new UserCalls();
 
-  constructor(node: NodeService, { clock, random, token, signed, provider, links }: AccessDeps) {
+  constructor(node: NodeService, { clock, random, events, token, signed, provider, links }: AccessDeps) {
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
     this.keys = new RequestKeys(node, clock);
-    this.compatibility = new CompatibilitySettings(node, clock);
+    this.compatibility = new CompatibilitySettings(node, clock, events);
     this.#node = node;
     this.#clock = clock;
     if (typeof token !== "string") this.#admin = token;

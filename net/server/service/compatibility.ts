@@ -2,7 +2,7 @@ import { isSince05 } from "../../../core/base/cluster_lineage.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { Clock } from "../../../core/base/ports.ts";
+import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -60,6 +60,8 @@ export async function keepRelease(
 export class CompatibilitySettings {
   readonly #node: NodeService;
   readonly #clock: Clock;
+  readonly #events: EventSink | undefined;
+  readonly #reported = new Set<string>();
   #rows: ReadonlyMap<string, Compatibility> = new Map();
   /** The index of the local settings database that `#rows` reflects. */
   #index: LogIndex | undefined = 0;
@@ -73,7 +75,8 @@ export class CompatibilitySettings {
   #storeMs = Infinity;
   #reading: Promise<void> | undefined;
 
-  constructor(node: NodeService, clock: Clock) {
+  constructor(node: NodeService, clock: Clock, events?: EventSink) {
+    this.#events = events;
     this.#node = node;
     this.#clock = clock;
   }
@@ -103,6 +106,21 @@ export class CompatibilitySettings {
   /** Whether behavior that was introduced in `release` applies, as of the last `refresh`. */
   isAtLeast(release: Release, database?: string): boolean {
     return isAtLeast(this.release(database), release);
+  }
+
+  /**
+   * Whether a database currently has the behavior of a release before 0.5.
+   * @param behavior if it does, this constant description is logged once
+   */
+  async keepsOldBehavior(database: string, behavior?: string): Promise<boolean> {
+    await this.refresh();
+    if (this.isAtLeast("0.5", database)) return false;
+    if (behavior !== undefined && !this.#reported.has(behavior)) {
+      this.#reported.add(behavior);
+      const advice = "run walraft compat --release 0.5 to adopt the current behavior";
+      this.#events?.event("old_behavior_kept", { database, behavior, advice });
+    }
+    return true;
   }
 
   /** Rereads the settings if they changed. Concurrent callers share one read. */

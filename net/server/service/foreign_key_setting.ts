@@ -1,14 +1,22 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { type ForeignKeyMode, modeStatement } from "../../../core/base/foreign_keys_switch.ts";
+import {
+  DEFER_FOREIGN_KEYS,
+  type ForeignKeyMode,
+  modeStatement,
+} from "../../../core/base/foreign_keys_switch.ts";
 import { toRows } from "../../../core/base/settings.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
+import type { CompatibilitySettings } from "./compatibility.ts";
 
 const FOREIGN_KEYS = "SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name) WHERE s.type = 'table'";
-const WITH_ACTIONS = `${FOREIGN_KEYS} AND NOT (
+export const WITH_ACTIONS = `${FOREIGN_KEYS} AND NOT (
   on_delete IN ('NO ACTION', 'RESTRICT') AND on_update IN ('NO ACTION', 'RESTRICT'))`;
+const IGNORED = "PRAGMA foreign_keys = OFF is ignored inside a transaction, so foreign key actions still run";
 
 /** A session's foreign key mode. A change inside a transaction reaches the writer before the next write. */
 export class ForeignKeySetting {
+  /** Whether `PRAGMA defer_foreign_keys` is on for the next transaction. */
+  defersNext = false;
   readonly #initial: ForeignKeyMode;
   /** The mode in which statements and transactions start. */
   #mode: ForeignKeyMode;
@@ -16,6 +24,7 @@ export class ForeignKeySetting {
   #wanted: ForeignKeyMode = "on";
   /** The writer's mode in the open transaction. */
   #applied: ForeignKeyMode = "on";
+  #mustDefer = false;
   #lastPragma: "on" | "off" | undefined;
 
   constructor(initial: ForeignKeyMode = "on") {
@@ -32,7 +41,7 @@ export class ForeignKeySetting {
 
   /** Whether `apply` must be called before the open transaction writes. */
   get isPending(): boolean {
-    return this.#wanted !== this.#applied;
+    return this.#wanted !== this.#applied || this.#mustDefer;
   }
 
   /** Sets the mode from the next statement on, even inside a transaction. */
@@ -40,15 +49,27 @@ export class ForeignKeySetting {
     this.#mode = this.#wanted = mode;
   }
 
+  /** Runs `PRAGMA foreign_keys` outside a transaction. */
+  runPragma(setting: "on" | "off"): undefined {
+    this.#mode = this.#lastPragma = setting;
+  }
+
   /**
-   * Runs `PRAGMA foreign_keys`. SQLite ignores it inside a transaction, and migration tools rely on that for ON.
-   * Ignoring OFF would let cascades delete rows, so OFF guards the rest of the transaction.
+   * Runs it inside a transaction. SQLite ignores it there, and migration tools rely on that for ON. Ignoring OFF lets
+   * cascades delete rows, so OFF guards the rest of the transaction, unless the cluster keeps an older behavior.
    */
-  runPragma(setting: "on" | "off", isInTransaction: boolean): void {
-    if (!isInTransaction) this.#mode = this.#lastPragma = setting;
-    else if (this.#mode === "on") this.#wanted = setting === "on" ? "on" : "guarded";
-    // A guarded session may have lost its client's setting, and the client now repeats it.
-    else if (setting === "off") this.#wanted = "off";
+  async runInTransaction(
+    setting: "on" | "off",
+    database: string,
+    compatibility?: CompatibilitySettings,
+  ): Promise<undefined> {
+    if (this.#mode === "on") {
+      const isIgnored = setting === "on" || await compatibility?.keepsOldBehavior(database, IGNORED);
+      this.#wanted = isIgnored ? "on" : "guarded";
+    } else if (setting === "off") {
+      // A guarded session may have lost its client's setting, and the client now repeats it.
+      this.#wanted = "off";
+    }
   }
 
   /** Returns the value of the last PRAGMA outside a transaction, if one ran since the previous call. */
@@ -60,10 +81,14 @@ export class ForeignKeySetting {
 
   beginTransaction(): void {
     this.#wanted = this.#applied = this.#mode;
+    [this.#mustDefer, this.defersNext] = [this.defersNext, false];
   }
 
   /** @param run runs a statement on the writer in the open transaction, with the format `AS_ROWS` */
   async apply(run: (sql: string) => Promise<EncodedFields>): Promise<void> {
+    if (this.#mustDefer) await run(DEFER_FOREIGN_KEYS);
+    this.#mustDefer = false;
+    if (!this.isPending) return;
     try {
       await run(modeStatement(this.#wanted));
       this.#applied = this.#wanted;

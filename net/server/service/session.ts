@@ -1,5 +1,9 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { type ForeignKeyMode, foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import {
+  defersAfter,
+  type ForeignKeyMode,
+  foreignKeysSwitch,
+} from "../../../core/base/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
@@ -19,6 +23,7 @@ import type {
   SqlParameters,
   Statement,
 } from "../../../core/sql/values.ts";
+import type { CompatibilitySettings } from "./compatibility.ts";
 import { ConflictHistory } from "./conflict_history.ts";
 import type { ClientRetries } from "./expected_retries.ts";
 import { ForeignKeySetting } from "./foreign_key_setting.ts";
@@ -49,7 +54,7 @@ export interface LockWait {
   readonly signal: CancelSignal;
 }
 
-interface SessionOptions {
+export interface SessionOptions {
   readonly format: ResultFormat;
   /** The budget for buffered responses. A query fails if its result does not fit. */
   readonly responses: PendingResponses;
@@ -62,6 +67,7 @@ interface SessionOptions {
   readonly retries?: ClientRetries;
   /** The initial mode, if the session continues an earlier one. */
   readonly foreignKeys?: ForeignKeyMode | undefined;
+  readonly compatibility?: CompatibilitySettings;
 }
 
 /** A statement's parameters and result columns, as reported by SQLite. */
@@ -199,6 +205,16 @@ export class Session {
   ): EncodedFields | undefined | Promise<EncodedFields | undefined> {
     const { kind, keyword, text } = statement;
     if (this.#hasLostCounters && callsOneOf(STATE_FUNCTIONS, text)) return Promise.reject(countersLost());
+    const { foreignKeys, hasTransaction } = this;
+    if (!hasTransaction && (keyword === "PRAGMA" || foreignKeys.defersNext)) {
+      foreignKeys.defersNext = defersAfter(statement, foreignKeys.defersNext);
+    }
+    const setting = keyword === "PRAGMA" ? foreignKeysSwitch(text) : undefined;
+    if (setting !== undefined) {
+      return hasTransaction
+        ? foreignKeys.runInTransaction(setting, this.#database, this.#options.compatibility)
+        : foreignKeys.runPragma(setting);
+    }
     switch (kind) {
       case "begin":
         return this.#begin("deferred", signal);
@@ -218,7 +234,6 @@ export class Session {
         if (this.onlyReads) return undefined;
         return this.#runInTransaction(statement, parameters, signal);
       case "read":
-        if (keyword === "PRAGMA" && this.#set(text)) return undefined;
         if (this.#state.kind !== "none") {
           return this.#runInTransaction(statement, parameters, signal).then(this.#withSpace);
         }
@@ -307,17 +322,6 @@ export class Session {
     this.#state = NONE;
     if (this.script.isHeld) await this.script.close();
     if (state.kind === "open") await state.transaction.rollback();
-  }
-
-  /**
-   * Applies a per-connection PRAGMA.
-   * @returns whether the statement was such a PRAGMA
-   */
-  #set(text: string): boolean {
-    const setting = foreignKeysSwitch(text);
-    if (setting === undefined) return false;
-    this.foreignKeys.runPragma(setting, this.hasTransaction);
-    return true;
   }
 
   /** Whether the statement reads connection state that this session has changed. */

@@ -8,6 +8,7 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { ClientMemory } from "./client_memory.ts";
 import { Session } from "./session.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { CompatibilitySettings, keepRelease } from "./compatibility.ts";
 
 /**
  * A session on one node. `run` executes every statement in a string and returns the rows of the last
@@ -15,6 +16,7 @@ import { statementsOf, type StatementText } from "../../common/sql_text.ts";
  */
 class Client {
   readonly session: Session;
+  readonly events: string[] = [];
   readonly #cluster: NodeCluster;
 
   constructor(cluster: NodeCluster, id: NodeId) {
@@ -22,6 +24,9 @@ class Client {
     this.session = new Session(cluster.node(id), "main", {
       ...new ClientMemory(),
       format: "json",
+      compatibility: new CompatibilitySettings(cluster.node(id), cluster.network.clock, {
+        event: (name) => void this.events.push(name),
+      }),
     });
   }
 
@@ -100,6 +105,33 @@ Deno.test("Session: after PRAGMA foreign_keys = OFF in a transaction, only state
     deepStrictEqual(await one.run("DROP TABLE tree; COMMIT; SELECT id, a FROM a, b"), [[1, 1], [3, 1]]);
     deepStrictEqual(await one.run("DELETE FROM a WHERE id = 1; SELECT a FROM b"), []);
     await one.run("INSERT INTO a (id) VALUES (4); BEGIN; PRAGMA foreign_keys = OFF; DROP TABLE a; COMMIT");
+  }));
+
+Deno.test("Session: an upgraded cluster ignores PRAGMA foreign_keys = OFF in a transaction, with one warning", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.finish(keepRelease(cluster.node(1), "0.4"));
+  await cluster.execute("CREATE TABLE a (id INTEGER PRIMARY KEY)");
+  const client = new Client(cluster, 1);
+  await client.run("CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)");
+  const script = `INSERT INTO a VALUES (1); INSERT INTO b VALUES (1);
+    BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM a; COMMIT; SELECT * FROM b;`;
+  deepStrictEqual([await client.run(script.repeat(2)), client.events], [[], ["old_behavior_kept"]]);
+  await cluster.close();
+});
+
+Deno.test("Session: PRAGMA defer_foreign_keys before BEGIN lasts until the next commit", () =>
+  withClients(async (one) => {
+    await one.run("CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a REFERENCES a)");
+    const defer = "PRAGMA defer_foreign_keys = ON";
+    await one.run(`${defer}; SELECT 1; BEGIN; INSERT INTO b VALUES (1)`);
+    await rejects(one.run("COMMIT"), sqliteCode(787));
+    await one.run("INSERT INTO a VALUES (1); COMMIT");
+    for (
+      const end of ["BEGIN; COMMIT", "DELETE FROM b", "SELECT * FROM b", "PRAGMA defer_foreign_keys = 0"]
+    ) {
+      await rejects(one.run(`${defer}; ${end}; BEGIN; INSERT INTO b VALUES (2)`), sqliteCode(787), end);
+      await one.run("ROLLBACK");
+    }
   }));
 
 Deno.test("Session: PRAGMA foreign_keys may contain comments, but no trailing tokens", async () => {

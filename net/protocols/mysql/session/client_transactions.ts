@@ -423,6 +423,7 @@ export class ClientTransactions {
       format: "mysql",
       responses: memory.responses,
       calls: memory.calls,
+      compatibility: this.#deps.compatibility,
       mayBeMissing: this.#mayBeMissing(database),
       activityId: this.activityId,
     };

@@ -1,3 +1,4 @@
+import { isSince05 } from "../../../core/base/cluster_lineage.ts";
 import type { Client, SqlStatement } from "../../client/mod.ts";
 import { importIntoNew, type ImportResult } from "../../client/tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";
@@ -136,8 +137,10 @@ async function loadThroughFile(
   context: CommandContext,
 ): Promise<string> {
   let statements = 0;
+  const isUpgradedCluster = async (): Promise<boolean> =>
+    !isSince05((await client.cluster({ signal: context.signal })).clusterId);
   const { summary } = await uploadLocalFile(client, options, context, async (path) => {
-    statements = await buildNativeFile(source, path, context);
+    statements = await buildNativeFile(source, path, context, isUpgradedCluster);
     await source.checkUnchanged();
   });
   return `${statements} statements, ${summary}`;

@@ -46,7 +46,9 @@ export async function buildNativeFile(
   source: Source,
   path: string,
   context: CommandContext,
+  isUpgradedCluster?: () => Promise<boolean>,
 ): Promise<number> {
+  const open = (): PrivateDatabase => new PrivateDatabase(path, isUpgradedCluster);
   using copy = source.path === undefined ? await spool(source) : undefined;
   const script: Source = copy === undefined ? source : {
     ...source,
@@ -54,23 +56,23 @@ export async function buildNativeFile(
     open: (onBytes) => ReadableStream.from(readChunks(copy, onBytes)),
   };
   try {
-    return await runScript(script, path, context, () => false);
+    return await runScript(script, open, context, () => false);
   } catch (error) {
     if (!(error instanceof CommittedEarly)) throw error;
   }
   await Deno.remove(path);
   const statements = new ScriptReader(script.name, script.open(() => {})).statements();
-  return await runScript(script, path, context, await findRolledBack(statements, context.signal));
+  return await runScript(script, open, context, await findRolledBack(statements, context.signal));
 }
 
 async function runScript(
   script: Source,
-  path: string,
+  open: () => PrivateDatabase,
   context: CommandContext,
   isSkipped: (statement: StatementText) => boolean,
 ): Promise<number> {
   using bar = new ProgressBar(context.output, "running", script.bytes);
-  using db = new PrivateDatabase(path);
+  using db = open();
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
   const count = await eachStatement(reader, context.signal, (statement) => {
     rejectOtherFiles(statement);

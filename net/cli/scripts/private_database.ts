@@ -41,8 +41,11 @@ export class PrivateDatabase implements Disposable {
   readonly #pythonDump = new PythonDump();
   /** The prepared statements of `insert`, by table and row count. */
   readonly #inserts = new Map<string, StatementSync>();
+  readonly #isUpgradedCluster: (() => Promise<boolean>) | undefined;
 
-  constructor(path: string) {
+  /** @param isUpgradedCluster whether the target predates 0.5; it is called only if the script depends on that */
+  constructor(path: string, isUpgradedCluster?: () => Promise<boolean>) {
+    this.#isUpgradedCluster = isUpgradedCluster;
     this.#path = path;
     this.#connection = new NativeConnection(path, "read_write");
     this.#db = this.#connection.db;
@@ -53,6 +56,9 @@ export class PrivateDatabase implements Disposable {
 
   /** Like `run`, but also accepts CALL and libSQL's ALTER COLUMN, which only a node's writer implements. */
   async runAny(statement: SqlStatement, keyword: string = keywordOf(statement.sql)): Promise<void> {
+    if (this.#foreignKeys.needsRules(statement.sql, keyword)) {
+      this.#foreignKeys.followsSqlite = await this.#isUpgradedCluster?.() ?? false;
+    }
     if (keyword !== "CALL" && parseColumnChange(statement.sql) === undefined) {
       return this.run(statement, keyword);
     }

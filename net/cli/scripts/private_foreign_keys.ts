@@ -1,9 +1,11 @@
 import type { DatabaseSync } from "node:sqlite";
+import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";
 import { nameAt } from "./sql_names.ts";
 
 const INSERT = /^INSERT\s+(?:OR\s+IGNORE\s+)?INTO\s+(?:["`[]?main["`\]]?\s*\.\s*)?/i;
+const ACTION = /\b(?:CASCADE|SET)\b/i;
 const UPSERT = /\bDO\s+UPDATE\b/i;
 /** Finds the triggers and conflict clauses through which an insert can change existing rows. */
 const SIDE_EFFECTS = `SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema)
@@ -29,6 +31,9 @@ const CHECKED_LENGTH_MAX = 256 * 1024;
 export class PrivateForeignKeys {
   readonly #db: DatabaseSync;
   readonly #transactions: PrivateTransactions;
+  /** Keeps the rules of releases before 0.5: no actions by default, and no switch inside a transaction. */
+  followsSqlite: boolean | undefined;
+  #hasIgnoredSwitch = false;
   #setting: "on" | "off" | "lenient" = "lenient";
   #isEnforced = false;
   #hasReferences = false;
@@ -46,8 +51,25 @@ export class PrivateForeignKeys {
     return this.#setting !== "off";
   }
 
+  /** Whether `followsSqlite` must be set before this statement runs. */
+  needsRules(sql: string, keyword: string): boolean {
+    if (this.followsSqlite !== undefined) return false;
+    if (keyword === "PRAGMA") return this.#isLateSwitch(foreignKeysSwitch(sql));
+    return this.#setting === "lenient" && (keyword === "CREATE" || keyword === "ALTER") && ACTION.test(sql);
+  }
+
+  /** Whether `set` would reverse the script's own setting inside a transaction, which SQLite does not do. */
+  #isLateSwitch(to: "on" | "off" | undefined): boolean {
+    return to !== undefined && this.#transactions.isExplicit && this.#setting !== "lenient" &&
+      this.#setting !== to;
+  }
+
   /** Applies `PRAGMA foreign_keys`. SQLite ignores it in a transaction, so it must not make a script fail there. */
   set(to: "on" | "off"): void {
+    if (this.followsSqlite && this.#isLateSwitch(to)) {
+      this.#hasIgnoredSwitch = true;
+      return;
+    }
     const isLenient = to === "on" && this.#setting !== "on" && this.#transactions.isExplicit;
     this.#setting = isLenient ? "lenient" : to;
   }
@@ -77,6 +99,7 @@ export class PrivateForeignKeys {
   }
 
   #shouldEnforce(sql: string): boolean {
+    if (this.followsSqlite) return false;
     const table = nameAt(sql, INSERT.exec(sql)?.[0].length);
     if (table === undefined || UPSERT.test(sql)) return true;
     if (!this.#sideEffects.has(table)) {
@@ -112,8 +135,13 @@ export class PrivateForeignKeys {
     this.#insertedLength = 0;
   }
 
-  /** Describes the violations in the finished database, unless the script chose its own setting. */
   warnings(): string[] {
+    const ignored = "PRAGMA foreign_keys was ignored inside a transaction, as in SQLite; run it before BEGIN";
+    return [...this.#hasIgnoredSwitch ? [ignored] : [], ...this.#violations()];
+  }
+
+  /** Describes the violations in the finished database, unless the script chose its own setting. */
+  #violations(): string[] {
     if (!this.#needsCheck) return [];
     const tables = this.#db.prepare("SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0")
       .all();

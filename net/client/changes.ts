@@ -128,18 +128,20 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     const { after, consumer, until, follow = true, signal = new AbortController().signal } = this.#options;
     let position = after === undefined ? undefined : String(after);
     let lastIndex = until;
+    let repeatsLeft = consumer === undefined ? 0 : after === undefined ? 1 : 2;
     // The first request does not wait, so that the starting position is known before a node can fail. Only that
     // request reports an unreachable cluster.
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       const batch = await this.#next(position, follow && !isFirst);
       if (batch === undefined) continue;
-      // A partial position continues an earlier difference, and a consumer's first response may repeat one. Only
-      // other responses show the current index.
-      const isCurrent = /^\d*$/.test(position ?? "") && (consumer === undefined || !isFirst);
+      // A partial position continues an earlier difference. A consumer may first repeat two: one up to its stored
+      // position, and an unacknowledged one. Only other responses show the current index.
+      const isCurrent = /^\d*$/.test(position ?? "") && repeatsLeft <= 0;
       if (!follow && isCurrent) lastIndex ??= batch.index;
       if (batch.position !== position) yield batch;
       position = batch.position;
       if (batch.more) continue;
+      repeatsLeft--;
       if (batch.index >= (lastIndex ?? Infinity)) {
         if (consumer === undefined || signal.aborted) return;
         return void await new Consumers(this.#target).acknowledge(consumer, batch.index, { signal });

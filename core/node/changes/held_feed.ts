@@ -16,7 +16,7 @@ const ABSENT: ReadonlySet<string> = new Set(["no_leader", "not_leader", "stoppin
 export async function readHeldChanges(
   { group, calls }: { readonly group: Group; readonly calls: Pick<MemberCalls, "to"> },
   consumers: FeedConsumers,
-  { consumer, ...request }: ChangesRequest,
+  { consumer, mayRewind = false, ...request }: ChangesRequest,
 ): Promise<ChangesResponse> {
   const read = async (request: ChangesRequest): Promise<ChangesResponse> => {
     const response = await readAnywhere(group, calls, request);
@@ -24,7 +24,7 @@ export async function readHeldChanges(
     if (hasMore) pinEverywhere(group, calls, request.database, parsePosition(position).from || index);
     return response;
   };
-  if (consumer !== undefined) return await consumers.deliver(consumer, request, read);
+  if (consumer !== undefined) return await consumers.deliver(consumer, request, mayRewind, read);
   const { reads, options: { clock, store } } = group;
   if (store.find(request.database) === undefined) await reads.catchUp(clock.nowMs() + request.timeoutMs);
   await consumers.follow(reads.find(request.database).name);

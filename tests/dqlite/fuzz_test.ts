@@ -151,6 +151,7 @@ Deno.test("an oversized, empty or unfinished frame affects only its own connecti
   await idle.expect("metadata", { kind: "describe" });
   const oneTooMany = new WireNode(wire.node, { clock, limits: { connectionCountMax: 0 } });
   const rejected = await oneTooMany.connect();
+  await rejected.expect("failure", { kind: "describe" });
   strictEqual(await rejected.frame(), undefined);
   rejected.close();
   await oneTooMany.server.stop(0);

@@ -29,8 +29,7 @@ export interface AcceptorOptions extends TlsDemands {
   readonly open: (stream: ByteStream, from: string) => ServedConnection;
   /**
    * Sends an error to a client that exceeds the connection limit. If this callback is missing, the socket is
-   * closed without a response. TLS ports never use the callback, because a handshake costs more than serving a
-   * typical request.
+   * closed without a response.
    */
   readonly refuse?: (stream: ByteStream, limit: ReachedLimit) => ServedConnection;
   /**
@@ -51,7 +50,7 @@ const TICK_SLACK_MS = 100;
 const ACCEPT_RETRY_MS = 100;
 /**
  * A rejected connection keeps a file descriptor while its client reads the error. Beyond this many, the oldest
- * one is closed, because its error has already been sent.
+ * one is closed. It has received its error, unless its handshake is still in progress.
  */
 const REJECTED_MAX = 64;
 
@@ -189,13 +188,15 @@ export class Acceptor {
 
   #place(socket: Deno.TcpConn): ServedConnection | undefined {
     const { hostname } = socket.remoteAddr;
-    const { tls, open } = this.#options;
-    if (!this.#places.makeSpaceFor(hostname)) return tls === undefined ? this.#reject(socket) : undefined;
-    const connection = tls === undefined
-      ? open(socket, hostname)
-      : new TlsConnection(socket, hostname, tls, this.#options);
+    if (!this.#places.makeSpaceFor(hostname)) return this.#reject(socket);
+    const connection = this.#open(socket, this.#options);
     this.#places.take(connection, hostname);
     return connection;
+  }
+
+  #open(socket: Deno.TcpConn, options: AcceptorOptions): ServedConnection {
+    const [{ hostname }, { tls, open }] = [socket.remoteAddr, options];
+    return tls === undefined ? open(socket, hostname) : new TlsConnection(socket, hostname, tls, options);
   }
 
   #reject(socket: Deno.TcpConn): ServedConnection | undefined {
@@ -210,7 +211,7 @@ export class Acceptor {
     const limit: ReachedLimit = taken < countMax
       ? { name: "connections_per_address", value: addressLimitOf(connectionCountMax) }
       : { name: "connections", value: connectionCountMax };
-    const connection = refuse(socket, limit);
+    const connection = this.#open(socket, { ...this.#options, open: (stream) => refuse(stream, limit) });
     this.#rejected.add(connection);
     return connection;
   }

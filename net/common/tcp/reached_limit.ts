@@ -1,3 +1,4 @@
+import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
 /** The limit that caused a connection to be rejected. */
@@ -19,4 +20,11 @@ export function explainLimit({ name, value }: ReachedLimit, countMax: number, is
     ? `, or raise ${isLowered ? "--memory" : "ulimit -n"}`
     : "";
   return `the limit is ${value} ${scope}; close idle ones${raise}`;
+}
+
+/** Returns the error for a rejected client. See `explainLimit`. */
+export function tooManyConnections(limit: ReachedLimit, countMax: number, isLowered = false): NodeError {
+  const reason = explainLimit(limit, countMax, isLowered);
+  const message = `Cannot accept the connection: the node has too many connections; ${reason}`;
+  return new NodeError("too_many_connections", message, { limit });
 }

@@ -33,20 +33,26 @@ export class DqliteConnection extends ServedMessages<Frame> {
   readonly #frames: FrameReader;
   readonly #deps: DqliteConnectionDeps;
   readonly #clientName: string | undefined;
+  readonly #rejection: Error | undefined;
   #version: ProtocolVersion | undefined;
   #dispatcher: Dispatcher | undefined;
 
-  /** @param frames the reader that `stream` uses */
+  /**
+   * @param frames the reader that `stream` uses
+   * @param rejection if set, the first request fails with this error and the connection closes
+   */
   constructor(
     stream: MessageStream<Frame>,
     frames: FrameReader,
     deps: DqliteConnectionDeps,
     clientName: string | undefined,
+    rejection?: Error,
   ) {
     super(stream, deps);
     this.#frames = frames;
     this.#deps = deps;
     this.#clientName = clientName;
+    this.#rejection = rejection;
   }
 
   protected override async begin(): Promise<boolean> {
@@ -57,6 +63,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 
   protected override async serve(frame: Frame, signal: CancelSignal): Promise<boolean> {
+    if (this.#rejection !== undefined) {
+      await this.refuse(this.#rejection);
+      return false;
+    }
     this.requireFreeSpace();
     this.#dispatcher ??= await this.#open(this.#version!);
     const found = this.#dispatcher.handle(decodeRequest(frame), signal);

@@ -8,6 +8,8 @@ import { ClientMemory } from "../../server/service/client_memory.ts";
 import { ADMIN } from "../../common/principal.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
 import { MessageStream, type MessageStreamLimits, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
+import { tooManyConnections } from "../../common/tcp/reached_limit.ts";
+import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { ADDRESS_NAME } from "./cluster_requests.ts";
 import { DqliteConnection, type DqliteConnectionDeps } from "./connection.ts";
@@ -61,13 +63,20 @@ export class DqliteServer implements DqliteConnectionDeps {
       connectionCountMax: this.#limits.connectionCountMax,
       tls,
       asksClient: true,
-      open: (socket) => {
-        const frames = new FrameReader();
-        const stream = new MessageStream(socket, this.#limits, this.memory.unauthenticated, frames);
-        return new DqliteConnection(stream, frames, this, socket.clientName);
-      },
+      open: (socket) => this.#open(socket),
+      refuse: (socket, limit) =>
+        this.#open(
+          socket,
+          tooManyConnections(limit, this.#limits.connectionCountMax, this.memory.requests.isLowered),
+        ),
       onAcceptFailed: (error) => this.#events.event("dqlite_accept_failed", { error: String(error) }),
     });
+  }
+
+  #open(socket: ByteStream, rejection?: NodeError): DqliteConnection {
+    const frames = new FrameReader();
+    const stream = new MessageStream(socket, this.#limits, this.memory.unauthenticated, frames);
+    return new DqliteConnection(stream, frames, this, socket.clientName, rejection);
   }
 
   get port(): number {

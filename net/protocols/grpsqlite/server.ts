@@ -5,6 +5,7 @@ import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
+import { tooManyConnections } from "../../common/tcp/reached_limit.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { type CallHandler, GrpcConnection } from "./grpc_connection.ts";
 import { GrpcStatus, toGrpcError } from "./grpc_status.ts";
@@ -50,6 +51,13 @@ export class PagesServer {
       tls,
       alpn: "h2",
       open: (socket, address) => new GrpcConnection(socket, address, response, memory),
+      refuse: (socket, limit) => {
+        const connection = new GrpcConnection(socket, "", () => {
+          connection.drain();
+          throw tooManyConnections(limit, limits.connectionCountMax, memory.requests.isLowered);
+        }, memory);
+        return connection;
+      },
       onAcceptFailed: (error) => events.event("pages_accept_failed", { error: String(error) }),
       onTick: (nowMs) => service.closeIdle(nowMs),
     });

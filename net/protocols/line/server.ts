@@ -1,4 +1,4 @@
-import { stackOf } from "../../../core/base/errors.ts";
+import { type ErrorCode, stackOf } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import type { Access } from "../../server/service/access.ts";
@@ -6,6 +6,7 @@ import { ClientMemory } from "../../server/service/client_memory.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
+import { explainLimit } from "../../common/tcp/reached_limit.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { LineConnection, type LineConnectionDeps } from "./connection.ts";
 import { RequestReader, RequestRejected, type RequestText } from "./request_reader.ts";
@@ -21,15 +22,18 @@ export interface LineServerOptions {
   readonly memory?: ClientMemory;
 }
 
-/** A reader that rejects an unencrypted client on a port that requires TLS. */
-const NEEDS_TLS: MessageReader<RequestText> = {
-  isMidMessage: false,
-  push: () => {},
-  next: () => {
-    const advice = "this port requires TLS; use `openssl s_client -quiet -connect HOST:PORT` instead of nc";
-    throw new RequestRejected("bad_request", advice);
-  },
-};
+const NEEDS_TLS = "this port requires TLS; use `openssl s_client -quiet -connect HOST:PORT` instead of nc";
+
+/** Returns a reader that rejects the client. */
+function rejecting(code: ErrorCode, reason: string): MessageReader<RequestText> {
+  return {
+    isMidMessage: false,
+    push: () => {},
+    next: () => {
+      throw new RequestRejected(code, reason);
+    },
+  };
+}
 
 /** Serves the line protocol, limiting the time and memory that each client can consume. */
 export class LineServer {
@@ -52,7 +56,14 @@ export class LineServer {
       connectionCountMax: limits.connectionCountMax,
       tls,
       open: (socket) => open(socket, new RequestReader()),
-      rejectUnencrypted: (socket) => open(socket, NEEDS_TLS),
+      rejectUnencrypted: (socket) => open(socket, rejecting("bad_request", NEEDS_TLS)),
+      refuse: (socket, limit) => {
+        const reason = explainLimit(limit, limits.connectionCountMax, memory.requests.isLowered);
+        return open(
+          socket,
+          rejecting("too_many_connections", `the node has too many connections; ${reason}`),
+        );
+      },
       onAcceptFailed: (error) => events.event("line_accept_failed", { error: String(error) }),
     });
   }

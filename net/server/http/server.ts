@@ -6,7 +6,7 @@ import { Acceptor, type ServedConnection } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { listen, listenForSharing } from "../../common/tcp/listen.ts";
 import type { BorrowPlaces } from "../../common/tcp/places.ts";
-import { explainLimit, type ReachedLimit } from "../../common/tcp/reached_limit.ts";
+import { type ReachedLimit, tooManyConnections } from "../../common/tcp/reached_limit.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { type ConnectionLimits, HttpConnection, type HttpConnectionDeps, LINGER_MS } from "./connection.ts";
 import { ConnectionIo } from "./connection_io.ts";
@@ -142,13 +142,8 @@ export class HttpServer implements HttpConnectionDeps {
 
   #rejectOneTooMany(stream: ByteStream, limit: ReachedLimit): ServedConnection {
     this.metrics.connectionsRejected++;
-    const reason = explainLimit(
-      limit,
-      this.limits.connectionCountMax,
-      this.metrics.memory.requests.isLowered,
-    );
-    const message = `Cannot accept the connection: the node has too many connections; ${reason}`;
-    return this.#rejected(stream, new NodeError("too_many_connections", message, { limit }));
+    const { isLowered } = this.metrics.memory.requests;
+    return this.#rejected(stream, tooManyConnections(limit, this.limits.connectionCountMax, isLowered));
   }
 
   /** Returns a connection that only sends `error`. */

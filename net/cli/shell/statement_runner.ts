@@ -1,5 +1,9 @@
 /** Runs the shell's statements one at a time, except that a BEGIN … COMMIT block runs as one batch. */
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import {
+  DEFER_FOREIGN_KEYS,
+  defersAfter,
+  foreignKeysSwitch,
+} from "../../../core/base/foreign_keys_switch.ts";
 import type {
   AsOf,
   Client,
@@ -68,6 +72,7 @@ export class StatementRunner implements Disposable {
   #foreignKeys: "on" | "off" = "on";
   /** The foreign key setting at the time of BEGIN. */
   #transactionForeignKeys: "on" | "off" = "on";
+  #defersForeignKeys = false;
 
   constructor(client: Client, database: string, level: ShellLevel) {
     this.#client = client;
@@ -130,6 +135,8 @@ export class StatementRunner implements Disposable {
   }
 
   async run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
+    this.#defersForeignKeys = this.#transaction === undefined &&
+      defersAfter(statement, this.#defersForeignKeys);
     const foreignKeys = foreignKeysSwitch(statement.text);
     if (foreignKeys !== undefined) return [await this.switchForeignKeys(foreignKeys, signal)];
     switch (statement.keyword) {
@@ -173,7 +180,7 @@ export class StatementRunner implements Disposable {
       throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
     }
     this.#checkWritable();
-    this.#transaction = [];
+    this.#transaction = this.#defersForeignKeys ? [{ sql: DEFER_FOREIGN_KEYS }] : [];
     this.#transactionBytes = 0;
     this.#transactionForeignKeys = this.#foreignKeys;
     return noted("Statements are buffered until COMMIT sends them as one transaction.");

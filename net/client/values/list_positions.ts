@@ -40,7 +40,7 @@ interface Group {
   readonly tokens: string[];
   /** Whether a comma separates rows or list items here, as opposed to single values. */
   hasRows: boolean;
-  /** Whether the values here are those of INSERT or SET. */
+  /** Whether the values here belong to INSERT or SET. */
   isStored: boolean;
 }
 

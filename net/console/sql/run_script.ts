@@ -3,7 +3,11 @@ import { ScriptGrouping } from "../../common/script_grouping.ts";
 import type { AsOf, Database, SqlRowArray, SqlStatement, StatementResult } from "../../client/mod.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { LastWrite } from "../../client/last_write.ts";
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import {
+  DEFER_FOREIGN_KEYS,
+  defersAfter,
+  foreignKeysSwitch,
+} from "../../../core/base/foreign_keys_switch.ts";
 import type { StatementText } from "../../common/sql_text.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import { type Confirm, sendConfirmed } from "./destructive.ts";
@@ -54,9 +58,11 @@ export async function* runScript(
   let transaction: ScriptStatement[] | undefined;
   let foreignKeys: "on" | "off" = "on";
   let foreignKeysAtBegin: "on" | "off" = "on";
+  let defers = false;
   for (const statement of statements.length > 1 ? grouped(statements) : statements) {
     const { keyword } = statement;
     const reject = (message: string) => new ScriptError(message, statement, statement.start);
+    defers = transaction === undefined && defersAfter(statement, defers);
     if (keyword === "BEGIN") {
       if (transaction !== undefined) {
         throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
@@ -64,7 +70,7 @@ export async function* runScript(
       if (options.asOf !== undefined) {
         throw reject("Cannot BEGIN while viewing history; click Back to now first");
       }
-      transaction = [];
+      transaction = defers ? [{ ...statement, text: DEFER_FOREIGN_KEYS }] : [];
       foreignKeysAtBegin = foreignKeys;
     } else if (keyword === "COMMIT" || keyword === "END") {
       if (transaction === undefined) {

@@ -1,7 +1,6 @@
 import { callText } from "../../../../core/base/call_statement.ts";
 import type { Caller } from "../../../../core/base/caller.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
-import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
 import type { Fetch } from "../../calls/runtime.ts";
 import { toWalraftError } from "../../walraft_error.ts";
@@ -11,6 +10,7 @@ import { liveResponse } from "./local_live.ts";
 import { LocalModules } from "./local_modules.ts";
 import { LocalPipeline, type PipelineRequest } from "./local_pipeline.ts";
 import { type LocalResult, LocalSqlite, type LocalStatement, rowObjects } from "./sqlite.ts";
+import { LocalForeignKeys } from "./local_foreign_keys.ts";
 
 interface Body extends LocalStatement {
   readonly rows?: "arrays" | "objects";
@@ -119,14 +119,15 @@ export class LocalNode {
 
   async #batch(body: Body): Promise<object> {
     const { statements = [], foreign_keys: keys = "on" } = body;
-    const isOff = keys !== "on" || statements.some(({ sql }) => foreignKeysSwitch(sql) === "off");
-    if (isOff) this.#sqlite.exec("PRAGMA foreign_keys = OFF");
+    const foreignKeys = new LocalForeignKeys(this.#sqlite, statements, keys === "on" ? "on" : "off");
     try {
       return await this.#sqlite.atomicallyAsync(async () => {
         const results: object[] = [];
         for (const [index, statement] of statements.entries()) {
           try {
-            results.push(shaped(await this.#modules.execute(statement, true), body));
+            results.push(
+              shaped(await foreignKeys.run(index, () => this.#modules.execute(statement, true)), body),
+            );
           } catch (error) {
             const { code, message, details } = error as NodeError;
             const place = `Statement ${index + 1} of ${statements.length}: ${message}`;
@@ -136,7 +137,7 @@ export class LocalNode {
         return { results };
       });
     } finally {
-      if (isOff) this.#sqlite.exec("PRAGMA foreign_keys = ON");
+      foreignKeys.end();
     }
   }
 

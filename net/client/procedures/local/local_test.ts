@@ -216,3 +216,17 @@ Deno.test("temporary tables last for one batch, migration, call or transaction, 
   await assert.rejects(db.query("SELECT a FROM t"), /no such table/);
   await assert.rejects(db.execute(create), { code: "statement_refused" });
 });
+
+Deno.test("a local batch skips no cascade silently while foreign keys are on", async () => {
+  const db = local();
+  const [off, on, remove] = ["PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys = ON", "DELETE FROM a"];
+  const replace = "REPLACE INTO a VALUES (1)";
+  await db.batch(["CREATE TABLE a (id PRIMARY KEY)", "CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)"]);
+  await db.batch([replace, "INSERT INTO b VALUES (1)", off, replace, on]);
+  for (const batch of [[remove, off, replace], [off, replace, on, remove]]) {
+    await assert.rejects(db.batch(batch), /separate batch/);
+  }
+  assert.equal((await db.query("SELECT * FROM a, b")).rows.length, 1);
+  await db.batch([off, on, remove, off]);
+  assert.deepEqual((await db.query("SELECT * FROM b")).rows, []);
+});

@@ -1,0 +1,59 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
+import type { LocalSqlite, LocalStatement } from "./sqlite.ts";
+
+/**
+ * Applies `PRAGMA foreign_keys` in a batch. Unlike a node, `node:sqlite` cannot switch inside a transaction. If any
+ * statement needs foreign keys off, they are off throughout, and the other statements must add no violations.
+ */
+export class LocalForeignKeys {
+  readonly #sqlite: LocalSqlite;
+  /** Each statement's setting. It is undefined for the PRAGMA itself. */
+  readonly #settings: readonly (string | undefined)[];
+  readonly #areOff: boolean;
+  #violations = 0;
+
+  /** Call this before the batch's transaction begins. */
+  constructor(sqlite: LocalSqlite, statements: readonly LocalStatement[], setting: "on" | "off") {
+    this.#sqlite = sqlite;
+    this.#settings = statements.map(({ sql }) => {
+      const to = foreignKeysSwitch(sql);
+      setting = to ?? setting;
+      return to === undefined ? setting : undefined;
+    });
+    this.#areOff = this.#settings.includes("off");
+    if (this.#areOff) sqlite.exec("PRAGMA foreign_keys = OFF");
+  }
+
+  /** Runs the statement at `index`. Consecutive statements are checked together, because keys can be deferred. */
+  async run<Result>(index: number, execute: () => Promise<Result>): Promise<Result> {
+    if (!this.#areOff || this.#settings[index] !== "on") return await execute();
+    if (this.#settings[index - 1] !== "on") this.#violations = this.#countViolations();
+    const result = await execute();
+    if (this.#settings[index + 1] === "on" || this.#countViolations() <= this.#violations) return result;
+    throw new NodeError(
+      "constraint_failed",
+      "FOREIGN KEY constraint failed: a local database runs no foreign key actions in a batch that turns foreign " +
+        "keys off; move the statements that need them to a separate batch or migration",
+    );
+  }
+
+  /** Call this after the batch's transaction ends. */
+  end(): void {
+    if (this.#areOff) this.#sqlite.exec("PRAGMA foreign_keys = ON");
+  }
+
+  #countViolations(): number {
+    const { rows } = this.#sqlite.run({ sql: "SELECT name FROM sqlite_schema WHERE type = 'table'" });
+    return rows.reduce((count, params) => {
+      try {
+        return count +
+          this.#sqlite.run({ sql: "SELECT 1 FROM pragma_foreign_key_check(?)", params }).rows.length;
+      } catch (error) {
+        // The batch may be about to repair this table's foreign key.
+        if (/foreign key mismatch/.test(String(error))) return count;
+        throw error;
+      }
+    }, 0);
+  }
+}

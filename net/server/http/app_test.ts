@@ -476,6 +476,7 @@ Deno.test("the API accepts gzip, a byte order mark, no content type, null params
   const zipped = gzipSync(bare);
   const bodies: RequestParts[] = [
     { headers: gzip, body: zipped },
+    { headers: gzip, body: reader([gzipSync(bare.slice(0, 5)), gzipSync(bare.slice(5))]) },
     { headers: gzip, body: reader([zipped.subarray(0, 9), zipped.subarray(9)]) },
     { headers: {}, body: reader([utf8.encode(bare)]) },
     { headers: json, body: utf8.encode(`\uFEFF${bare}`) },

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { createGunzip } from "node:zlib";
 import { type ByteBudget, requestRejection } from "../../../core/base/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { decodeJsonBody } from "../api/json_body.ts";
@@ -113,8 +114,6 @@ function isGzip({ headers }: HttpRequest): boolean {
   );
 }
 
-/** Compressed data is passed to the decompressor in small chunks, because each chunk can expand a thousandfold. */
-const ZIPPED_CHUNK_BYTES = 4 * 1024;
 /**
  * The number of bytes to decompress between yields to the event loop. Decompressing this much takes a few
  * milliseconds.
@@ -128,14 +127,8 @@ async function unzip(
   bytesMax: number,
   space: BodySpace,
 ): Promise<Uint8Array> {
-  const { writable, readable } = new DecompressionStream("gzip");
-  const chunks = function* (): Generator<Uint8Array<ArrayBuffer>> {
-    for (let at = 0; at < bytes.length; at += ZIPPED_CHUNK_BYTES) {
-      yield bytes.slice(at, at + ZIPPED_CHUNK_BYTES);
-    }
-  };
-  // Errors can be ignored here, because the readable side reports them too.
-  ReadableStream.from(chunks()).pipeTo(writable).catch(() => {});
+  // Unlike `DecompressionStream`, this reads every member of the gzip data.
+  const readable = createGunzip().end(bytes);
   const unzipped: Uint8Array[] = [];
   let [length, turnBytes] = [0, 0];
   try {

@@ -141,9 +141,10 @@ export class Node implements NodeService {
   constructor(member: NodeRuntime) {
     this.member = member;
     this.#group = member.group;
-    const { calls, past, options: { clock, random } } = member;
+    const { calls, past, options: { clock, random, events } } = member;
     const deps = { calls, clock, random, store: member.group.options.store };
-    const keyed = this.#keyed = new KeyedChanges({ ...deps, node: this, keys: new RequestKeys(this, clock) });
+    const keys = new RequestKeys(this, clock, events);
+    const keyed = this.#keyed = new KeyedChanges({ ...deps, node: this, keys });
     this.#branches = new Branches({ ...deps, past, keyed });
     const settings = new SettingsAccess(this, member.group.options);
     this.#consumers = new FeedConsumers(settings, member.group, (action) => this.#requireDatabases(action));

@@ -1,9 +1,11 @@
+import { isSince05 } from "../base/cluster_lineage.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
-import type { Clock } from "../base/ports.ts";
+import type { Clock, EventSink } from "../base/ports.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../base/settings.ts";
 import type { Statement } from "../sql/values.ts";
+import type { Cluster } from "./cluster.ts";
 import type { Databases } from "./databases.ts";
 import type { Sql } from "./sql.ts";
 
@@ -24,6 +26,8 @@ interface StoredRequest {
   readonly plan: string | null;
   readonly response: string | null;
 }
+
+type KeyNode = Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase"> & Pick<Cluster, "clusterId">;
 
 /** The table name includes the format version. Older releases replicate the table without reading it. */
 const TABLE = "request_keys_1";
@@ -53,12 +57,30 @@ const RECORD_MS_MAX = 5_000;
  * is dropped or replaced.
  */
 export class RequestKeys {
-  readonly #node: Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">;
+  readonly #node: KeyNode;
   readonly #clock: Clock;
+  readonly #events: EventSink | undefined;
 
-  constructor(node: Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">, clock: Clock) {
+  constructor(node: KeyNode, clock: Clock, events?: EventSink) {
     this.#node = node;
     this.#clock = clock;
+    this.#events = events;
+  }
+
+  /** Release 0.3 ignored these keys. On a cluster from before 0.5, a different request therefore takes a key over. */
+  async allowReuse(request: KeyedRequest): Promise<void> {
+    if (isSince05(this.#node.clusterId)) return;
+    try {
+      await this.find(request);
+    } catch (error) {
+      if (!(error instanceof NodeError) || error.code !== "idempotency_mismatch") throw error;
+      const { database, key, timeoutMs } = request;
+      const sql = `DELETE FROM ${TABLE} WHERE ${THIS_KEY} AND request != ?3`;
+      await this.#write([{ sql, parameters: [database, key, request.request] }], timeoutMs);
+      const advice =
+        "two administrative requests had the same Idempotency-Key; send unique keys to make retries safe";
+      this.#events?.event("idempotency_key_reused", { database, advice });
+    }
   }
 
   /**
@@ -66,6 +88,7 @@ export class RequestKeys {
    * case a node fails before the result is stored.
    */
   async once<Response>(request: KeyedRequest, run: () => Promise<Response>): Promise<Response> {
+    await this.allowReuse(request);
     const response = (await this.find(request))?.response ?? null;
     return response === null ? await this.record(request, await run()) : JSON.parse(response);
   }
@@ -79,6 +102,7 @@ export class RequestKeys {
     response: Response,
     statements: readonly Statement[],
   ): Promise<Response> {
+    await this.allowReuse(request);
     try {
       await this.#insert(request, { plan: null, response: JSON.stringify(response) }, "", statements);
       return response;

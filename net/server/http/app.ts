@@ -193,7 +193,11 @@ class App {
     this.#events = options.events;
     this.#extensions = options.extensions ?? [];
     this.#allowsProxies = options.allowsProxies ?? false;
-    this.#crossOrigin = new CrossOrigin(options.corsOrigins ?? [], options.memberOrigins);
+    this.#crossOrigin = new CrossOrigin(
+      options.corsOrigins ?? [],
+      options.memberOrigins,
+      options.access.compatibility,
+    );
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
@@ -203,6 +207,8 @@ class App {
     let response: HttpResponse;
     metrics.inFlight++;
     try {
+      const preparing = this.#crossOrigin.prepare(request);
+      if (preparing !== undefined) await preparing;
       const preflight = request.path === "*" ? SERVER_OPTIONS : this.#crossOrigin.preflight(request);
       if (preflight !== undefined) {
         response = preflight;

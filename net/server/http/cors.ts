@@ -1,5 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { EventSink } from "../../../core/base/ports.ts";
+import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
+import type { CompatibilitySettings } from "../service/compatibility.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 
 const METHODS = "GET, POST, PUT, DELETE";
@@ -24,8 +26,14 @@ export class CrossOrigin {
   readonly #origins: ReadonlySet<string>;
   readonly #patterns: readonly RegExp[];
   readonly #memberOrigins: () => readonly string[];
+  readonly #compatibility: CompatibilitySettings | undefined;
 
-  constructor(origins: readonly string[], memberOrigins: () => readonly string[] = () => []) {
+  constructor(
+    origins: readonly string[],
+    memberOrigins: () => readonly string[] = () => [],
+    compatibility?: CompatibilitySettings,
+  ) {
+    this.#compatibility = compatibility;
     this.#origins = new Set(origins);
     this.#patterns = origins.flatMap((origin) => {
       const [, scheme, domain] = SUBDOMAIN_PATTERN.exec(origin)?.map(RegExp.escape) ?? [];
@@ -34,8 +42,24 @@ export class CrossOrigin {
     this.#memberOrigins = memberOrigins;
   }
 
+  /**
+   * Patterns matched nothing before 0.5, and an upgrade must not allow more origins. If the request depends on a
+   * pattern, this returns a promise to await before the other methods are called.
+   */
+  prepare({ headers }: HttpRequest): Promise<unknown> | undefined {
+    if (this.#patterns.length === 0 || !this.#matchesPattern(headers.get("origin") ?? "")) return undefined;
+    // If the settings cannot be read, the last known release applies.
+    return this.#compatibility?.keepsOldBehavior(ALL_DATABASES, "--cors-origin patterns match no origin")
+      .catch(() => {});
+  }
+
+  #matchesPattern(origin: string): boolean {
+    return this.#patterns.some((pattern) => pattern.test(origin));
+  }
+
   #isAllowed(origin: string): boolean {
-    return this.#origins.has(origin) || this.#patterns.some((pattern) => pattern.test(origin)) ||
+    return this.#origins.has(origin) ||
+      (this.#matchesPattern(origin) && this.#compatibility?.isAtLeast("0.5") !== false) ||
       this.#memberOrigins().includes(origin);
   }
 

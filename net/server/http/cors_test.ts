@@ -3,6 +3,9 @@ import { options } from "../../../tests/support/parsed_line.ts";
 import { SERVE } from "../../cli/node/serve.ts";
 import { CrossOrigin, reportIgnoredOrigins } from "./cors.ts";
 import type { HttpRequest } from "./http_message.ts";
+import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { appFixture, request } from "../../../tests/support/http_fixture.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
 
 const IGNORED = ["https://*", "https://*.test", "https://*shop.example"];
 const { corsOrigin } = options(
@@ -36,3 +39,18 @@ Deno.test("CrossOrigin rejects similar origins, and overly broad patterns are re
   reportIgnoredOrigins(corsOrigin, { event: (_, { origin }) => reported.push(origin) });
   assert.deepEqual(reported, IGNORED);
 });
+
+Deno.test("an upgraded cluster allows subdomains only after it adopts the current behavior", () =>
+  ClientCluster.with(1, "CREATE TABLE t (a)", async ({ cluster, client }) => {
+    const { app } = appFixture({
+      access: openAccess(cluster.node(1), cluster.network.clock),
+      corsOrigins: corsOrigin,
+    });
+    for (const release of ["0.4", "0.5"] as const) {
+      await cluster.finish(client.setCompatibility("*", { release }));
+      const { headers } = await cluster.finish(
+        app(request({ target: "/livez", headers: { origin: "https://a.app.example" } })),
+      );
+      assert.equal(headers.join().includes("allow-origin"), release === "0.5");
+    }
+  }));

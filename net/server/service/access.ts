@@ -56,7 +56,7 @@ export class Access {
   constructor(node: NodeService, { clock, random, events, token, signed, provider, links }: AccessDeps) {
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
-    this.keys = new RequestKeys(node, clock);
+    this.keys = new RequestKeys(node, clock, events);
     this.compatibility = new CompatibilitySettings(node, clock, events);
     this.#node = node;
     this.#clock = clock;

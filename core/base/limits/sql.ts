@@ -48,7 +48,7 @@ export const SQL_LIMITS = {
   transactionPartBytesMax: MIB,
   /** Maximum number of such entries that wait for a majority. */
   transactionPartsInFlightMax: 4,
-  /** Maximum size of a transaction that is held in memory, because it comes from a mount or cannot spill. */
+  /** Maximum size of a transaction that is held in memory, because it cannot spill. */
   transactionBytesMax: 256 * MIB,
 
   /** Maximum idle time between the statements of an interactive transaction while it blocks other writers. */

@@ -349,7 +349,6 @@ export class MemoryTransport implements Transport {
       if (to === peer) reject(new NodeError("commit_unknown", `The connection to member ${peer} was lost`));
     }
     this.#introduced.delete(peer);
-    this.#cutOff.delete(peer);
     if (!this.#peers.has(peer)) return;
     this.#network.clock.after(0, () => {
       if (!this.#isClosed) this.#handler?.onDisconnected(peer);

@@ -15,8 +15,16 @@ export type ActivityState =
  */
 export type CancelOutcome = "cancelled" | "stopping" | "logged";
 
+/** The progress of a statement that has outgrown memory. */
+export interface Progress {
+  /** The size of the statement's temporary files while it runs, and the size of its changes while it commits. */
+  readonly writtenBytes?: number | undefined;
+  /** The part of those changes that is in the Raft log. Set only during the commit. */
+  readonly replicatedBytes?: number | undefined;
+}
+
 /** A statement or transaction that is running or waiting on this node. */
-export interface ActiveStatement {
+export interface ActiveStatement extends Progress {
   /** An object that identifies the statement. Every report about the same statement has the same `subject`. */
   readonly subject: object;
   /** The id assigned by the client's protocol, if any. */

@@ -53,7 +53,7 @@ Deno.test("under a budget, slow queries wait for each other and leave an executo
   const [first, second] = [bench.read("slow"), bench.read("slow")];
   const late = rejects(bench.read("slow", { deadlineMs: 1_100 }), { code: "timeout", message: /--memory/ });
   const medium = bench.read("medium");
-  bench.clock.advance(200);
+  bench.clock.advance(120);
   await late;
   deepStrictEqual([bench.executors.length, bench.sqlOf(1)], [2, [["slow"]]]);
   bench.reader(0).finish();

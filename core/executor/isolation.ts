@@ -2,24 +2,28 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 import type { ReadLane } from "./costs.ts";
-import type { Job } from "./job.ts";
+import { databaseOf } from "./job.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
 
 /** Once an executor has spent this long on one message, other databases stop waiting for it. */
-const OCCUPIED_MS = 250;
-/** A query runs at least this long before it is preempted, because replacing its executor takes about 0.5 s. */
+const OCCUPIED_MS = 150;
+/** How long a statement may keep an executor that is needed elsewhere, and how long it may then take to stop. */
 const PREEMPT_MS = 1_000;
-/** How long a database stays restricted after a preemption, so that it cannot cause one after another. */
+/** A write that has run this long is never preempted. */
+const PROTECTED_MS = 3 * PREEMPT_MS;
+/** How long a database stays restricted after it cost an executor, so that it cannot cost one after another. */
 const RESTRICTED_MS = 60_000;
 /** How long the executor beyond the budget is kept after it was last needed. */
 const SURPLUS_MS = 5_000;
 
 /** Work that needs an executor. */
 export interface Claim {
+  readonly kind: "query" | "writer";
   readonly database: Database;
   readonly lane: ReadLane;
   readonly beginsTransaction?: boolean;
-  readonly wasPreempted?: boolean | undefined;
+  /** See `TransactionWork`. */
+  readonly mayBeLong?: boolean | undefined;
 }
 
 /**
@@ -32,6 +36,8 @@ export class Isolation {
   readonly #restrictedUntilMs = new WeakMap<Database, Milliseconds>();
   #anyRestrictedUntilMs: Milliseconds = -Infinity;
   #surplusNeededMs: Milliseconds = -Infinity;
+  /** The executor that was last asked to stop its statement. */
+  #preempted: { readonly slot: ExecutorSlot; readonly sinceMs: Milliseconds } | undefined;
 
   constructor(slots: ExecutorSlots, clock: Clock) {
     this.#slots = slots;
@@ -49,16 +55,19 @@ export class Isolation {
    * @param preferred the executors that `ExecutorSlots` offers for the work's lane
    */
   choose(claim: Claim, preferred: readonly ExecutorSlot[]): readonly ExecutorSlot[] {
-    const { database, lane, beginsTransaction, wasPreempted } = claim;
+    const { kind, database, lane, beginsTransaction } = claim;
     const slots = this.#slots;
     const { all, idle } = slots;
-    if (beginsTransaction && slots.isFullOfTransactions) return idle.filter((slot) => slot.isInTransaction);
-    const isRunning = this.#isRunning(database);
+    const own = this.#slotsOf(database);
+    const isRunning = own.some(({ jobs }) => jobs[0]?.kind === kind);
     const isRestricted = this.#clock.nowMs() < (this.#restrictedUntilMs.get(database) ?? -Infinity);
-    const mustLeaveOne = isRunning
-      ? isRestricted || wasPreempted
-      : wasPreempted && all.some((slot) => this.#isOccupied(slot));
-    if (mustLeaveOne && slots.isFull && idle.length < 2) return [];
+    const taken = all.filter((slot) => (slot.isBusy && slot.lane !== "short") || this.#isOccupied(slot));
+    if (taken.length >= slots.countMax) {
+      // Only the surplus executor is left.
+      return isRestricted || isSlow(claim) || (isRunning && lane !== "short") ? [] : idle;
+    }
+    if (beginsTransaction && slots.isFullOfTransactions) return idle.filter((slot) => slot.isInTransaction);
+    if (isRestricted && own.length > 0 && taken.length + 1 >= slots.countMax) return [];
 
     const isSafe = ({ transactions }: ExecutorSlot): boolean =>
       transactions.size === (transactions.has(database) ? 1 : 0);
@@ -66,60 +75,98 @@ export class Isolation {
     if (beginsTransaction && preferred.length > 0) return preferred;
     if (isRunning || (lane !== "short" && slots.isShortSliceRunning)) return [];
 
-    // The database has no executor, so it may take one that is reserved for another lane.
+    // The database has no executor for this kind of work, so it may take one that is reserved for another lane.
     const isBlocked = all.some((slot) => !isSafe(slot) || this.#isOccupied(slot));
     if (isBlocked && idle.some(isSafe)) return idle.filter(isSafe);
     if (!all.some(isSafe)) slots.startSurplus();
-    const mayWait = wasPreempted || slots.isAnotherComing() ||
+    const mayWait = isRestricted || slots.isAnotherComing() ||
       slots.all.some((slot) => isSafe(slot) && slot.isReady && !this.#isOccupied(slot));
     return mayWait ? [] : idle.toSorted((a, b) => a.transactions.size - b.transactions.size);
   }
 
   /**
-   * If slow work occupies every executor while another database waits, returns the executor whose queries must
-   * start over, and restricts their database. Writes and open transactions are never preempted.
+   * Returns an executor whose statement must stop and start over later. Call it on every tick.
+   * `mustKill` is set if the statement has not stopped in time.
    */
-  preempt(waiting: () => readonly Claim[]): ExecutorSlot | undefined {
-    const { all, isFull } = this.#slots;
-    if (!isFull || !all.every((slot) => this.#isOccupied(slot, PREEMPT_MS))) return undefined;
-    const starved = waiting().filter(({ database, wasPreempted }) =>
-      !wasPreempted && !this.#isRunning(database)
+  preempt(waiting: () => readonly Claim[]): { slot: ExecutorSlot; mustKill: boolean } | undefined {
+    const nowMs = this.#clock.nowMs();
+    if (this.#preempted !== undefined) {
+      const { slot, sinceMs } = this.#preempted;
+      if (!slot.isLost && slot.isBusy && slot.beganMs < sinceMs) {
+        if (nowMs - sinceMs < PREEMPT_MS || slot.isInTransaction) return undefined;
+        this.#restrict(slot, RESTRICTED_MS);
+        return { slot, mustKill: true };
+      }
+    }
+    const slot = this.#beyondBudget(waiting) ?? this.#beyondShare(waiting);
+    this.#preempted = slot && { slot, sinceMs: nowMs };
+    return slot && { slot, mustKill: false };
+  }
+
+  /** If even the surplus executor is occupied, returns the executor with the least work to lose. */
+  #beyondBudget(waiting: () => readonly Claim[]): ExecutorSlot | undefined {
+    if (this.#occupiedCount() <= this.#slots.countMax) return undefined;
+    const [slot] = this.#preemptible();
+    if (slot === undefined || this.#isOccupied(slot, PREEMPT_MS)) return slot;
+    return slot.hasUsedCpu && !slot.isNew && !waiting().every(isSlow) ? slot : undefined;
+  }
+
+  /** If a database's slow work waits while another database has several executors, returns one with a query. */
+  #beyondShare(waiting: () => readonly Claim[]): ExecutorSlot | undefined {
+    if (this.#occupiedCount(PREEMPT_MS) < this.#slots.countMax) return undefined;
+    const slot = this.#preemptible().find(({ jobs: [job] }) =>
+      job?.kind === "query" && this.#slotsOf(job.view.database).length > 1
     );
-    if (starved.length === 0) return undefined;
-    const hasSeveral = (slot: ExecutorSlot): boolean => this.#isRunning(databaseOf(slot.jobs[0])!, slot);
-    const candidates = all
-      .filter(({ isInTransaction, jobs: [job] }) =>
-        !isInTransaction && job?.kind === "query" && databaseOf(job)
-      )
-      .sort((a, b) => b.beganMs - a.beganMs);
-    // Slow work does not displace a database's only query.
-    const slot = candidates.find(hasSeveral) ??
-      (starved.some(({ lane }) => lane !== "long") ? candidates[0] : undefined);
-    if (slot === undefined) return undefined;
-    this.#anyRestrictedUntilMs = this.#clock.nowMs() + RESTRICTED_MS;
-    this.#restrictedUntilMs.set(databaseOf(slot.jobs[0])!, this.#anyRestrictedUntilMs);
+    const isStarved = (claim: Claim): boolean => isSlow(claim) && this.#slotsOf(claim.database).length === 0;
+    if (slot === undefined || !waiting().some(isStarved)) return undefined;
+    this.#restrict(slot, PREEMPT_MS);
     return slot;
   }
 
-  /** Returns an executor that should exit to bring the pool back within its budget. Call it on every tick. */
-  surplus(): ExecutorSlot | undefined {
-    const nowMs = this.#clock.nowMs();
-    if (!this.#slots.hasSurplus || this.#slots.isFullOfTransactions) this.#surplusNeededMs = nowMs;
-    if (nowMs - this.#surplusNeededMs < SURPLUS_MS) return undefined;
-    return this.#slots.idle.findLast((slot) => !slot.isInTransaction);
+  /** Returns the executors whose statement can start over, newest first. A transaction's statement cannot. */
+  #preemptible(): ExecutorSlot[] {
+    return this.#slots.all.filter((slot) => {
+      const [job] = slot.jobs;
+      if (databaseOf(job) === undefined || slot.isLoading || !this.#isOccupied(slot)) return false;
+      return job?.kind !== "writer" || (job.work.kind === "write" && !this.#isOccupied(slot, PROTECTED_MS));
+    }).sort((a, b) => b.beganMs - a.beganMs);
   }
 
-  #isRunning(database: Database, except?: ExecutorSlot): boolean {
-    return this.#slots.all.some((slot) => slot !== except && databaseOf(slot.jobs[0]) === database);
+  #restrict({ jobs: [job] }: ExecutorSlot, forMs: Milliseconds): void {
+    const [database, untilMs] = [databaseOf(job), this.#clock.nowMs() + forMs];
+    if (database !== undefined) this.#restrictedUntilMs.set(database, untilMs);
+    this.#anyRestrictedUntilMs = Math.max(this.#anyRestrictedUntilMs, untilMs);
+  }
+
+  /**
+   * Starts the surplus executor once all others are occupied. Call it on every tick.
+   * @returns an executor that should exit to bring the pool back within its budget
+   */
+  resize(): ExecutorSlot | undefined {
+    const [slots, nowMs] = [this.#slots, this.#clock.nowMs()];
+    const isSaturated = this.#occupiedCount() >= slots.countMax;
+    if (isSaturated) slots.startSurplus();
+    if (isSaturated || !slots.hasSurplus || slots.isFullOfTransactions) this.#surplusNeededMs = nowMs;
+    if (nowMs - this.#surplusNeededMs < SURPLUS_MS) return undefined;
+    return slots.idle.findLast((slot) => !slot.isInTransaction);
+  }
+
+  #slotsOf(database: Database): ExecutorSlot[] {
+    return this.#slots.all.filter((slot) =>
+      databaseOf(slot.jobs[0]) === database || slot.senders.has(database)
+    );
+  }
+
+  #occupiedCount(forMs = OCCUPIED_MS): number {
+    return this.#slots.all.filter((slot) => this.#isOccupied(slot, forMs)).length;
   }
 
   #isOccupied(slot: ExecutorSlot, forMs = OCCUPIED_MS): boolean {
+    if (slot.senders.size > 0) return true;
     return slot.isBusy ? slot.isReady && this.#clock.nowMs() - slot.beganMs >= forMs : slot.isOversized;
   }
 }
 
-/** Returns the database whose SQL a job runs. Page jobs have a bounded size, and count against no database. */
-function databaseOf(job: Job | undefined): Database | undefined {
-  if (job?.kind === "writer") return job.database;
-  return job?.kind === "query" && job.job.kind !== "pages" ? job.view.database : undefined;
+function isSlow({ lane, mayBeLong }: Claim): boolean {
+  return lane === "long" || mayBeLong === true;
 }

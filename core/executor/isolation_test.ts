@@ -36,6 +36,12 @@ class Tenants extends PoolFixture {
     return this.writerOf(databaseId)!;
   }
 
+  writeSlowly(databaseId: number): ScriptedExecutor {
+    this.write(databaseId, "huge", 600_000);
+    this.pass(6_000);
+    return this.writerOf(databaseId)!;
+  }
+
   /** Advances the clock, and lets new executors become ready. */
   pass(milliseconds: number): void {
     for (let passedMs = 0; passedMs < milliseconds; passedMs += 50) {
@@ -73,25 +79,100 @@ for (const sql of ["new", "short", "long"]) {
     }
   });
 
-  Deno.test(`another database's ${sql} query runs during a long write, and preempts the writing database's query`, () => {
+  Deno.test(`a database's ${sql} query runs during its long write, and another database's write does not wait`, () => {
     const bench = new Tenants();
-    bench.write(1, "huge", 600_000);
-    bench.pass(6_000);
-    bench.send("report");
-    strictEqual(bench.running("report").length, 1, "a database may use an executor that no other needs");
-    bench.pass(2_000);
-    bench.send(sql, "other");
-    bench.pass(100);
-    bench.running(sql)[0]!.finish();
-    bench.send("second report");
-    bench.pass(2_000);
-    deepStrictEqual([bench.running("report"), bench.running("second report")], [[], []]);
-    ok(!bench.writerOf(1)!.isTerminated);
-    bench.writerOf(1)!.finishWrite();
-    bench.running("second report")[0]!.finish();
-    strictEqual(bench.running("report").length, 1);
+    bench.writeSlowly(1);
+    bench.send(sql);
+    strictEqual(bench.running(sql).length, 1);
+    bench.pass(300);
+    bench.write(11);
+    ok(bench.writerOf(11));
+    deepStrictEqual(bench.executors.map((each) => each.isTerminated || each.stoppedJobId), [0, 0, 0]);
   });
 }
+
+Deno.test("two long writes leave an executor for queries, writes and transactions", () => {
+  const bench = new Tenants();
+  const writers = [1, 11].map((id) => bench.writeSlowly(id));
+  for (const database of ["main", "other"]) {
+    bench.send(database, database);
+    bench.running(database)[0]!.finish();
+  }
+  bench.write(12);
+  bench.writerOf(12)!.finishWrite();
+  bench.begin(13);
+  bench.send("long", "other");
+  deepStrictEqual(bench.running("long"), []);
+  for (const writer of writers) writer.finishWrite();
+  bench.running("long")[0]!.finish();
+  bench.pass(5_100);
+  ok(bench.alive.length <= 2);
+});
+
+Deno.test("a third slow write gives way early, and starts over with its remaining time", () => {
+  const bench = new Tenants();
+  const [first, second] = [1, 11].map((id) => bench.writeSlowly(id));
+  bench.write(12, "third", 600_000);
+  const surplus = bench.writerOf(12)!;
+  surplus.answer({ kind: "cpu_used", cpuMs: 100 });
+  bench.write(13);
+  bench.pass(150);
+  ok(surplus.stoppedJobId > 0);
+  surplus.finishWrite();
+  surplus.finishWrite({}, 13);
+  bench.pass(9_850);
+  deepStrictEqual([first!.stoppedJobId, second!.stoppedJobId, surplus.writes.length], [0, 0, 2]);
+  first!.finishWrite();
+  const { databaseId, requests } = first!.writes.at(-1)!;
+  deepStrictEqual([databaseId, requests[0]!.runMsMax], [12, 590_000]);
+});
+
+for (const stops of [true, false]) {
+  Deno.test(`a database's second executor goes to another database's slow query, by ${stops ? "request" : "force"}`, () => {
+    const bench = new Tenants();
+    const writer = bench.writeSlowly(1);
+    bench.send("report");
+    const [reader] = bench.running("report");
+    bench.pass(2_000);
+    bench.send("long", "other");
+    bench.pass(50);
+    if (stops) reader!.finish();
+    bench.pass(1_100);
+    deepStrictEqual([reader!.isTerminated, writer.isTerminated, writer.stoppedJobId], [!stops, false, 0]);
+    bench.running("long")[0]!.finish();
+    writer.finishWrite();
+    const runs = bench.executors.flatMap(({ reads }) => reads).filter(({ jobs }) =>
+      jobs[0]!.sql === "report"
+    );
+    strictEqual(runs.length, 2);
+  });
+}
+
+Deno.test("an executor that holds the parts of a commit gets no other work", () => {
+  const bench = new Tenants();
+  const writer = bench.writeSlowly(1);
+  writer.finishWrite({ parts: { count: 9, bytes: 9, pageCount: 9 } });
+  for (const database of ["main", "main", "other", "third"]) {
+    bench.send("slow", database);
+    bench.pass(500);
+  }
+  deepStrictEqual(writer.reads, []);
+});
+
+Deno.test("a transaction with a raised timeout gets an executor without other transactions", () => {
+  const bench = new Tenants();
+  bench.step(11, { kind: "begin" }, true);
+  bench.writerOf(11)!.finishStep();
+  for (const id of [12, 13, 14]) ok(bench.begin(id) !== bench.writerOf(11));
+});
+
+Deno.test("an executor that ignores a cancellation is killed long before the statement's timeout", () => {
+  const bench = new Tenants();
+  const writer = bench.writeSlowly(1);
+  bench.pool.closeWriter(bench.database(1));
+  bench.pass(32_000);
+  ok(writer.isTerminated);
+});
 
 Deno.test("new writes avoid other databases' transactions, and transactions avoid the surplus executor", () => {
   for (const sql of ["UPDATE", "CALL m.p()"]) {
@@ -104,19 +185,6 @@ Deno.test("new writes avoid other databases' transactions, and transactions avoi
     ok(holders.includes(bench.begin(14)));
     strictEqual(bench.alive.length, 3);
   }
-});
-
-Deno.test("a write preempts the newer of two databases' slow queries", () => {
-  const bench = new Tenants();
-  for (const database of ["main", "other"]) {
-    bench.send(database, database);
-    bench.pass(2_000);
-    strictEqual(bench.running(database).length, 1);
-  }
-  bench.write(11);
-  bench.pass(100);
-  ok(bench.writerOf(11));
-  deepStrictEqual([bench.running("main").length, bench.running("other").length], [1, 0]);
 });
 
 Deno.test("databases take turns, and their new queries never share a message", () => {

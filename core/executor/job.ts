@@ -57,6 +57,8 @@ export type WriteWork = Unsent<WriteMessage> & OpensSession;
 export type TransactionWork = Unsent<TransactionMessage> & OpensSession & {
   /** Called if the session is lost between steps, which also ends the transaction. */
   readonly onLost: () => void;
+  /** Whether the client raised its timeout, so that other transactions should avoid the same executor. */
+  readonly mayBeLong?: boolean;
 };
 /** Work for a database's writer session. */
 export type WriterWork = WriteWork | TransactionWork;
@@ -114,7 +116,8 @@ export interface QueryJob extends Spilling {
   readonly otherViews: readonly View[] | undefined;
   /** The number of executors that were killed while they had this query. */
   readonly killCount?: number;
-  readonly wasPreempted?: boolean;
+  /** Set while the executor stops the query to make way for another database. The query then starts over. */
+  isPreempted?: boolean;
   readonly settle: (outcome: EncodedFields | NodeError) => void;
 }
 
@@ -124,7 +127,8 @@ export interface WriterJob extends Spilling {
   readonly jobId: number;
   readonly database: Database;
   readonly work: WriterWork;
-  readonly lane: ReadLane;
+  readonly queuedMs: Milliseconds;
+  lane: ReadLane;
   /** The schema version under which the work may run inline, or undefined if it needs an executor. */
   readonly schemaCookie: number | undefined;
   readonly settle: (outcome: WriteResults | TransactionResults | Error) => void;
@@ -152,6 +156,12 @@ interface FileJob {
 }
 
 export type Job = QueryJob | WriterJob | FileJob;
+
+/** Returns the database whose SQL a job runs. Page jobs have a bounded size, and count against no database. */
+export function databaseOf(job: Job | undefined): Database | undefined {
+  if (job?.kind === "writer") return job.database;
+  return job?.kind === "query" && job.job.kind !== "pages" ? job.view.database : undefined;
+}
 
 /** Returns the parts of a job that could have crashed its executor. Page reads and shared live jobs have no statements. */
 export function worksOf(job: Job): Work[] {

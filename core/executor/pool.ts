@@ -21,7 +21,7 @@ import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { CodeDelivery } from "./code_delivery.ts";
 import { FEW_PAGES, QueryCosts, WHOLE_PAGES } from "./costs.ts";
 import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
-import { FILE_EXECUTOR_COUNT, FilePool } from "./file_pool.ts";
+import { FilePool } from "./file_pool.ts";
 import { Isolation } from "./isolation.ts";
 import {
   type FileSize,
@@ -54,14 +54,9 @@ import { openBytesPerProcess } from "./executor_memory.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { ExecutorShares } from "./executor_shares.ts";
 import { ShortSlice } from "./short_slice.ts";
-import { ExecutorSlot, ExecutorSlots, EXTRA_MAX } from "./slots.ts";
+import { ExecutorSlot, ExecutorSlots } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
 import { onSpilled } from "./spilled_bytes.ts";
-
-/** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */
-export function executorCountMax(executorCount: number): number {
-  return executorCount + EXTRA_MAX + FILE_EXECUTOR_COUNT;
-}
 
 /**
  * The main thread's interface to the executors that run queries, writes and file jobs. It replaces executors
@@ -147,6 +142,10 @@ export class SqlPool {
   /** Whether a batch or transaction on the database is waiting for an executor. */
   isWriterWaiting(database: Database): boolean {
     return this.#writers.isWaiting(database);
+  }
+
+  writerSpilledBytes(database: Database): number | undefined {
+    return this.#writers.spilledBytes(database);
   }
 
   /**
@@ -386,10 +385,11 @@ export class SqlPool {
       if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", "hung");
       else if (slot.idleMs(now) > this.#idleMsMax(slot)) this.#retire(slot);
     }
-    const surplus = this.#isolation?.surplus();
+    const surplus = this.#isolation?.resize();
     if (surplus !== undefined) this.#retire(surplus);
     const preempted = this.#isolation?.preempt(() => [...this.#readers.claims, ...this.#writers.claims]);
-    if (preempted !== undefined) this.#lose(preempted, "was needed for another database", "preempted");
+    if (preempted?.mustKill) this.#lose(preempted.slot, "was needed for another database", "preempted");
+    else if (preempted) { for (const pool of [this.#readers, this.#writers]) pool.preempt(preempted.slot); }
     this.#dispatch();
   }
 

@@ -7,7 +7,8 @@ import type { FindCode } from "./code_delivery.ts";
 import type { InlineWorkOptions, LocalExecutorOptions } from "./local_executor.ts";
 import type { SlowStatements } from "./slow_statements.ts";
 import type { Quarantine } from "./quarantine.ts";
-import type { Segments, StartExecutor } from "./slots.ts";
+import { FILE_EXECUTOR_COUNT } from "./file_pool.ts";
+import { EXTRA_MAX, type Segments, type StartExecutor } from "./slots.ts";
 
 export interface PoolOptions {
   readonly start: StartExecutor;
@@ -38,4 +39,9 @@ export interface PoolOptions {
   readonly onFatal: (message: string) => void;
   /** Enables inline statements on the calling thread. Without it, executors run every statement. */
   readonly inlineWork?: InlineWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
+}
+
+/** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */
+export function executorCountMax(executorCount: number): number {
+  return executorCount + EXTRA_MAX + FILE_EXECUTOR_COUNT;
 }

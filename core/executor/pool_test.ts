@@ -3,7 +3,7 @@ import { COPY, PoolFixture } from "../../tests/support/pool_fixture.ts";
 import { CRC_START } from "../archive/ltx/crc64.ts";
 import { LIMITS } from "../base/limits.ts";
 import { packResponses } from "./packed_results.ts";
-import { executorCountMax } from "./pool.ts";
+import { executorCountMax } from "./pool_options.ts";
 
 Deno.test("SqlPool sends unknown queries to idle executors except the last one, and batches the rest", async () => {
   const bench = new PoolFixture();

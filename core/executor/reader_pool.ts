@@ -123,7 +123,8 @@ export class ReaderPool {
       // only one-time setup.
       const isRejected = !outcome.ok && outcome.error.code === "read_only";
       this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
-      read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
+      if (read.isPreempted) this.#waiting.putBack([asLong(read)]);
+      else read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
     });
   }
 
@@ -148,7 +149,7 @@ export class ReaderPool {
     const waiting = this.#waiting.all().map((read) => ({ ...read, startedMs: undefined }));
     return [...running, ...waiting]
       .filter(({ job, view }) => job.kind !== "pages" && view.database.name === database)
-      .map(({ job, tokenId, queuedMs, startedMs }) => ({
+      .map(({ job, tokenId, queuedMs, startedMs, spilledBytes }) => ({
         subject: job,
         tokenId,
         kind: "query",
@@ -156,8 +157,17 @@ export class ReaderPool {
         sinceMs: queuedMs,
         stateSinceMs: startedMs ?? queuedMs,
         sql: job.sql,
+        writtenBytes: spilledBytes,
         cancel: () => this.#cancel(job.jobId) ? "cancelled" : "stopping",
       }));
+  }
+
+  /** Stops an executor's query, which then waits with the long queries. */
+  preempt(slot: ExecutorSlot): void {
+    const [read, next] = queriesOf(slot);
+    if (read === undefined || next !== undefined || slot.isCancelled(read.job.jobId)) return;
+    read.isPreempted = true;
+    slot.cancelJob(read.job.jobId);
   }
 
   /** Requeues queries that the executor did not start because they were waiting behind a slow query. */
@@ -195,10 +205,9 @@ export class ReaderPool {
     const again: QueryJob[] = [];
     for (const read of reads) {
       const { killCount = 0 } = read;
-      const alone = { ...read, lane: "long", expectedMs: undefined } as const;
-      if (slot.isCancelled(read.job.jobId)) read.settle(cancelled());
-      else if (cause === "preempted") again.push({ ...alone, wasPreempted: reads.length === 1 });
-      else if (!isCulprit) again.push(alone);
+      const alone = asLong(read);
+      if (slot.isCancelled(read.job.jobId) && !read.isPreempted) read.settle(cancelled());
+      else if (cause === "preempted" || !isCulprit) again.push(alone);
       else if (cause === "killed" && killCount < RERUNS_MAX) {
         again.push({ ...alone, killCount: killCount + 1 });
       } else {
@@ -354,7 +363,10 @@ export class ReaderPool {
     waiting?.settle(cancelled());
     // If the query was already sent, wait for its executor to respond, which takes under a millisecond. The
     // view must stay open until then, because the executor is still reading from it.
-    if (waiting === undefined) this.#slots.all.find((slot) => slot.runs(jobId))?.cancelJob(jobId);
+    const slot = this.#slots.all.find((slot) => slot.runs(jobId));
+    const running = slot?.job(jobId);
+    if (running?.kind === "query") running.isPreempted = false;
+    slot?.cancelJob(jobId);
     return waiting !== undefined;
   }
 }
@@ -363,13 +375,17 @@ function queriesOf(slot: ExecutorSlot): QueryJob[] {
   return slot.jobs.filter((job) => job.kind === "query");
 }
 
-function claimOf({ view: { database }, lane, wasPreempted }: QueryJob): Claim {
-  return { database, lane, wasPreempted };
+function asLong(read: QueryJob): QueryJob {
+  return { ...read, lane: "long", expectedMs: undefined, isPreempted: false };
+}
+
+function claimOf({ view: { database }, lane }: QueryJob): Claim {
+  return { kind: "query", database, lane };
 }
 
 /** Whether two queries of one lane may use the same executors. */
 function isAlike(a: QueryJob, b: QueryJob): boolean {
-  return a.view.database === b.view.database && a.wasPreempted === b.wasPreempted &&
+  return a.view.database === b.view.database &&
     (a.job.kind === "pages") === (b.job.kind === "pages");
 }
 

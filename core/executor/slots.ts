@@ -1,5 +1,6 @@
 import { assert } from "../base/assert.ts";
 import type { GroupId, Milliseconds } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
 import { RecentMap } from "../base/recent_map.ts";
 import type { SegmentInfo } from "../log/segment_table.ts";
 import type { Database } from "../pages/database.ts";
@@ -89,6 +90,10 @@ export class ExecutorSlot {
   /** The databases whose writer session is in this executor, and the subset with an open transaction. */
   readonly writers = new Set<Database>();
   readonly transactions = new Set<Database>();
+  /** The subset of those whose commit is being sent in parts. New work could delay the commit or get it killed. */
+  readonly senders = new Set<Database>();
+  /** Whether the executor has reported significant CPU time for the current message. */
+  hasUsedCpu = false;
   /** The number of periodic checks since the current message began. */
   checkCount = 0;
   /** Whether the executor is loading a procedure's module. */
@@ -243,8 +248,7 @@ export class ExecutorSlot {
     this.#idleSinceMs = undefined;
     this.isCold = false;
     this.lane = lane;
-    this.beganMs = nowMs;
-    this.checkCount = 0;
+    this.beginNext(nowMs);
     for (const job of jobs) this.#jobs.set(job.jobId, job);
     if (this.isSlow && !this.isPacking) this.mayBeLarge = true;
     if (wasIdle) this.#watch(jobs[0]?.jobId ?? 0, nowMs);
@@ -252,6 +256,7 @@ export class ExecutorSlot {
 
   /** Restarts the timing when a write ends and the next one in its group begins. */
   beginNext(nowMs: Milliseconds): void {
+    this.hasUsedCpu = false;
     this.beganMs = nowMs;
     this.checkCount = 0;
   }
@@ -320,6 +325,10 @@ export class ExecutorSlot {
     const [oldest] = this.#jobs.keys();
     if (oldest === undefined) return false;
     if (oldest !== this.#watched) this.#watch(oldest, nowMs);
+    // A canceled job that cannot be interrupted must not run until a timeout of hours.
+    if (this.#cancelled.has(oldest)) {
+      this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + LIMITS.statementMsMax + HUNG_GRACE_MS);
+    }
     return nowMs > this.#deadlineMs;
   }
 
@@ -376,7 +385,7 @@ export class ExecutorSlots {
   /** The number of executors for short statements. */
   readonly #count: number;
   /** Maximum number of executors of all kinds, which only a memory budget limits. */
-  readonly #countMax: number;
+  readonly countMax: number;
   readonly #slots: ExecutorSlot[] = [];
   readonly #slice: ShortSlice | undefined;
   #lastNumber = 0;
@@ -394,24 +403,24 @@ export class ExecutorSlots {
   ) {
     this.#slice = slice;
     this.#count = count;
-    this.#countMax = countMax;
+    this.countMax = countMax;
     this.#makeSlot = makeSlot;
     this.#slots.push(this.#make());
   }
 
   /** Whether the memory budget allows no further executor. */
   get isFull(): boolean {
-    return this.#slots.length >= this.#countMax;
+    return this.#slots.length >= this.countMax;
   }
 
   /** Whether as many executors have open transactions as the memory budget allows in total. */
   get isFullOfTransactions(): boolean {
-    return this.#slots.filter((slot) => slot.isInTransaction).length >= this.#countMax;
+    return this.#slots.filter((slot) => slot.isInTransaction).length >= this.countMax;
   }
 
   /** See `startSurplus`. */
   get hasSurplus(): boolean {
-    return this.#slots.length > this.#countMax;
+    return this.#slots.length > this.countMax;
   }
 
   get isShortSliceRunning(): boolean {
@@ -465,7 +474,7 @@ export class ExecutorSlots {
       slot.isSlow && !slot.isInTransaction && this.#isIdle(slot);
     // If no further executor can start, the last one for short statements must stay available for them.
     const slow = this.#slots.filter((slot) => (slot.isSlow && slot.isBusy) || isFree(slot));
-    const isLast = slow.length + 1 >= this.#countMax;
+    const isLast = slow.length + 1 >= this.countMax;
     return [...this.#slots.filter(isFree), ...(isLast ? [] : this.forAny())];
   }
 
@@ -482,9 +491,9 @@ export class ExecutorSlots {
     void slot?.executor;
   }
 
-  /** Starts one executor beyond the memory budget, for work that would otherwise endanger open transactions. */
+  /** Starts one executor beyond the memory budget, when all others have open transactions or slow statements. */
   startSurplus(): void {
-    if (this.#slots.length === this.#countMax && !this.isStartPaused) this.#slots.push(this.#make());
+    if (this.#slots.length === this.countMax && !this.isStartPaused) this.#slots.push(this.#make());
     this.startAnother();
   }
 
@@ -520,6 +529,7 @@ export class ExecutorSlots {
 
   /** Handles an executor's report of its running statement's CPU time. */
   onCpuUsed(slot: ExecutorSlot, cpuMs: Milliseconds): void {
+    slot.hasUsedCpu = true;
     const isLenient = slot.lane === "short" || slot.isNew;
     const slowMs = isLenient ? SLOW_CPU_MS_LENIENT : slot.isCold ? SLOW_CPU_MS_COLD : SLOW_CPU_MS;
     if (slot.isBusy && cpuMs >= slowMs) this.lowerPriority(slot);
@@ -527,7 +537,7 @@ export class ExecutorSlots {
 
   /** Lowers an executor's priority, unless too many executors already run at low priority. */
   lowerPriority(slot: ExecutorSlot): void {
-    const slowMax = Math.min(EXTRA_MAX, this.#countMax - 1);
+    const slowMax = Math.min(EXTRA_MAX, this.countMax - 1);
     if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < slowMax) slot.lowerPriority();
   }
 
@@ -554,7 +564,7 @@ export class ExecutorSlots {
 
   #mayStart(): boolean {
     const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || isStalled(slot)).length;
-    return this.#slots.length < Math.min(this.#count + Math.min(extra, EXTRA_MAX), this.#countMax);
+    return this.#slots.length < Math.min(this.#count + Math.min(extra, EXTRA_MAX), this.countMax);
   }
 
   /** Whether an executor is starting, or `startAnother` would start one. */
@@ -563,7 +573,7 @@ export class ExecutorSlots {
   }
 
   #isIdle(slot: ExecutorSlot): boolean {
-    return !slot.isBusy && !slot.isOversized && this.#isUp(slot);
+    return !slot.isBusy && !slot.isOversized && slot.senders.size === 0 && this.#isUp(slot);
   }
 
   /**

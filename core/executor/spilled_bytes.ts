@@ -1,7 +1,7 @@
 import { NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Database } from "../pages/database.ts";
-import type { QueryJob, WriterJob } from "./job.ts";
+import { databaseOf, type QueryJob, type WriterJob } from "./job.ts";
 import type { ExecutorSlot } from "./slots.ts";
 import type { Spilled } from "./messages.ts";
 import type { PoolOptions } from "./pool_options.ts";
@@ -26,7 +26,7 @@ export function onSpilled(slot: ExecutorSlot, { jobId, bytes }: Spilled, deps: S
   if (job === undefined || job.kind === "file" || slot.isCancelled(jobId)) return;
   job.spilledBytes = bytes;
   if (bytes <= EXEMPT_BYTES) return;
-  const database = databaseOf(job);
+  const database = databaseOf(job)!;
   const total = jobsOf(database, deps.slots).reduce((sum, { spilledBytes = 0 }) => sum + spilledBytes, 0);
   const size = database.pageCount * database.pageSize;
   const limit = Math.max(EXEMPT_BYTES, QUOTA_FACTOR * Math.max(deps.sizeQuota?.(database) ?? Infinity, size));
@@ -47,10 +47,6 @@ export function onSpilled(slot: ExecutorSlot, { jobId, bytes }: Spilled, deps: S
 function jobsOf(database: Database, slots: readonly ExecutorSlot[]): (QueryJob | WriterJob)[] {
   const jobs = slots.flatMap(({ jobs }) => jobs).filter((job) => job.kind !== "file");
   return jobs.filter((job) => databaseOf(job) === database);
-}
-
-function databaseOf(job: QueryJob | WriterJob): Database {
-  return job.kind === "query" ? job.view.database : job.database;
 }
 
 function overQuota(database: Database, bytes: number, value: number): NodeError {

@@ -41,6 +41,8 @@ interface Session {
   readonly schemaCookie: number | undefined;
   /** See `TransactionWork`. Undefined while no transaction is open. */
   onLost: (() => void) | undefined;
+  /** See `TransactionWork`. It describes the latest transaction. */
+  mayBeLong?: boolean | undefined;
 }
 
 /**
@@ -55,6 +57,8 @@ const MOVE_MS = 5;
 const GROUP = { countMax: 16, batchMsMax: 2 };
 /** If a batch runs this long, the batches behind it in its group are taken back for other executors. */
 const RECALL_MS = 10;
+/** A shorter wait is not worth copying a batch's requests to adjust their time limits. */
+const FREE_WAIT_MS = 100;
 
 /**
  * Schedules work on writer sessions. A session normally stays in one executor. It moves when that executor is
@@ -85,6 +89,12 @@ export class WriterPool {
     return this.#waiting.has(database);
   }
 
+  /** Returns the size of the temporary files of the database's running work, if it has any. */
+  spilledBytes(database: Database): number | undefined {
+    const [job] = this.#sessions.get(database)?.slot.jobs ?? [];
+    return job?.kind === "writer" && job.database === database ? job.spilledBytes : undefined;
+  }
+
   get claims(): Claim[] {
     return Array.from(this.#waiting.values(), claimOf);
   }
@@ -92,10 +102,11 @@ export class WriterPool {
   /** See `SqlPool.pinWriter`. */
   pin(database: Database, onLost: () => void): boolean {
     const session = this.#sessions.get(database);
-    const claim = { database, lane: "short", beginsTransaction: true } as const;
+    const claim = { kind: "writer", database, lane: "short", beginsTransaction: true } as const;
     if (session === undefined || !this.#freeFor(claim).includes(session.slot)) return false;
     session.slot.transactions.add(database);
     session.onLost = onLost;
+    session.mayBeLong = false;
     return true;
   }
 
@@ -120,6 +131,7 @@ export class WriterPool {
       jobId: this.#deps.newJobId(),
       database,
       work,
+      queuedMs: this.#deps.clock.nowMs(),
       lane: schemaCookie === undefined ? this.#costs.laneOfWrites(texts) : "short",
       schemaCookie,
       settle: (later) => settle(later),
@@ -170,6 +182,15 @@ export class WriterPool {
       if (blocked.length === 0) continue;
       if (this.#slots.forWrite("short").length === 0) this.#slots.startAnother();
       else for (const job of blocked) this.#recall(slot, job);
+    }
+  }
+
+  /** Takes back an executor's batches. The running one then waits with the long writes. */
+  preempt(slot: ExecutorSlot): void {
+    for (const [at, job] of slot.jobs.entries()) {
+      if (!this.#isCurrent(slot, job) || job.isRecalled) continue;
+      if (at === 0) job.lane = "long";
+      this.#recall(slot, job);
     }
   }
 
@@ -237,7 +258,15 @@ export class WriterPool {
     const free = lane === "long" ? this.#slots.forLong() : this.#slots.forWrite(lane);
     // Moving a session away from open transactions would cost more than a short write does.
     if (lane === "short" && !claim.beginsTransaction) return free;
-    return this.#deps.isolation?.choose(claim, free) ?? free;
+    const chosen = this.#deps.isolation?.choose(claim, free) ?? free;
+    return claim.beginsTransaction ? this.#apartFromLong(claim, chosen) : chosen;
+  }
+
+  /** An open transaction cannot move, so it would have to wait for a long statement in the same executor. */
+  #apartFromLong({ mayBeLong }: Claim, free: readonly ExecutorSlot[]): readonly ExecutorSlot[] {
+    const isApart = ({ transactions }: ExecutorSlot): boolean =>
+      !transactions.values().some((other) => mayBeLong || this.#sessions.get(other)?.mayBeLong);
+    return free.some(isApart) || this.#slots.isAnotherComing() ? free.filter(isApart) : free;
   }
 
   /** Returns the executors whose group has space for another batch. */
@@ -246,7 +275,8 @@ export class WriterPool {
   }
 
   #start(slot: ExecutorSlot, job: WriterJob): void {
-    const { jobId, database, work, lane } = job;
+    const { jobId, database, lane } = job;
+    const work = afterWait(job.work, this.#deps.clock.nowMs() - job.queuedMs);
     this.#waiting.delete(database);
     const known = this.#sessions.get(database);
     const session = known ?? this.#newSession(slot, job);
@@ -255,6 +285,7 @@ export class WriterPool {
     if (work.kind === "transaction" && beginsTransaction(work.step)) {
       slot.transactions.add(database);
       session.onLost = work.onLost;
+      session.mayBeLong = work.mayBeLong;
     }
     job.hold = database.holdLog({ holdsFrom: database.oldestPosition ?? Infinity });
     const runMsMax = runMsOf(work);
@@ -314,7 +345,7 @@ export class WriterPool {
     const { local } = this.#deps;
     this.#killCounts.delete(database);
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
-    if (results.parts !== undefined && this.#isCurrent(slot, job)) slot.transactions.add(database);
+    if (results.parts !== undefined) this.#holdParts(slot, job);
     if (slot === local?.slot) {
       this.inlineCount += requests.length - unfinished.length;
       if (unfinished.length > 0) {
@@ -335,8 +366,15 @@ export class WriterPool {
       slot.transactions.delete(job.database);
       this.#killCounts.delete(job.database);
     }
+    if (results.parts !== undefined) this.#holdParts(slot, job);
     if (results.died) this.#leave(job.database, slot);
     job.settle(results);
+  }
+
+  #holdParts(slot: ExecutorSlot, job: WriterJob): void {
+    if (!this.#isCurrent(slot, job)) return;
+    slot.transactions.add(job.database);
+    slot.senders.add(job.database);
   }
 
   /** Closes a database's session and discards its pending work. */
@@ -361,6 +399,7 @@ export class WriterPool {
     this.#sessions.delete(database);
     slot.writers.delete(database);
     slot.transactions.delete(database);
+    slot.senders.delete(database);
   }
 
   /** Forgets the sessions of a lost executor and fails the work that depended on them. */
@@ -394,7 +433,19 @@ export class WriterPool {
 }
 
 function claimOf({ database, lane, work }: WriterJob): Claim {
-  return { database, lane, beginsTransaction: work.kind === "transaction" && beginsTransaction(work.step) };
+  const begins = work.kind === "transaction" && beginsTransaction(work.step);
+  return { kind: "writer", database, lane, beginsTransaction: begins, mayBeLong: begins && work.mayBeLong };
+}
+
+/** Deducts the wait for an executor from the work's time limits. */
+function afterWait(work: WriterWork, waitedMs: Milliseconds): WriterWork {
+  if (waitedMs < FREE_WAIT_MS) return work;
+  const reduce = <T extends { readonly runMsMax: Milliseconds }>(each: T): T => ({
+    ...each,
+    runMsMax: each.runMsMax - waitedMs,
+  });
+  if (work.kind === "write") return { ...work, requests: work.requests.map(reduce) };
+  return work.step.kind === "run" ? { ...work, step: reduce(work.step) } : work;
 }
 
 function sqlOf(work: WriterWork): string[] {
@@ -407,7 +458,8 @@ function sqlOf(work: WriterWork): string[] {
 function runMsOf(work: WriterWork): Milliseconds {
   if (work.kind === "write") {
     const limits = work.requests.map(({ runMsMax }) => runMsMax);
-    return Math.min(limits.reduce((sum, each) => sum + each, 0), Math.max(LIMITS.requestMsMax, ...limits));
+    const longestMs = limits.reduce((a, b) => Math.max(a, b), LIMITS.requestMsMax);
+    return Math.min(limits.reduce((a, b) => a + b, 0), longestMs);
   }
   return ("runMsMax" in work.step ? work.step.runMsMax : undefined) ?? LIMITS.statementMsMax;
 }

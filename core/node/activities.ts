@@ -58,6 +58,8 @@ export class Activities {
       tokenId: each.tokenId,
       waitsFor: idOf(bySubject.get(each.waitsFor)),
       ...each.isReservation && { isReservation: true },
+      ...each.writtenBytes !== undefined && { writtenBytes: each.writtenBytes },
+      ...each.replicatedBytes !== undefined && { replicatedBytes: each.replicatedBytes },
       ms: nowMs - each.sinceMs,
       stateMs: nowMs - each.stateSinceMs,
       sql: textWithoutValues(each.sql),

@@ -2,7 +2,12 @@ import type { Caller } from "../base/caller.ts";
 import type { ErrorRecord } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
-import type { ActiveStatement, ActivityState, CancelOutcome } from "../executor/active_statement.ts";
+import type {
+  ActiveStatement,
+  ActivityState,
+  CancelOutcome,
+  Progress,
+} from "../executor/active_statement.ts";
 import type {
   ClientState,
   EncodedFields,
@@ -287,7 +292,7 @@ export interface Transaction {
 }
 
 /** A running or waiting statement or transaction. */
-export interface Activity {
+export interface Activity extends Progress {
   /** The `activityId` that the protocol assigned, or otherwise `MEMBER-NUMBER`. */
   readonly id: string;
   readonly kind: ActiveStatement["kind"];

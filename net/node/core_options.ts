@@ -14,7 +14,7 @@ import type { OpenNodeOptions } from "../../core/node/open_node.ts";
 import { type EngineName, UTF16_ENGINE } from "../../core/sql/engine.ts";
 import type { InlineWorkOptions } from "../../core/executor/local_executor.ts";
 import { executorBudget } from "../../core/executor/executor_memory.ts";
-import { executorCountMax } from "../../core/executor/pool.ts";
+import { executorCountMax } from "../../core/executor/pool_options.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";

@@ -217,10 +217,10 @@ export class PoolFixture {
     this.#watch(databaseId, this.pool.write(this.database(databaseId), work));
   }
 
-  step(databaseId: number, step: TransactionStep): Running<TransactionResults> {
+  step(databaseId: number, step: TransactionStep, mayBeLong = false): Running<TransactionResults> {
     const work = { kind: "transaction", batchNumber: 1, step, ...this.#opening(databaseId) } as const;
     const onLost = (): void => void this.lost.push([databaseId, false]);
-    const running = this.pool.transaction(this.database(databaseId), { ...work, onLost });
+    const running = this.pool.transaction(this.database(databaseId), { ...work, onLost, mayBeLong });
     this.#watch(databaseId, running);
     return running;
   }

@@ -27,6 +27,7 @@ export class WriterFixture {
   /** Whether an open session can be pinned, so that a transaction skips its `begin` step. */
   mayPin = false;
   isPinned = false;
+  lacksExecutor = false;
   /** The error to return when proposed entries are appended. */
   appendRejection: NodeError | undefined;
   /** Called when proposed entries are appended. */
@@ -65,7 +66,8 @@ export class WriterFixture {
     pool: {
       readPages: (_view, _first, count) => Promise.resolve(new Uint8Array(512 * count)),
       write: (_database, work) => this.#run<WriteResults, WriteWork>(this.sent, work),
-      isWriterWaiting: () => false,
+      isWriterWaiting: () => this.lacksExecutor,
+      writerSpilledBytes: () => undefined,
       pinWriter: () => this.isPinned = this.hasSession && this.mayPin,
       unpinWriter: () => void (this.isPinned = false),
       transaction: (_database, work) => this.#run<TransactionResults, TransactionWork>(this.steps, work),

@@ -13,7 +13,7 @@ const WELL_MS: Milliseconds = 60_000;
 const REST_TIMES = 60;
 /**
  * Maximum time that open transactions can delay a transfer, in multiples of `WELL_MS` (ten minutes in total).
- * No transaction lasts longer than that (see `transactionAloneMsMax`).
+ * A long statement delays it until the statement ends.
  */
 const HELD_TIMES = 10;
 
@@ -41,13 +41,13 @@ export class LeadershipReturn {
    */
   next(
     preferred: NodeId | undefined,
-    writes: Pick<WritePath, "isHeld">,
+    writes: Pick<WritePath, "isHeld" | "hasLongWrite">,
     nowMs: Milliseconds,
   ): NodeId | undefined {
     if (preferred !== this.#preferred) this.#sinceMs = nowMs;
     this.#preferred = preferred;
     const dueMs = Math.max(this.#sinceMs + this.#wellMs, this.#restEndMs);
-    if (preferred === undefined || nowMs < dueMs) return undefined;
+    if (preferred === undefined || nowMs < dueMs || writes.hasLongWrite) return undefined;
     if (nowMs < dueMs + HELD_TIMES * this.#wellMs && writes.isHeld) return undefined;
     this.#restEndMs = nowMs + REST_TIMES * this.#wellMs;
     return preferred;

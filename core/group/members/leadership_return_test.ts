@@ -57,9 +57,16 @@ for (const { name, changes, handsOver } of CASES) {
     const found: [number, NodeId][] = [];
     for (let minute = 0; minute < 150; minute += 0.25) {
       const [, preferred, isHeld = false] = changes.findLast(([from]) => from <= minute) ?? [0, undefined];
-      const to = rule.next(preferred, { isHeld }, minute * 60_000);
+      const to = rule.next(preferred, { isHeld, hasLongWrite: false }, minute * 60_000);
       if (to !== undefined) found.push([minute, to]);
     }
     deepStrictEqual(found, handsOver);
   });
 }
+
+Deno.test("LeadershipReturn waits for a long statement, however long it takes", () => {
+  const rule = new LeadershipReturn();
+  const next = (hasLongWrite: boolean, hour: number) =>
+    rule.next(2, { isHeld: false, hasLongWrite }, hour * 3_600_000);
+  deepStrictEqual([true, true, false].map(next), [undefined, undefined, 2]);
+});

@@ -37,7 +37,7 @@ interface MemberAdminDeps extends
   > {
   readonly driver: Driver;
   readonly known: Pick<KnownMembers, "current" | "forked">;
-  readonly writes: Pick<WritePath, "barrier" | "isHeld">;
+  readonly writes: Pick<WritePath, "barrier" | "isHeld" | "hasLongWrite">;
   readonly versions: Pick<MemberVersions, "readCertificates">;
   readonly featureGate: Pick<FeatureGate, "heldBack" | "blocks">;
 }

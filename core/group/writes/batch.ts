@@ -16,7 +16,14 @@ import type { EncodedFields } from "../../sql/values.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";
 import type { BatchTimes, Committed, CommitWaiter, EntryAt } from "./commit_queue.ts";
-import { asNotLogged, describePending, engineLost, type PendingWrite, textOf } from "./pending_write.ts";
+import {
+  asNotLogged,
+  describePending,
+  engineLost,
+  noExecutor,
+  type PendingWrite,
+  textOf,
+} from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
@@ -220,18 +227,27 @@ export class Batch implements WriteLockHolder {
     this.#reject(error);
   }
 
-  /** Does nothing, because each request carries its own time limit. */
-  expire(): void {}
+  /** Enforces deadlines and cancellations until the batch reaches an executor, which then takes over. */
+  expire(nowMs: Milliseconds): void {
+    if (!this.#writer.waitsForExecutor) return;
+    const isLate = ({ deadlineMs }: PendingWrite): boolean => deadlineMs <= nowMs;
+    if (this.#cancelled.size === 0 && !this.#writes.some(isLate)) return;
+    this.#writer.deps.pool.closeWriter(this.#writer.database);
+    for (const write of this.#writes.filter(isLate)) write.reject(noExecutor());
+    this.#leave(this.#writes.filter((write) => !isLate(write)));
+  }
 
   active(): ActiveStatement[] {
-    const { database, deps: { pool } } = this.#writer;
-    const state = pool.isWriterWaiting(database) ? "waits_for_executor" : "running";
+    const state = this.#writer.waitsForExecutor ? "waits_for_executor" : "running";
     const how = { state, stateSinceMs: this.#startedMs } as const;
     return this.#writes.map((write) => describePending(write, how, () => this.#cancel(write)));
   }
 
   #cancel(write: PendingWrite): CancelOutcome {
     this.#cancelled.add(write);
+    // A proxy or HTTP library may have given up on a long write, and the client's retry would run it again.
+    const { idempotencyKey: key } = write.request;
+    if (key !== undefined) this.#writer.rejectRetries(key, cancelledByOthers("Write stopped"));
     this.#stop();
     return "stopping";
   }

@@ -2,13 +2,20 @@ import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type ActiveStatement, cancelledByOthers } from "../../executor/active_statement.ts";
+import { type ActiveStatement, cancelledByOthers, type Progress } from "../../executor/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
 import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { MountedWriter } from "./mounted_writer.ts";
 import { OpenTransaction } from "./open_transaction.ts";
-import { describePending, isReservation, isWrite, type Pending, type PendingWrite } from "./pending_write.ts";
+import {
+  describePending,
+  isReservation,
+  isWrite,
+  mayBeLong,
+  type Pending,
+  type PendingWrite,
+} from "./pending_write.ts";
 import { Reservation } from "./reservation.ts";
 import type { HeldWriter, PartOptions, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 import { PartSender } from "./part_sender.ts";
@@ -18,6 +25,7 @@ import { PartSender } from "./part_sender.ts";
  * far more, but each executor limits the memory of its own sessions.
  */
 const OPEN_MAX = 16_384;
+const LONG_WRITE_MS = 1_000;
 
 /** An LRU cache of database writers. Iteration skips idle writers, because it happens on every commit. */
 export class DatabaseWriters implements Iterable<DatabaseWriter> {
@@ -107,6 +115,22 @@ export class DatabaseWriter implements HeldWriter {
     return this.#lockHolder?.needsLeader === true || this.isSendingParts;
   }
 
+  /** Whether a running statement or commit would lose substantial work in a leader change. */
+  get hasLongWrite(): boolean {
+    const holder = this.#lockHolder;
+    const isWriting = holder instanceof Batch || holder instanceof OpenTransaction;
+    return isWriting && this.deps.clock.nowMs() - this.#lockedMs >= LONG_WRITE_MS &&
+      holder.active()[0]?.state === "running";
+  }
+
+  get #progress(): Progress {
+    return this.#sender?.progress ?? { writtenBytes: this.deps.pool.writerSpilledBytes(this.database) };
+  }
+
+  get waitsForExecutor(): boolean {
+    return !this.isSendingParts && this.deps.pool.isWriterWaiting(this.database);
+  }
+
   get isSendingParts(): boolean {
     return this.#sender !== undefined;
   }
@@ -161,7 +185,7 @@ export class DatabaseWriter implements HeldWriter {
 
   /** Describes the writes, transactions and mounts that hold or wait for the write lock. */
   active(): ActiveStatement[] {
-    const held = this.#lockHolder?.active() ?? [];
+    const held = this.#lockHolder?.active().map((each) => ({ ...each, ...this.#progress })) ?? [];
     const queued = {
       state: this.deps.log.hasSpace ? "waits_for_writer" : "waits_for_majority",
       waitsFor: held[0]?.subject,
@@ -177,6 +201,11 @@ export class DatabaseWriter implements HeldWriter {
   /** Rejects a queued request. Does nothing if the request has already left the queue. */
   withdraw(waiting: Pending, error: NodeError): void {
     this.#queue.reject(waiting, error);
+  }
+
+  rejectRetries(idempotencyKey: string, error: NodeError): void {
+    const retries = [...this.#queue].filter(({ request }) => request?.idempotencyKey === idempotencyKey);
+    for (const each of retries) this.#queue.reject(each, error);
   }
 
   remove(waiting: Pending): void {
@@ -391,7 +420,8 @@ class WaitingWrites implements Iterable<Pending> {
       bytes += write.bytes;
       const isFull = batch.length >= countMax || bytes > LIMITS.entryBytesMax || write.runsAlone ||
         batch[0]?.runsAlone;
-      if (batch.length > 0 && isFull) break;
+      // A batch replicates within its earliest deadline, so a short write could make a long one start over.
+      if (batch.length > 0 && (isFull || mayBeLong(write) !== mayBeLong(batch[0]!))) break;
       batch.push(write);
       this.#bytes -= write.bytes;
     }

@@ -305,3 +305,29 @@ Deno.test("DatabaseWriter limits the number of writes in a batch", async () => {
   await Promise.all([first, ...rest]);
   strictEqual(bench.commits.totals.writes, LIMITS.writesPerBatchMax + 2);
 });
+
+Deno.test("writes and transactions time out and can be canceled while they wait for an executor", async () => {
+  for (const code of ["timeout", "cancelled"]) {
+    for (const isTransaction of [false, true]) {
+      const bench = new Bench();
+      const begun = isTransaction ? bench.begin() : undefined;
+      if (isTransaction) await bench.respondToStep();
+      const transaction = await begun;
+      bench.lacksExecutor = true;
+      const failed = rejects(transaction?.commit(1_000) ?? bench.write("a"), { code });
+      if (code === "cancelled") bench.writer.active()[0]!.cancel();
+      else bench.nowMs = 1_000;
+      bench.writer.expire(bench.nowMs);
+      deepStrictEqual([bench.writer.isIdle, bench.closedSessions], [true, 1]);
+      await failed;
+    }
+  }
+});
+
+Deno.test("canceling a write also cancels its queued retries", async () => {
+  const bench = new Bench();
+  const [, retry] = ["a", "a", "b"].map((idempotencyKey) => bench.write("w", { idempotencyKey }));
+  bench.writer.active()[0]!.cancel();
+  strictEqual(bench.writer.pendingCount, 2);
+  await rejects(retry!, { code: "cancelled" });
+});

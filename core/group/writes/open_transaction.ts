@@ -13,7 +13,13 @@ import { ExecutorLost } from "../../executor/job.ts";
 import type { ClientState, EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EntryAt } from "./commit_queue.ts";
-import { describePending, engineLost, type PendingTransaction } from "./pending_write.ts";
+import {
+  describePending,
+  engineLost,
+  mayBeLong,
+  noExecutor,
+  type PendingTransaction,
+} from "./pending_write.ts";
 import { StartingState } from "./starting_state.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
@@ -93,7 +99,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   begin(): void {
     const { database, deps: { pool } } = this.#writer;
     // Skipping the `begin` step saves a round trip to the executor while the write lock is held.
-    this.#isBeginPending = this.#pending.keepsLock !== true && pool.pinWriter(database, this.#onSessionLost);
+    this.#isBeginPending = this.#pending.keepsLock !== true && !mayBeLong(this.#pending) &&
+      pool.pinWriter(database, this.#onSessionLost);
     if (this.#isBeginPending) this.#onBegun();
     else this.#send({ kind: "begin", client: this.#pending.client });
   }
@@ -245,6 +252,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       step,
       ...this.#writer.sessionWork(),
       onLost: this.#onSessionLost,
+      mayBeLong: mayBeLong(this.#pending),
     });
     running.stop = stop;
     // Ignore the results if the transaction was lost in the meantime.
@@ -376,7 +384,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       this.#running = undefined;
       return this.#writer.leave(this, [this.#pending]);
     }
-    this.lose(isLost ? executorLost(error) : error as NodeError);
+    this.lose(isLost ? this.#end ?? executorLost(error) : error as NodeError);
     this.#writer.leave(this);
   }
 
@@ -391,10 +399,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   active(): ActiveStatement[] {
-    const { database, deps: { pool } } = this.#writer;
-    const isWaiting = pool.isWriterWaiting(database);
     const state = this.#running !== undefined
-      ? isWaiting ? "waits_for_executor" : "running"
+      ? this.#writer.waitsForExecutor ? "waits_for_executor" : "running"
       : this.#isBusy
       ? "waits_for_majority"
       : "idle";
@@ -412,6 +418,12 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   /** Rolls the transaction back if it has been open or idle for too long. A running step has its own timeout. */
   expire(nowMs: Milliseconds, isAlone: boolean): void {
+    const isOverdue = this.#end !== undefined || (this.#isBusy && nowMs >= this.#deadlineMs);
+    if (isOverdue && this.#writer.waitsForExecutor) {
+      // Another database's statement may occupy the executor for hours. Closing the session rolls back.
+      this.#writer.deps.pool.closeWriter(this.#writer.database);
+      return this.#onLost(this.#end ?? noExecutor());
+    }
     if (this.#end !== undefined) return;
     if (this.#phase === "beginning") {
       if (nowMs < this.#pending.deadlineMs) return;

@@ -2,6 +2,7 @@ import { assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import type { Progress } from "../../executor/active_statement.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import type { PartsSummary } from "../../executor/transaction_parts.ts";
 import type { EntryAt } from "./commit_queue.ts";
@@ -32,6 +33,10 @@ export class PartSender {
 
   get #sentBytes(): number {
     return Math.floor(this.#parts.bytes * this.#sentCount / this.#parts.count);
+  }
+
+  get progress(): Progress {
+    return { writtenBytes: this.#parts.bytes, replicatedBytes: this.#sentBytes };
   }
 
   get remainingBytes(): number {

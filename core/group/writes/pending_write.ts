@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/active_statement.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest } from "../../service/sql.ts";
+import { ADD_MIGRATION, ADD_POSITION } from "../../sql/procedures/built_in/migration_table.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Committed } from "./commit_queue.ts";
 import type { WriteLockHolder } from "./write_lock_holder.ts";
@@ -76,6 +77,20 @@ export function isWrite(waiting: Pending): waiting is PendingWrite {
   return waiting.request !== undefined;
 }
 
+/** Applications often set a timeout of a minute or so for all their statements. */
+const ORDINARY_TIMEOUT_MS_MAX = 100_000;
+
+/** Whether the client raised its timeout so far that it probably expects a long statement. */
+export function mayBeLong({ deadlineMs, queuedMs }: Pending): boolean {
+  return deadlineMs - queuedMs > ORDINARY_TIMEOUT_MS_MAX;
+}
+
+export function noExecutor(): NodeError {
+  const message = "Write timed out while waiting for an executor; nothing was logged; " +
+    "try again when the slow statements of other databases have finished";
+  return new NodeError("timeout", message);
+}
+
 /** @param what the start of the message, such as `Write stopped: the executor` */
 export function engineLost(what: string): NodeError {
   return new NodeError("engine_failed", `${what} was lost; nothing was logged`);
@@ -98,7 +113,9 @@ const STATEMENTS_MAX = 8;
 
 /** Returns the SQL of a write's first statements, for display. */
 export function textOf(statements: readonly Statement[]): string {
-  return statements.slice(0, STATEMENTS_MAX).map(({ sql }) => sql).join("; ");
+  // The statements that record a migration would hide the migration itself.
+  const first = statements[ADD_POSITION]?.sql === ADD_MIGRATION ? ADD_POSITION + 1 : 0;
+  return statements.slice(first, first + STATEMENTS_MAX).map(({ sql }) => sql).join("; ");
 }
 
 /**

@@ -40,6 +40,7 @@ export interface WriterDeps {
       | "unpinWriter"
       | "closeWriter"
       | "isWriterWaiting"
+      | "writerSpilledBytes"
       | "readPages"
     >
     & { readonly code: Pick<CodeDelivery, "bring"> };
@@ -76,6 +77,10 @@ export interface PartOptions {
 export interface HeldWriter {
   readonly database: Database;
   readonly deps: WriterDeps;
+  /** Whether the lock holder's work has not reached an executor yet. */
+  readonly waitsForExecutor: boolean;
+  /** Rejects the queued writes that have this idempotency key. */
+  rejectRetries(idempotencyKey: string, error: NodeError): void;
   /** Returns the fields common to all work sent to the database's session. */
   sessionWork(): {
     readonly batchNumber: number;

@@ -98,6 +98,11 @@ export class WritePath {
     return [...this.commits.active(database), ...writers.flatMap((writer) => writer.active())];
   }
 
+  /** See `DatabaseWriter`. */
+  get hasLongWrite(): boolean {
+    return Iterator.from(this.#writers).some((writer) => writer.hasLongWrite);
+  }
+
   /** Whether an interactive transaction or an upload is in progress. A leader change would abort it. */
   get isHeld(): boolean {
     for (const writer of this.#writers) if (writer.needsLeader) return true;

@@ -151,7 +151,7 @@ for (const stops of [true, false]) {
 Deno.test("an executor that holds the parts of a commit gets no other work", () => {
   const bench = new Tenants();
   const writer = bench.writeSlowly(1);
-  writer.finishWrite({ parts: { count: 9, bytes: 9, pageCount: 9 } });
+  writer.finishWrite({ parts: { count: 9, bytes: 9, pageCount: 9, fitsInMemory: false } });
   for (const database of ["main", "main", "other", "third"]) {
     bench.send("slow", database);
     bench.pass(500);

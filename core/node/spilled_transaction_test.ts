@@ -184,3 +184,14 @@ Deno.test("an option or an older node limits the size of a transaction", async (
   ok(!cluster.events.some(({ name }) => name === "large_commit_begun"));
   await cluster.close();
 });
+
+Deno.test("a follower reports a large commit's progress, and can cancel it", async () => {
+  const cluster = await start(2);
+  const { written } = await beginParts(cluster, 6_000);
+  const { activities } = await cluster.finish(cluster.node(2).activity("main"));
+  const { id, writtenBytes = 0, replicatedBytes = 0 } = activities[0]!;
+  ok(writtenBytes > 3_000_000 && replicatedBytes > 0 && replicatedBytes < writtenBytes);
+  await cluster.finish(cluster.node(2).cancel("main", id));
+  await rejects(cluster.finish(written), { code: "cancelled" });
+  await cluster.close();
+});

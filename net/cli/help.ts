@@ -70,7 +70,7 @@ export function usageOf(command: Command): string {
 export function describeOption(spec: OptionSpec): string {
   const alias = durationAlias(spec);
   const shown = alias ?? spec;
-  const standard = "default" in shown && shown.default !== undefined ? shown.default : spec.defaultText;
+  const standard = spec.defaultText ?? ("default" in shown ? shown.default : undefined);
   const choices = shownChoices(spec).map((choice) => /^\W$/.test(choice) ? `"${choice}"` : choice);
   const facts = [
     choices.length > 0 && `one of: ${choices.join(", ")}`,

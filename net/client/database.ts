@@ -293,8 +293,10 @@ export class Database {
   /**
    * Applies pending migrations in order, each in its own transaction, and returns the number applied. You can
    * call this method at every startup. Each migration is applied exactly once, even if programs start
-   * concurrently or crash partway. `timeoutMs` applies to each migration. Add new migrations only at the end
-   * of the list. Editing an applied migration makes the call fail. To rebuild a table that is referenced by
+   * concurrently or crash partway. `timeoutMs` applies to each migration, and defaults to the longest that the
+   * token allows. Add new migrations only at the end of the list.
+   *
+   * Editing an applied migration makes the call fail. To rebuild a table that is referenced by
    * foreign keys, start the migration with `PRAGMA foreign_keys = OFF`, as drizzle-kit and Prisma do.
    */
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {

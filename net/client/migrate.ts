@@ -10,7 +10,9 @@ import {
   MODULES_WITH_SHARED_LIST,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
+import { timeoutPragma } from "../common/statement_timeout.ts";
 import { warnOnce } from "../common/warn_once.ts";
+import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
 import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";
@@ -71,7 +73,7 @@ export async function migrate(
       const statements = step.statements();
       try {
         const own = [CREATE_MIGRATIONS, { sql: ADD_MIGRATION, params: [i + 1, text] }];
-        await db.batch([...own, ...statements], options);
+        await runMigration(db, [...own, ...statements], options);
         onApplied(i + 1);
         continue;
       } catch (error) {
@@ -84,6 +86,23 @@ export async function migrate(
     }
     if (applied[i]?.sql !== text) throw await changed(db, i + 1, applied[i], options);
   }
+}
+
+/** Runs a migration as one batch. It has no time limit, unless `options` or its own `PRAGMA statement_timeout` sets one. */
+export async function runMigration(
+  db: Database,
+  statements: readonly MigrationStatement[],
+  { timeoutMs, ...options }: MigrateOptions,
+): Promise<void> {
+  const settings = statements.map((each) => timeoutPragma(typeof each === "string" ? each : each.sql)?.ms);
+  // A script may restore the default at its end, so the longest setting applies.
+  const longestMs = settings.reduce<number>((max, ms) => Math.max(max, ms === 0 ? LONGEST_MS : ms ?? 0), 0);
+  // A placeholder keeps the statement numbers in error messages correct.
+  const sent = statements.map((each, at) => settings[at] === undefined ? each : "SELECT 0 WHERE 0");
+  await db.batch(sent, {
+    ...options,
+    timeoutMs: longestMs > (timeoutMs ?? 0) ? longestMs : timeoutMs ?? LONGEST_MS,
+  });
 }
 
 /**

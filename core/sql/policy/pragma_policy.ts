@@ -85,6 +85,11 @@ const REASONS: ReadonlyMap<string, string> = new Map([
     "other statements as one batch",
   ],
   ["page_size", "a database's page size is fixed when it is created"],
+  [
+    "statement_timeout",
+    "it takes a whole number of milliseconds, and works only on a connection, in walraft migrate or in the shell; " +
+    "elsewhere, set the request's timeout",
+  ],
 ]);
 
 /**

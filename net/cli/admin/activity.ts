@@ -4,6 +4,7 @@ import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
+import { describeState } from "../terminal/statement_progress.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
   cancelled: "was cancelled",
@@ -42,13 +43,13 @@ export function formatActivity({ entries, silentMembers }: Activity, columns: nu
   const unresponsive = silentMembers.map((id) => `node ${id} is unreachable, so its activity is not shown\n`)
     .join("");
   if (entries.length === 0) return `${unresponsive}no running or waiting statements\n`;
-  const rows = entries.map(({ id, kind, state, waitsFor, tokenId, ms, sql }) => [
-    id,
-    `${(ms / 1_000).toFixed(1)} s`,
-    kind,
-    waitsFor === undefined ? state.replaceAll("_", " ") : `waits for ${waitsFor}`,
-    tokenId ?? "-",
-    visible(sql),
+  const rows = entries.map((entry) => [
+    entry.id,
+    `${(entry.ms / 1_000).toFixed(1)} s`,
+    entry.kind,
+    describeState(entry),
+    entry.tokenId ?? "-",
+    visible(entry.sql),
   ]);
   const [header, right] = [["id", "for", "what", "state", "token", "sql"], [false, true]];
   return unresponsive + alignTable(header, rows, right, columns);

@@ -2,6 +2,7 @@
  * Support for commands that connect to a cluster. Each such command accepts node URLs and is given a client
  * for those nodes.
  */
+import { LONGEST_MS } from "../../client/calls/long_call.ts";
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
 import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import {
@@ -12,7 +13,6 @@ import {
   type Given,
   readGiven,
 } from "../command.ts";
-import { DAY_MS } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec } from "../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../options/shared_options.ts";
@@ -34,17 +34,19 @@ export interface ClientContext extends CommandContext {
   readonly client: Client;
 }
 
+type TimeoutSpec = { readonly defaultMs: number } & Pick<OptionSpec, "help" | "defaultText">;
+
 interface ClientDefinition<Args extends Arguments, Specs extends readonly OptionSpec[], Own>
   extends Omit<Definition<Args, Specs, Own>, "run"> {
   /**
    * Overrides the timeout option's default value and help text. If omitted, the timeout applies to each
    * request.
    */
-  readonly timeout?: { readonly defaultMs: number; readonly help: string };
+  readonly timeout?: TimeoutSpec;
   run(options: Own & ConnectionOptions, context: ClientContext): Promise<number>;
 }
 
-const REQUEST = { defaultMs: 30_000, help: "time limit for each request, including retries" };
+export const REQUEST = { defaultMs: 30_000, help: "time limit for each request, including retries" };
 export const UPLOAD = { defaultMs: 600_000, help: "time limit for each request, including uploads" };
 
 const CONNECTION = [
@@ -65,15 +67,15 @@ const CONNECTION = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-const timeoutOption = ({ defaultMs, help }: typeof REQUEST) =>
+const timeoutOption = ({ defaultMs, ...texts }: TimeoutSpec) =>
   ({
     kind: "integer",
     name: "timeout-ms",
     value: "MS",
     default: defaultMs,
     min: 1,
-    max: DAY_MS,
-    help,
+    max: LONGEST_MS,
+    ...texts,
   }) as const;
 
 /** Like `command()`, but adds the connection options. The arguments must include `URL_ARGUMENT`. */

@@ -2,11 +2,12 @@ import { type DatabaseOutcome, eachDatabase } from "../../client/each_database.t
 import { markApplied, toSteps } from "../../client/migrate.ts";
 import { isWalraftError, type PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
-import { clientCommand } from "../connection/client_command.ts";
+import { clientCommand, REQUEST } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
+import { StatementProgress } from "../terminal/statement_progress.ts";
 import type { MigrationFile } from "./migration_files.ts";
 import { applyPlan, inMigrationFile, planMigrations } from "./migration_plan.ts";
 
@@ -46,6 +47,11 @@ export const MIGRATE = clientCommand({
       help: "how many databases to migrate in parallel",
     },
   ],
+  timeout: {
+    ...REQUEST,
+    help: "time limit for each migration",
+    defaultText: "none for an administrator, otherwise 10m",
+  },
   examples: [
     "walraft migrate ./migrations --database shop",
     "walraft migrate ./migrations --databases 'customer-*'",
@@ -54,7 +60,8 @@ export const MIGRATE = clientCommand({
     `Each file is one transaction and is applied once per database. Files and sections that undo a migration are skipped.
 If a database fails, the others continue and the exit code is 1; run the command again to finish. For a database that
 another tool has migrated, run it once with --baseline. Programs can use db.migrate() and client.migrateAll().`,
-  read({ database, databases, ...given }, reader) {
+  read({ database, databases, ...others }, reader) {
+    const given = { ...others, hasTimeout: reader.source("timeout-ms") !== "default" };
     // If either `--database` or `--databases` is given as a flag, the environment variables of both options
     // are ignored. For example, WALRAFT_DATABASE never adds a database to a `--databases` list.
     const isFlag = (name: string): boolean => reader.source(name) === "flag";
@@ -68,7 +75,10 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
     );
   },
   /** Prints each database's result as soon as it is known. */
-  async run({ directory, databases, baseline, concurrency }, { client, output, signal }) {
+  async run(
+    { directory, databases, baseline, concurrency, hasTimeout, timeoutMs },
+    { client, output, signal },
+  ) {
     const { readMigrationFiles } = await import("./migration_files.ts");
     const files = await readMigrationFiles(
       directory,
@@ -76,7 +86,9 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
     );
     const lastRecorded = baseline === undefined ? undefined : findBaseline(baseline, files);
     const notes = new Set<string>();
+    const progress = new StatementProgress(output);
     const onNote = (note: string): void => {
+      progress.erase();
       if (!notes.has(note)) output.stderr(`${note}\n`);
       notes.add(note);
     };
@@ -85,9 +97,11 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
       const db = client.database(database);
       const add = (count: number): void =>
         void appliedCounts.set(database, (appliedCounts.get(database) ?? 0) + count);
-      const options = { call: { signal }, mustExist: !isNamed, onNote };
+      const options = { call: { signal, ...hasTimeout && { timeoutMs } }, mustExist: !isNamed, onNote };
       const plan = await planMigrations(db, files, options);
-      if (lastRecorded === undefined) return await applyPlan(db, plan, options, () => add(1));
+      if (lastRecorded === undefined) {
+        return await progress.during(db, () => applyPlan(db, plan, options, () => add(1)));
+      }
       const recorded = plan.versioned.filter((file) => files.indexOf(file) <= lastRecorded);
       await markApplied(db, toSteps(recorded.map(({ sql }) => sql)), { signal }).then(add, (error) => {
         throw inMigrationFile(error, recorded);
@@ -96,6 +110,7 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
     const counts = { changed: 0, same: 0, failed: 0, left: 0 };
     const onProgress = ({ database, error }: DatabaseOutcome<void>, left: number): void => {
       const applied = appliedCounts.get(database) ?? 0;
+      progress.erase();
       counts.left = left;
       counts[error !== undefined ? "failed" : applied > 0 ? "changed" : "same"]++;
       if (applied > 0) {

@@ -1,6 +1,6 @@
 /** Orders and applies migration files, including Flyway's files that are not versioned migrations. */
 import { messageOf } from "../../../core/base/thrown.ts";
-import { migrate, readApplied, toSteps } from "../../client/migrate.ts";
+import { migrate, readApplied, runMigration, toSteps } from "../../client/migrate.ts";
 import { forwardStatements } from "../../client/migration_script.ts";
 import { type Database, isWalraftError, WalraftError } from "../../client/mod.ts";
 import type { MigrateOptions } from "../../client/values/row_types.ts";
@@ -114,7 +114,7 @@ async function applyIfChanged(
     };
     const statements = forwardStatements([sql], (warning) => onNote(`${name}: warning: ${warning}`));
     try {
-      await db.batch([...statements, record], call);
+      await runMigration(db, [...statements, record], call);
       return true;
     } catch (error) {
       // If the number is taken, another program applied a file concurrently.

@@ -37,7 +37,8 @@ export async function importFile(
   const input = { isTerminal: false, bytes: () => session.takeInput() };
   const context = { input, output: session.output, signal };
   const source = await openSource(path, context);
-  const load = { table, read, isPositional: true, replace: false, timeoutMs: TIMEOUT_MS };
+  const timeoutMs = Math.max(TIMEOUT_MS, session.runner.timeoutMs);
+  const load = { table, read, isPositional: true, replace: false, timeoutMs };
   const summary = await loadTable(database, source, load, context).catch((cause: Error) => {
     if (target === undefined || !/\bline 1 has\b/.test(cause.message)) throw cause;
     throw new Error(`${cause.message}; if the first row is a header, use .import --skip 1`, { cause });

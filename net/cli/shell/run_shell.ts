@@ -1,5 +1,5 @@
 import { EXIT } from "../command.ts";
-import type { ClientContext } from "../connection/client_command.ts";
+import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { dotCommandNames } from "./dot_commands.ts";
 import { defaultHistoryFile, readHistory, writeHistory } from "./history_file.ts";
@@ -13,7 +13,10 @@ import { StatementRunner } from "./statement_runner.ts";
  * Runs the `-c` commands or the piped input. If there are no commands and standard input is a terminal,
  * starts an interactive session.
  */
-export async function runShell(options: ShellOptions, context: ClientContext): Promise<number> {
+export async function runShell(
+  options: ShellOptions & ConnectionOptions,
+  context: ClientContext,
+): Promise<number> {
   const { assumedHost: host, command: commands } = options;
   if (host !== undefined) {
     context.output.stderr(
@@ -26,6 +29,7 @@ export async function runShell(options: ShellOptions, context: ClientContext): P
   if (commands.length > 0) session.input = context.input;
   session.guard = options.guard;
   runner.dryRun = options.dryRun;
+  runner.timeoutMs = options.timeoutMs;
   if (!isInteractive) {
     const scripts = commands.length === 0 ? [decodeScript(context.input.bytes())] : commands.map(only);
     for (const script of scripts) {

@@ -13,6 +13,7 @@ import { StatementScanner, type StatementText } from "../../common/sql_text.ts";
 import type { StatementOutcome, StatementRunner } from "./statement_runner.ts";
 import { formatRows, type OutputMode, type ResultStyle } from "./result_format.ts";
 import { ResultTarget } from "./result_target.ts";
+import { StatementProgress } from "../terminal/statement_progress.ts";
 
 type SessionState = "running" | "failed" | "quit";
 
@@ -213,8 +214,9 @@ export class ShellSession implements Disposable {
       if (this.echo) this.results.write(`${statement.text};\n`);
       const isDone = await this.#guard(statement, async () => {
         const startMs = performance.now();
+        const progress = new StatementProgress(this.output);
         for (const each of this.#grouping?.push(statement) ?? [statement]) {
-          const outcomes = await this.#run(each, signal);
+          const outcomes = await progress.during(this.runner.database, () => this.#run(each, signal));
           for (const outcome of outcomes) this.print(outcome, performance.now() - startMs);
         }
       });
@@ -285,7 +287,8 @@ export class ShellSession implements Disposable {
       const place = this.#depth > 0 && statement !== undefined ? `line ${statement.line}: ` : "";
       const known = this.#advice ?? (this.#depth > 0 ? adviceForError(messageOf(error)) : undefined);
       const advice = known === undefined ? "" : `; ${known}`;
-      this.#fail(place + describeError(error) + advice + (hint === undefined ? "" : `\n${hint}`));
+      const message = describeError(error, statement && "PRAGMA statement_timeout = MS");
+      this.#fail(place + message + advice + (hint === undefined ? "" : `\n${hint}`));
       return false;
     }
   }

@@ -21,6 +21,9 @@ import type { StatementText } from "../../common/sql_text.ts";
 import { createsTemporary } from "../../common/temporary_names.ts";
 import type { LargeTransaction } from "./large_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
+import { LONGEST_MS } from "../../client/calls/long_call.ts";
+import { timeoutPragma } from "../../common/statement_timeout.ts";
+import { REQUEST } from "../connection/client_command.ts";
 
 export interface StatementOutcome {
   readonly columns: readonly string[];
@@ -63,6 +66,7 @@ export class StatementRunner implements Disposable {
   level: ShellLevel;
   /** Whether to report what would change without changing it. */
   dryRun = false;
+  timeoutMs: number = REQUEST.defaultMs;
   #asOf: AsOf | undefined;
   #transaction: SqlStatement[] | undefined;
   #transactionBytes = 0;
@@ -139,6 +143,8 @@ export class StatementRunner implements Disposable {
       defersAfter(statement, this.#defersForeignKeys);
     const foreignKeys = foreignKeysSwitch(statement.text);
     if (foreignKeys !== undefined) return [await this.switchForeignKeys(foreignKeys, signal)];
+    const timeout = timeoutPragma(statement.text);
+    if (timeout !== undefined) return [this.#runTimeoutPragma(timeout.ms)];
     switch (statement.keyword) {
       case "BEGIN":
         return [this.#begin()];
@@ -173,6 +179,14 @@ export class StatementRunner implements Disposable {
     // If foreign keys are off, also allow dangling references. These statements may be one step of a larger
     // change, such as dropping a table to rebuild it.
     return await this.#send(statements, this.#foreignKeys === "on" ? "on" : "unchecked", signal);
+  }
+
+  #runTimeoutPragma(ms: number | undefined): StatementOutcome {
+    if (ms !== undefined) this.timeoutMs = Math.min(ms || Infinity, LONGEST_MS);
+    const outcome = noted(`Statements time out after ${this.timeoutMs} ms.`);
+    return ms === undefined
+      ? { ...outcome, columns: ["statement_timeout"], rows: [[BigInt(this.timeoutMs)]] }
+      : outcome;
   }
 
   #begin(): StatementOutcome {
@@ -256,7 +270,13 @@ export class StatementRunner implements Disposable {
     foreignKeys: "on" | "off" | "unchecked",
     signal: AbortSignal,
   ): Promise<StatementOutcome[]> {
-    const options = { signal, ...EXACT_ROWS, foreignKeys, dryRun: this.dryRun } as const;
+    const options = {
+      signal,
+      ...EXACT_ROWS,
+      foreignKeys,
+      dryRun: this.dryRun,
+      timeoutMs: this.timeoutMs,
+    } as const;
     const reported = this.#lastWrite.rewrite(statements);
     const batch = await this.#database.batch<SqlRowArray>(reported, options).catch(
       (error) => {
@@ -290,7 +310,13 @@ export class StatementRunner implements Disposable {
 
   async #runAlone({ text, keyword }: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
     const [{ sql } = { sql: text }] = this.#lastWrite.rewrite([{ sql: text }]);
-    const options = { ...EXACT_ROWS, ...this.view, dryRun: this.dryRun, signal } as const;
+    const options = {
+      ...EXACT_ROWS,
+      ...this.view,
+      dryRun: this.dryRun,
+      timeoutMs: this.timeoutMs,
+      signal,
+    } as const;
     try {
       const response = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {
         // A PRAGMA may set a value, so it may be a write. If the database does not exist yet, resend the

@@ -1,6 +1,7 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { explainSpecialFile } from "../../common/special_files.ts";
+import { namingTimeout } from "../../common/statement_timeout.ts";
 import { visibleLines } from "../../common/table_format.ts";
 
 /** CLI-specific advice for common errors. */
@@ -11,19 +12,22 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
     "pass the node's self-signed certificate with --tls-ca cert.pem; its subjectAltName must name this host",
   ],
   [/Connection refused|ECONNREFUSED/, "start a node there, or point --url or WALRAFT_URL at a running node"],
+  [/\/(?:execute|batch) was aborted/, "the write may still be running, and walraft activity can cancel it"],
 ];
 
 /**
  * Formats an error for the user, with its error code. Control characters are escaped, because the message may
  * contain user data.
  */
-export function describeError(error: unknown): string {
+export function describeError(error: unknown, timeoutSetting = "--timeout"): string {
   if (!isWalraftError(error)) return visibleLines(explainSpecialFile(messageOf(error)));
   // The node's advice to send a header applies only to HTTP clients, so replace it with advice for the CLI.
-  const message = error.message.replace(
+  const message = namingTimeout(error, timeoutSetting).replace(
     /send the header authorization: Bearer TOKEN/i,
     "pass --token-file or set WALRAFT_TOKEN",
   );
-  const advice = ADVICE.find(([reason]) => reason.test(error.message))?.[1];
+  const advice = /No response .* within \d+ ms/.test(message)
+    ? `to wait longer, use \`${timeoutSetting}\``
+    : ADVICE.find(([reason]) => reason.test(error.message))?.[1];
   return `${visibleLines(message)}${advice === undefined ? "" : `; ${advice}`} [${error.code}]`;
 }

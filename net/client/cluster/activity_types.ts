@@ -15,6 +15,10 @@ export interface ActivityEntry {
   readonly ms: number;
   /** Milliseconds spent in the current state. */
   readonly stateMs: number;
+  /** Set once a statement outgrows memory: the size of its temporary files, or of its changes while it commits. */
+  readonly writtenBytes?: number;
+  /** During such a commit, the part of `writtenBytes` that was sent to the other nodes. */
+  readonly replicatedBytes?: number;
   /**
    * The first part of the statement's text, with values replaced by `?`. For an idle transaction, this is its
    * last statement.
@@ -41,15 +45,21 @@ type EntryJson = Omit<ActivityEntry, "waitsFor" | "tokenId" | "stateMs"> & {
   readonly waits_for: string | null;
   readonly token_id: string | null;
   readonly state_ms: number;
+  readonly written_bytes?: number;
+  readonly replicated_bytes?: number;
 };
 
 export function toActivity({ activity, silent_members }: Json): Activity {
   return {
-    entries: (activity as EntryJson[]).map(({ waits_for, token_id, state_ms, ...rest }) => ({
+    entries: (activity as EntryJson[]).map((
+      { waits_for, token_id, state_ms, written_bytes, replicated_bytes, ...rest },
+    ) => ({
       ...rest,
       waitsFor: waits_for ?? undefined,
       tokenId: token_id ?? undefined,
       stateMs: state_ms,
+      ...written_bytes !== undefined && { writtenBytes: written_bytes },
+      ...replicated_bytes !== undefined && { replicatedBytes: replicated_bytes },
     })),
     silentMembers: silent_members as number[],
   };

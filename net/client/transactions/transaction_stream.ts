@@ -1,8 +1,10 @@
 /** Runs a multi-request transaction as a stream in libSQL's pipeline protocol (`net/protocols/hrana`). */
 import type { Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
+import { LONGEST_MS } from "../calls/long_call.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
 import { toWalraftError, WalraftError } from "../walraft_error.ts";
+import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 
 export interface StreamOptions {
   readonly runner: CallRunner;
@@ -20,6 +22,8 @@ interface BatchResult {
 }
 
 const ROLLBACK_MS_MAX = 5_000;
+/** The statement timeout of a new stream. */
+const STATEMENT_MS_DEFAULT = 30_000;
 
 const ok = (step: number) => ({ type: "ok", step });
 
@@ -111,8 +115,9 @@ export class TransactionStream {
     try {
       const remainingMs = deadlineMs - runner.runtime.nowMs();
       if (remainingMs <= 0) throw timeoutError();
-      const [result] = await this.#request(
-        [{ type: "batch", batch: { steps } }],
+      const settings = this.#baton === undefined ? timeoutRequests(Math.floor(remainingMs)) : [];
+      const { [settings.length]: result } = await this.#request(
+        [...settings, { type: "batch", batch: { steps } }],
         isLast,
         remainingMs,
         signal,
@@ -160,6 +165,17 @@ export class TransactionStream {
     this.#failure = failure;
     this.#isLost = isLost;
   }
+}
+
+/**
+ * Returns the requests that raise a stream's statement timeout. Their errors are ignored: only an administrator may
+ * exceed the first value, and releases before 0.5 reject both.
+ */
+function timeoutRequests(timeoutMs: number): Json[] {
+  if (timeoutMs <= STATEMENT_MS_DEFAULT) return [];
+  const values = new Set([toNodeTimeoutMs(timeoutMs), toNodeTimeoutMs(timeoutMs, LONGEST_MS)]);
+  const steps = [...values].map((ms) => ({ stmt: { sql: `PRAGMA statement_timeout = ${ms}` } }));
+  return [{ type: "batch", batch: { steps } }];
 }
 
 function timeoutError(): WalraftError {

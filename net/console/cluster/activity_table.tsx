@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { ActivityEntry, CancelOutcome } from "../../client/mod.ts";
-import { formatDuration } from "../parts/format.ts";
+import { formatBytes, formatDuration } from "../parts/format.ts";
 import { report, showError } from "../parts/messages.ts";
 import { type Running, SHOWN_FROM_MS, useRunning } from "./use_running.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
@@ -113,8 +113,13 @@ function RunningRow({ running: { database, entry }, isWide, onEnd }: RunningRowP
   );
 }
 
-function describeState({ state, waitsFor, tokenId }: ActivityEntry): string {
+function describeState({ state, waitsFor, tokenId, writtenBytes, replicatedBytes }: ActivityEntry): string {
   const by = tokenId === undefined ? "" : `, token ${tokenId}`;
   if (waitsFor !== undefined) return `waiting for ${waitsFor}${by}`;
+  if (writtenBytes !== undefined) {
+    return replicatedBytes === undefined
+      ? `running, ${formatBytes(writtenBytes)} written${by}`
+      : `replicating, ${formatBytes(replicatedBytes)} of ${formatBytes(writtenBytes)}${by}`;
+  }
   return (state === "idle" ? "blocking other writers" : state.replaceAll("_", " ")) + by;
 }

@@ -1,5 +1,4 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
-import type { NodeService } from "../../../core/service/node_service.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
@@ -21,11 +20,11 @@ export interface DqliteConnectionDeps
   extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases" | "compatibility"> {
   readonly memory: ClientMemory;
   /**
-   * Returns the node service, restricted to the client's permissions.
+   * Returns the client's principal, and the node service restricted to its permissions.
    * @param clientName the name in the client's certificate
    * @throws NodeError unauthorized
    */
-  nodeFor(clientName: string | undefined): Promise<NodeService>;
+  authenticate(clientName: string | undefined): Promise<Pick<DispatcherDeps, "node" | "principal">>;
 }
 
 /** Serves one dqlite client, which sends a protocol version word followed by requests. */
@@ -95,9 +94,9 @@ export class DqliteConnection extends ServedMessages<Frame> {
 
   async #open(version: ProtocolVersion): Promise<Dispatcher> {
     const { createDatabases, memory, compatibility } = this.#deps;
-    const node = await this.#deps.nodeFor(this.#clientName);
+    const client = await this.#deps.authenticate(this.#clientName);
     this.admit();
-    return new Dispatcher({ node, createDatabases, memory, compatibility }, version);
+    return new Dispatcher({ ...client, createDatabases, memory, compatibility }, version);
   }
 
   /**

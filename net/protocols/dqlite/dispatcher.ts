@@ -10,12 +10,15 @@ import type { ProtocolVersion } from "../../common/dqlite/handshake.ts";
 import type { Request } from "../../common/dqlite/request.ts";
 import { SqlRequests } from "./sql_requests.ts";
 import type { CompatibilitySettings } from "../../server/service/compatibility.ts";
+import type { Principal } from "../../common/principal.ts";
+import { TimeoutSetting } from "../../server/service/timeout_setting.ts";
 
 /** The value that dqlite sends. Clients ignore it. */
 const HEARTBEAT_TIMEOUT_MS = 15_000;
 
 export interface DispatcherDeps {
   readonly node: NodeService;
+  readonly principal: Principal;
   /** Whether Open creates a database that does not exist, as dqlite does. */
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
@@ -29,9 +32,13 @@ export class Dispatcher {
   readonly #cluster: ClusterRequests;
   readonly #calls: CallRequests;
 
-  constructor({ node, createDatabases, memory, compatibility }: DispatcherDeps, version: ProtocolVersion) {
+  constructor(
+    { node, principal, createDatabases, memory, compatibility }: DispatcherDeps,
+    version: ProtocolVersion,
+  ) {
     this.#version = version;
-    this.#sql = new SqlRequests(node, createDatabases, memory, compatibility);
+    const timeout = new TimeoutSetting(principal);
+    this.#sql = new SqlRequests(node, createDatabases, memory, { compatibility, timeout });
     this.#cluster = new ClusterRequests(node);
     this.#calls = new CallRequests(node, memory);
   }

@@ -5,7 +5,7 @@ import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
-import { ADMIN } from "../../common/principal.ts";
+import { ADMIN, type Principal } from "../../common/principal.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
 import { MessageStream, type MessageStreamLimits, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
 import { tooManyConnections } from "../../common/tcp/reached_limit.ts";
@@ -87,12 +87,13 @@ export class DqliteServer implements DqliteConnectionDeps {
     return this.#acceptor.connectionCount;
   }
 
-  async nodeFor(clientName: string | undefined): Promise<NodeService> {
+  async authenticate(clientName: string | undefined): Promise<{ node: NodeService; principal: Principal }> {
     const access = this.#access;
     // A client without a certificate is either local or was allowed by --insecure.
-    if (clientName === undefined || access.isOpen) return access.nodeFor(ADMIN);
-    const known = await access.passwordOf(clientName);
-    if (known !== undefined) return access.nodeFor(known.principal);
+    const principal = clientName === undefined || access.isOpen
+      ? ADMIN
+      : (await access.passwordOf(clientName))?.principal;
+    if (principal !== undefined) return { node: access.nodeFor(principal), principal };
     throw new NodeError(
       "unauthorized",
       `Cannot authenticate the client: its certificate is for ${clientName}, which is neither admin nor the id of a token`,

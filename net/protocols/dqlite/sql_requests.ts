@@ -6,7 +6,7 @@ import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter, StatementOutcome } from "../../../core/sql/values.ts";
 import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
-import { Session } from "../../server/service/session.ts";
+import { Session, type SessionOptions } from "../../server/service/session.ts";
 import { UNNAMED_COLUMN } from "./result_writer.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
 import { FailureError } from "../../common/dqlite/failure.ts";
@@ -25,7 +25,8 @@ import type {
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import { mayShareTemporary } from "../../common/temporary_names.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
-import type { CompatibilitySettings } from "../../server/service/compatibility.ts";
+
+type Settings = Pick<SessionOptions, "compatibility" | "timeout">;
 
 /** A connection has at most one database, which always has this ID. */
 const DATABASE_ID = 0;
@@ -36,7 +37,7 @@ export class SqlRequests {
   readonly #node: Databases & Sql;
   readonly #createDatabases: boolean;
   readonly #memory: ClientMemory;
-  readonly #compatibility: CompatibilitySettings;
+  readonly #settings: Settings;
   readonly #kept: Kept;
   readonly #statements: StatementTable<StatementText>;
   #session: Session | undefined;
@@ -48,9 +49,9 @@ export class SqlRequests {
     node: Databases & Sql,
     createDatabases: boolean,
     memory: ClientMemory,
-    compatibility: CompatibilitySettings,
+    settings: Settings,
   ) {
-    this.#compatibility = compatibility;
+    this.#settings = settings;
     this.#memory = memory;
     this.#kept = new Kept(memory);
     this.#statements = new StatementTable(this.#kept);
@@ -67,8 +68,7 @@ export class SqlRequests {
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
     const { responses, calls } = this.#memory;
-    const compatibility = this.#compatibility;
-    this.#session = new Session(this.#node, name, { format: "dqlite", responses, calls, compatibility });
+    this.#session = new Session(this.#node, name, { format: "dqlite", responses, calls, ...this.#settings });
     return respond({ kind: "database", databaseId: DATABASE_ID });
   }
 

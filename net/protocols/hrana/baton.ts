@@ -11,6 +11,8 @@ interface Baton {
   readonly isInTransaction: boolean;
   /** See `Stream.isReplaceable`. The flag is a leading zero in the sequence, which older nodes can parse. */
   readonly isReplaceable: boolean;
+  /** Whether the client changed the statement timeout. The flag is a leading zero in the stream's number. */
+  readonly hasOwnTimeout?: boolean;
 }
 
 const MAC_CHARACTERS = 22;
@@ -26,8 +28,12 @@ export class BatonSigner {
     this.#key = key;
   }
 
-  sign({ member, stream, sequence, isInTransaction, isReplaceable }: Baton, owner: string): string {
-    const text = `${member}.${stream}.${isReplaceable ? "0" : ""}${sequence}.${isInTransaction ? 1 : 0}`;
+  sign(
+    { member, stream, sequence, isInTransaction, isReplaceable, hasOwnTimeout }: Baton,
+    owner: string,
+  ): string {
+    const id = `${hasOwnTimeout ? "0" : ""}${stream}`;
+    const text = `${member}.${id}.${isReplaceable ? "0" : ""}${sequence}.${isInTransaction ? 1 : 0}`;
     return `${text}.${this.#mac(`${text} ${owner}`)}`;
   }
 
@@ -60,7 +66,8 @@ export function readBaton(text: string): Baton | undefined {
     number,
   ];
   const isReplaceable = /^0\d/.test(match[3]!);
-  return { member, stream, sequence, isInTransaction: inTransaction === 1, isReplaceable };
+  const hasOwnTimeout = /^0\d/.test(match[2]!);
+  return { member, stream, sequence, isInTransaction: inTransaction === 1, isReplaceable, hasOwnTimeout };
 }
 
 const RESPONSE_HEAD_BYTES = 200;

@@ -7,8 +7,9 @@ import type { HttpRequest } from "../../server/http/http_message.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import { ExpectedRetries } from "../../server/service/expected_retries.ts";
-import { ADMIN, type Principal } from "../../common/principal.ts";
+import { ADMIN, type Principal, timeoutMsMax } from "../../common/principal.ts";
 import { Session } from "../../server/service/session.ts";
+import { TimeoutSetting } from "../../server/service/timeout_setting.ts";
 import { batonOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
@@ -176,8 +177,9 @@ export class HranaService {
   }
 
   async #forward(to: NodeId | "leader", message: HranaMessage, signal: CancelSignal): Promise<Json> {
-    const passed = { protocol: HRANA, body: UTF8.encode(JSON.stringify(message)) };
-    const response = await this.#node.forward(to, passed, LIMITS.requestMsDefault);
+    const text = JSON.stringify(message);
+    const passed = { protocol: HRANA, body: UTF8.encode(text) };
+    const response = await this.#node.forward(to, passed, forwardingMs(message, text));
     if (signal.aborted) await this.#closeForwarded(message, response);
     const mayLackDescriptions = onlyDescribes(message) && !this.#node.isUpgraded();
     return mayLackDescriptions ? await this.#describeRejected(message, response, signal) : [response];
@@ -315,6 +317,7 @@ export class HranaService {
       retries,
       foreignKeys,
       compatibility,
+      timeout: new TimeoutSetting(principal),
       mayBeMissing: this.#createDatabases,
     };
     const session = native !== undefined && foreignKeys === undefined
@@ -334,6 +337,13 @@ export class HranaService {
  */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);
+}
+
+/** Only the node that holds a stream knows its timeout. If that may have been raised, other nodes wait their longest. */
+function forwardingMs({ request, principal = ADMIN }: HranaMessage, text: string): number {
+  const baton = "baton" in request ? readBaton(request.baton ?? "") : undefined;
+  const mayBeRaised = baton?.hasOwnTimeout || /statement_timeout/i.test(text);
+  return mayBeRaised ? timeoutMsMax(principal) : LIMITS.requestMsDefault;
 }
 
 function keyOf(message: Pick<HranaMessage, "database" | "principal">): string {

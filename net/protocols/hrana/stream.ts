@@ -79,6 +79,10 @@ export class Stream {
     return this.#session.hasOnlyCounters && this.#storedSql.isEmpty;
   }
 
+  get hasOwnTimeout(): boolean {
+    return !this.#session.timeout.isDefault;
+  }
+
   /** See `ForeignKeySetting.takePragma`. */
   takeForeignKeys(): "on" | "off" | undefined {
     return this.#session.foreignKeys.takePragma();

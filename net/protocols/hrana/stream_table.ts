@@ -80,8 +80,15 @@ export class StreamTable {
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
     });
     this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
-    const { isInTransaction, isReplaceable } = stream;
-    const baton = { member: this.#member, stream: id, sequence, isInTransaction, isReplaceable };
+    const { isInTransaction, isReplaceable, hasOwnTimeout } = stream;
+    const baton = {
+      member: this.#member,
+      stream: id,
+      sequence,
+      isInTransaction,
+      isReplaceable,
+      hasOwnTimeout,
+    };
     return this.#signer.sign(baton, owner);
   }
 

@@ -7,6 +7,7 @@ import type { ClientMemory } from "../../server/service/client_memory.ts";
 import type { WritingCalls } from "../../server/service/writing_calls.ts";
 import { spliceFields } from "../../server/http/response_encoding.ts";
 import { DATABASE_DEFAULT, type Format, type LineRequest } from "./request.ts";
+import { withTimeoutAdvice } from "../../server/service/timeout_setting.ts";
 
 /** The response to one request. */
 export interface Result {
@@ -37,7 +38,8 @@ export async function handleRequest(
 }
 
 /** Builds an error response with the same status codes and JSON body as the HTTP API. */
-export function errorResponse(error: NodeError, format: Format): Result {
+export function errorResponse(cause: NodeError, format: Format): Result {
+  const error = withTimeoutAdvice(cause, "Timeout: MS");
   return {
     lines: [`${HTTP_STATUS[error.code]} ${error.code}`, `retry: ${error.retry}`],
     body: [

@@ -146,6 +146,12 @@ export const Activity = z.strictObject({
     ms: z.number(),
     /** The time spent in the current state. */
     state_ms: z.number(),
+    written_bytes: z.int().optional().describe(
+      "Set once a statement outgrows memory: the size of its temporary files, or of its changes while it commits",
+    ),
+    replicated_bytes: z.int().optional().describe(
+      "During such a commit, the part of written_bytes that was sent",
+    ),
     /** The start of the SQL, with values replaced by `?`. For an idle transaction, this is its last statement. */
     sql: z.string(),
   })),

@@ -2,6 +2,7 @@ import type { NodeError } from "../../../core/base/errors.ts";
 import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
 import { type BodyFormat, encodeBody, mediaHeader } from "./response_encoding.ts";
 import type { HttpResponse } from "./http_message.ts";
+import { withTimeoutAdvice } from "../service/timeout_setting.ts";
 
 /** The retry delay, in seconds, for errors caused by load, leadership changes or rate limits. */
 const RETRY_AFTER = "retry-after: 1";
@@ -15,5 +16,6 @@ export function errorResponse(error: NodeError, format: BodyFormat): HttpRespons
   const headers = [mediaHeader(format)];
   if (status === 503 || status === 429) headers.push(RETRY_AFTER);
   if (status === 401) headers.push("www-authenticate: Bearer");
-  return { status, headers, body: [encodeBody(toErrorBody(error), format)] };
+  const body = toErrorBody(withTimeoutAdvice(error, "timeout_ms"));
+  return { status, headers, body: [encodeBody(body, format)] };
 }

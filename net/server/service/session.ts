@@ -32,6 +32,8 @@ import { ScriptTransaction } from "./script_transaction.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
+import { timeoutPragma } from "../../common/statement_timeout.ts";
+import { TimeoutSetting } from "./timeout_setting.ts";
 
 /**
  * The state of a session's transaction:
@@ -68,6 +70,8 @@ export interface SessionOptions {
   /** The initial mode, if the session continues an earlier one. */
   readonly foreignKeys?: ForeignKeyMode | undefined;
   readonly compatibility?: CompatibilitySettings;
+  /** Defaults to a setting with the limit of an ordinary client. */
+  readonly timeout?: TimeoutSetting;
 }
 
 /** A statement's parameters and result columns, as reported by SQLite. */
@@ -102,7 +106,7 @@ const FRESH: Pick<ClientState, "lastInsertRowid" | "changes"> = { lastInsertRowi
  * which each protocol translates.
  */
 export class Session {
-  /** The time limit for statements that only read, or undefined for the default. */
+  /** The time limit for statements that only read, or undefined to use `timeout`. */
   queryTimeoutMs: Milliseconds | undefined;
   readonly #node: SessionNode;
   readonly script: ScriptTransaction;
@@ -112,6 +116,7 @@ export class Session {
   /** The isolation of the next transaction. Do not change it while a transaction is open. */
   isolation: Isolation = "serializable";
   readonly foreignKeys: ForeignKeySetting;
+  readonly timeout: TimeoutSetting;
   readonly #options: SessionOptions;
   /** Whether the open transaction is known to hold the write lock. */
   #hasWriter = false;
@@ -139,6 +144,7 @@ export class Session {
     this.#database = database;
     this.#options = options;
     this.format = options.format;
+    this.timeout = options.timeout ?? new TimeoutSetting({ role: "client" });
     this.foreignKeys = new ForeignKeySetting(options.foreignKeys);
   }
 
@@ -170,7 +176,7 @@ export class Session {
 
   /** Whether the session's only state is the values of `last_insert_rowid()` and `changes()`. */
   get hasOnlyCounters(): boolean {
-    return this.#state.kind === "none" && this.foreignKeys.isInitial;
+    return this.#state.kind === "none" && this.foreignKeys.isInitial && this.timeout.isDefault;
   }
 
   /**
@@ -215,6 +221,8 @@ export class Session {
         ? foreignKeys.runInTransaction(setting, this.#database, this.#options.compatibility)
         : foreignKeys.runPragma(setting);
     }
+    const pragma = keyword === "PRAGMA" ? timeoutPragma(text) : undefined;
+    if (pragma !== undefined) return this.#runTimeoutPragma(pragma.ms, signal);
     switch (kind) {
       case "begin":
         return this.#begin("deferred", signal);
@@ -266,7 +274,9 @@ export class Session {
     signal?: CancelSignal,
   ): Promise<StatementDescription> {
     // The session handles these statements itself, and the executors' connections reject them.
-    if (!/^(?:read|call|write)$/.test(kind) || foreignKeysSwitch(text) !== undefined) {
+    if (
+      !/^(?:read|call|write)$/.test(kind) || (foreignKeysSwitch(text) ?? timeoutPragma(text)) !== undefined
+    ) {
       return { isReadOnly: kind !== "begin_immediate", isExplain: false, parameters: [], columns: [] };
     }
     // Never compile a PRAGMA inside the transaction. Some PRAGMAs take effect during compilation and could
@@ -322,6 +332,16 @@ export class Session {
     this.#state = NONE;
     if (this.script.isHeld) await this.script.close();
     if (state.kind === "open") await state.transaction.rollback();
+  }
+
+  async #runTimeoutPragma(
+    ms: Milliseconds | undefined,
+    signal?: CancelSignal,
+  ): Promise<EncodedFields | undefined> {
+    if (ms === undefined) {
+      return await this.#query(`SELECT ${this.timeout.ms} AS statement_timeout`, [], signal);
+    }
+    this.timeout.set(ms);
   }
 
   /** Whether the statement reads connection state that this session has changed. */
@@ -380,7 +400,9 @@ export class Session {
 
   #ask(request: QueryRequest): EncodedFields | Promise<EncodedFields> {
     const response = this.#node.query(request);
-    return response instanceof Promise ? response.then(this.#fieldsOf) : this.#fieldsOf(response);
+    return response instanceof Promise
+      ? response.then(this.#fieldsOf, this.timeout.rethrow)
+      : this.#fieldsOf(response);
   }
 
   readonly #fieldsOf = ({ fields, index }: Pick<QueryResponse, "fields" | "index">): EncodedFields => {
@@ -394,7 +416,7 @@ export class Session {
 
   #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
     const { rowShape } = RESPONSE;
-    const timeoutMs = this.queryTimeoutMs ?? RESPONSE.timeoutMs;
+    const timeoutMs = this.queryTimeoutMs ?? this.timeout.ms;
     const own = { database: this.#database, format: this.format, mayBeMissing: this.#options.mayBeMissing };
     const index = this.#observedIndex;
     this.#observeIndex(0);
@@ -403,11 +425,12 @@ export class Session {
   }
 
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
-    const own = { client: this.#client, activityId: this.#options.activityId };
+    const own = { client: this.#client, activityId: this.#options.activityId, timeoutMs: this.timeout.ms };
     const request = { ...RESPONSE, ...own, format: this.format, database: this.#database };
     this.#observeIndex(0);
     return this.#fieldsOf(
-      await this.#node.write({ ...request, kind: "execute", statements: [{ sql, parameters }] }),
+      await this.#node.write({ ...request, kind: "execute", statements: [{ sql, parameters }] })
+        .catch(this.timeout.rethrow),
     );
   }
 
@@ -415,7 +438,7 @@ export class Session {
     if (this.#state.kind === "open") throw rejection("cannot start a transaction within a transaction");
     this.#state = NONE;
     const { activityId, mayBeMissing } = this.#options;
-    const { timeoutMs } = RESPONSE;
+    const timeoutMs = this.timeout.ms;
     if (this.#optimistic?.firstStatement !== undefined) this.#conflicts.record("only_read");
     this.#optimistic = access === "deferred" && this.isolation === "serializable" ? {} : undefined;
     const client = this.#client;
@@ -442,7 +465,7 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsOneOf(RANDOM_FUNCTIONS, text))));
-    const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? RESPONSE.timeoutMs;
+    const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? this.timeout.ms;
     const options = { ...RESPONSE, timeoutMs, format: this.format, needsWriter, signal };
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
       return this.#inTransaction(text, parameters, options);
@@ -473,7 +496,7 @@ export class Session {
         this.#recordOutcome("conflicted");
       }
       if (!transaction.isOpen) this.#state = { kind: "lost" };
-      throw error;
+      return this.timeout.rethrow(error);
     }
   }
 
@@ -502,7 +525,8 @@ export class Session {
       throw transactionLost();
     }
     try {
-      this.committedIndex = (await state.transaction.commit(RESPONSE.timeoutMs)).index;
+      this.committedIndex =
+        (await state.transaction.commit(this.timeout.commitMs).catch(this.timeout.rethrow)).index;
       this.#observeIndex(this.committedIndex);
     } finally {
       // As in SQLite, a deferred foreign key violation leaves the transaction open. Any other outcome ends

@@ -49,6 +49,7 @@ import { hasCounters, hasTable, requireUnreferenced } from "../tables/table_colu
 import { positionOf } from "../sql/top_level.ts";
 import { preparedScript } from "../sql/script.ts";
 import { type ServerFacts, type SqliteStatement } from "../sql/translate.ts";
+import { withTimeoutAdvice } from "../../../server/service/timeout_setting.ts";
 
 /** A result set, or the outcome of a statement that returns no rows. */
 export type Result = Rows | Written;
@@ -520,7 +521,8 @@ export class ClientSession implements ServerFacts {
     } catch (error) {
       // MySQL treats a view as a missing table here, but SQLite rejects the statement.
       if (statement.text.startsWith("DROP TABLE IF EXISTS") && failureOf(error).number === 1051) return DONE;
-      throw error;
+      const hasOwnLimit = kind === "read" && session.queryTimeoutMs !== undefined;
+      throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
     } finally {
       this.#writing = undefined;
     }

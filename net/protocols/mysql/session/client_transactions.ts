@@ -6,7 +6,7 @@ import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
-import { may, mayCallSome, type Principal } from "../../../common/principal.ts";
+import { may, mayCallSome, type Principal, requireTimeout } from "../../../common/principal.ts";
 import type { ClientMemory } from "../../../server/service/client_memory.ts";
 import type { CompatibilitySettings } from "../../../server/service/compatibility.ts";
 import { type LockWait, Session, type SessionNode } from "../../../server/service/session.ts";
@@ -31,6 +31,9 @@ import { OtherReads } from "./other_reads.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
 import { withinWait, type WriterWait } from "./writer_wait.ts";
+import { TimeoutSetting } from "../../../server/service/timeout_setting.ts";
+
+const TIMEOUT = "walraft_statement_timeout";
 
 export interface ClientTransactionsDeps {
   readonly node: Databases & Sql & Pick<Cluster, "isUpgraded">;
@@ -56,6 +59,7 @@ export class ClientTransactions {
   readonly variables: Variables;
   /** Identifies this connection's writes in the activity list. */
   readonly activityId: string;
+  readonly #timeout: TimeoutSetting;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
   /** The session for the current database, unless LOCK TABLES has locked that database. */
@@ -70,6 +74,7 @@ export class ClientTransactions {
 
   constructor(deps: ClientTransactionsDeps) {
     this.#deps = deps;
+    this.#timeout = new TimeoutSetting(deps.principal, `SET ${TIMEOUT} = MS`);
     this.variables = new Variables(
       deps.snapshotIsolation,
       (name) =>
@@ -381,9 +386,12 @@ export class ClientTransactions {
         return this.#settings.setSession(value);
       case "password":
         throw unsupported("SET PASSWORD");
+      case TIMEOUT:
+        requireTimeout(this.#deps.principal, Number(value) || 0);
     }
     const wasAutocommit = this.#isAutocommit;
     const warning = this.variables.set(name, value, isComputed);
+    if (name === TIMEOUT) this.#timeout.set(this.variables.get(name) as number);
     this.#withSettings(this.session);
     if (!wasAutocommit && this.#isAutocommit) await this.end(COMMIT);
     return warning;
@@ -426,6 +434,7 @@ export class ClientTransactions {
       compatibility: this.#deps.compatibility,
       mayBeMissing: this.#mayBeMissing(database),
       activityId: this.activityId,
+      timeout: this.#timeout,
     };
     return this.#withSettings(new Session(node, database, options));
   }

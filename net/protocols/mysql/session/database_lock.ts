@@ -1,6 +1,6 @@
 import { isCall } from "../../../../core/base/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
-import type { LogIndex } from "../../../../core/base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../../core/base/settings.ts";
 import type {
@@ -117,8 +117,8 @@ export class DatabaseLock implements SessionNode {
         }
         return await this.#run(statement, options, client);
       },
-      commit: async () => {
-        const committed = await this.#commit();
+      commit: async (timeoutMs) => {
+        const committed = await this.#commit(timeoutMs);
         isOver = true;
         return committed;
       },
@@ -154,10 +154,10 @@ export class DatabaseLock implements SessionNode {
     return await this.#held.run(statement, { ...options, client });
   }
 
-  async #commit(): Promise<{ index: LogIndex }> {
+  async #commit(timeoutMs: Milliseconds = LIMITS.requestMsDefault): Promise<{ index: LogIndex }> {
     this.#requireHeld();
     if (!this.isExclusive || !this.#isUsed) return { index: 0 };
-    const committed = await this.#held.commit(LIMITS.requestMsDefault);
+    const committed = await this.#held.commit(timeoutMs);
     this.#isUsed = false;
     return committed;
   }

@@ -173,6 +173,9 @@ function checked(name: string, value: string): string {
     case "walraft_release":
       if (!KEPT_RELEASES.some((each) => each === value)) throw invalid(RELEASES.join(", "));
       break;
+    case "walraft_statement_timeout":
+      if (!/^\d{1,15}$/.test(value)) throw invalid("a number of milliseconds, or 0 for the maximum");
+      break;
     case "walraft_dialect":
       if (!MYSQL_DIALECTS.some((each) => each === value.toLowerCase())) {
         throw invalid(MYSQL_DIALECTS.join(" or "));

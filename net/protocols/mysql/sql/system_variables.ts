@@ -202,6 +202,7 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   wait_timeout: 28_800,
   walraft_dialect: "mysql",
   walraft_release: "0.5",
+  walraft_statement_timeout: LIMITS.requestMsDefault,
   warning_count: 0,
 };
 

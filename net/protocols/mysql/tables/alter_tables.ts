@@ -1,6 +1,5 @@
 /** Alters existing tables, planning the SQLite statements from each table's stored definition. */
 import { NodeError } from "../../../../core/base/errors.ts";
-import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/base/schema_statements.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
@@ -203,13 +202,10 @@ async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table
  * until the commit, because pages count toward the limit only when they are written.
  */
 function withCopyAdvice(error: unknown, table: string): unknown {
-  const code = error instanceof NodeError ? error.code : undefined;
-  if (code !== "transaction_too_large" && code !== "statement_timeout") return error;
-  const [number, reason] = code === "statement_timeout"
-    ? [3024, `a statement is limited to ${LIMITS.statementMsMax / 1_000} s`]
-    : [1197, `the copy is too large (${(error as NodeError).message})`];
+  if (!(error instanceof NodeError) || error.code !== "transaction_too_large") return error;
+  const reason = `the copy is too large (${error.message})`;
   return new MysqlFailure(
-    number,
+    1197,
     "HY000",
     `Cannot alter ${table}: its rows must be copied, and ${reason}; create a new table, copy the rows in batches with ` +
       "INSERT … SELECT … WHERE, then run RENAME TABLE",

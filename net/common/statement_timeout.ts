@@ -2,7 +2,6 @@
 import { withoutBlank } from "../../core/base/blank_text.ts";
 import { COMMENT } from "../../core/base/sql_tokens.ts";
 
-const COMMENTS = new RegExp(COMMENT, "g");
 const PRAGMA =
   /^\s*PRAGMA\s+(?:main\s*\.\s*)?statement_timeout(?:\s*[=(]\s*(['"]?)(\d+)\1(?:\s*\))?)?[\s;]*$/i;
 
@@ -13,7 +12,7 @@ const PRAGMA =
 export function timeoutPragma(sql: string): { readonly ms: number | undefined } | undefined {
   // Other statements can be long, so do not search them for comments.
   if (!/^PRAGMA/i.test(withoutBlank(sql))) return undefined;
-  const match = PRAGMA.exec(sql.replace(COMMENTS, " "));
+  const match = PRAGMA.exec(sql.replace(new RegExp(COMMENT, "g"), " "));
   return match === null ? undefined : { ms: match[2] === undefined ? undefined : Number(match[2]) };
 }
 

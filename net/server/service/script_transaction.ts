@@ -25,7 +25,8 @@ const SAVEPOINT = "transaction_in_script";
 interface Held {
   readonly transaction: Transaction;
   readonly names: TemporaryNames;
-  readonly commitMs: Milliseconds;
+  /** The longest timeout so far, since a script can raise it after creating its temporary objects. */
+  commitMs: Milliseconds;
   /** The writer's foreign key mode, if it is known. */
   mode?: ForeignKeyMode | undefined;
   /** Whether the script has begun another transaction, and has written in it. */
@@ -139,6 +140,7 @@ export class ScriptTransaction implements SessionNode {
       commitMs: timeoutMs,
       mode: modeOf(client),
     };
+    held.commitMs = Math.max(held.commitMs, timeoutMs);
     try {
       await setMode(held, client);
       const fields = await runIn(held, statements[0]!, { format, rowShape, timeoutMs, needsWriter: true });
@@ -203,6 +205,7 @@ export class ScriptTransaction implements SessionNode {
         return await runIn(held, statement, options);
       },
       commit: async (timeoutMs) => {
+        held.commitMs = Math.max(held.commitMs, timeoutMs);
         await end("RELEASE");
         return await (this.#held === held ? this.#commitIfDone(held) : held.transaction.commit(timeoutMs));
       },

@@ -126,10 +126,11 @@ export class Driver {
     this.schedule();
   }
 
-  tick(): void {
+  /** See `Raft.tick`. */
+  tick(hasLongWrite = false): void {
     if (this.#stopped || this.#suspended) return;
     if (this.#stalled !== undefined) return this.#retry();
-    this.#guard(() => this.raft.tick());
+    this.#guard(() => this.raft.tick(hasLongWrite));
     this.schedule();
     if (++this.#quietTicks >= NOTE_TICKS) this.#deps.log.noteEnd().catch((error) => this.#fail(error));
   }

@@ -123,7 +123,7 @@ export class Group implements DriverListener {
   }
 
   tick(): void {
-    this.driver.tick();
+    this.driver.tick(this.writes.hasLongWrite);
     this.quorum.tick();
     this.#relief.tick();
     this.#refreshSettings();

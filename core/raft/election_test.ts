@@ -211,3 +211,18 @@ Deno.test("A node with a stalled sync does not campaign", () => {
   bench.tick();
   strictEqual(bench.status.role, "pre_candidate");
 });
+
+Deno.test("A leader with a stalled sync steps down, but later during a long write", () => {
+  const [usual, long] = [false, true].map((hasLongWrite) => {
+    const bench = new RaftFixture();
+    bench.lead();
+    bench.raft.propose(Uint8Array.of(1));
+    let ticks = 0;
+    for (; bench.status.role === "leader" && ticks < 1_000; ticks++) {
+      bench.heartbeatReply(2);
+      bench.raft.tick(hasLongWrite);
+    }
+    return ticks;
+  });
+  strictEqual(long, 10 * usual!);
+});

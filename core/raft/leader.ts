@@ -143,7 +143,7 @@ export class Leader {
     this.#maybeHandOver(follower);
   }
 
-  tick(): void {
+  tick(hasLongWrite: boolean): void {
     const { electionTicks, heartbeatTicks } = this.#state.options;
     this.#quorumElapsed++;
     this.#heartbeatElapsed++;
@@ -155,7 +155,7 @@ export class Leader {
       if (!this.#quorumIsActive()) return this.#standDown("no_quorum");
     }
     // A leader that cannot write steps down, so that the followers can elect one that can.
-    if (this.#state.diskStalled) return this.#standDown("disk_stalled");
+    if (this.#state.isDiskStalled(hasLongWrite)) return this.#standDown("disk_stalled");
     if (this.#heartbeatElapsed >= heartbeatTicks) this.#heartbeatDue = true;
   }
 

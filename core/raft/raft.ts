@@ -98,15 +98,18 @@ export class Raft {
     return this.#state.leading?.uncommittedBytes ?? 0;
   }
 
-  /** Advances logical time. Election and heartbeat timeouts are measured in ticks. */
-  tick(): void {
+  /**
+   * Advances logical time. Election and heartbeat timeouts are measured in ticks.
+   * @param hasLongWrite whether the leader is running a write that may itself stall the disk
+   */
+  tick(hasLongWrite = false): void {
     const state = this.#state;
     state.tickCount++;
     state.forwardedReads.expire(
       state.tickCount - state.options.electionTicks,
       (context) => state.respondToRead(context, 0, true),
     );
-    if (state.leading !== undefined) return state.leading.tick();
+    if (state.leading !== undefined) return state.leading.tick(hasLongWrite);
     state.electionElapsed++;
     if (state.electionElapsed < state.electionTimeout) return askAgain(state);
     if (!state.promotable) state.setLeader(0);

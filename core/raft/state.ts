@@ -14,6 +14,9 @@ import { Outbox } from "./outbox.ts";
 import type { HardState, LogReader, Role } from "./output.ts";
 import { ForwardedReads } from "./read_index.ts";
 
+/** Stepping down would discard a long write, and its retry would stall the next leader's disk too. */
+const LONG_WRITE_STALL_FACTOR = 10;
+
 export interface RaftStart {
   /** The stored term and vote, or zeros for a new node. */
   readonly hardState: HardState;
@@ -92,7 +95,7 @@ export class RaftState {
 
   /** Whether this node is currently eligible and able to lead. */
   get promotable(): boolean {
-    return this.#mayLead && this.installing === undefined && !this.diskStalled;
+    return this.#mayLead && this.installing === undefined && !this.isDiskStalled(false);
   }
 
   /**
@@ -106,9 +109,10 @@ export class RaftState {
     return memberships.latestIndex > commitIndex && isVoter(memberships.at(commitIndex), id);
   }
 
-  /** Whether a sync has been pending for as long as an election timeout. If so, this node cannot be the leader. */
-  get diskStalled(): boolean {
-    return this.durability.waitingTicks(this.tickCount) >= this.options.electionTicks;
+  /** Whether a sync has been pending for too long, normally an election timeout. If so, this node cannot lead. */
+  isDiskStalled(hasLongWrite: boolean): boolean {
+    const ticksMax = this.options.electionTicks * (hasLongWrite ? LONG_WRITE_STALL_FACTOR : 1);
+    return this.durability.waitingTicks(this.tickCount) >= ticksMax;
   }
 
   redrawTimeout(): void {

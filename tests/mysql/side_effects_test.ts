@@ -1,17 +1,22 @@
-/** Tests the triggers, timestamps and ids that a write causes. */
+/** Tests the values that a write stores, and the triggers, timestamps and ids that it causes. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
-const SCRIPT = Deno.readTextFileSync(new URL("side_effects.sql", import.meta.url));
+const RUNS = [
+  ["side_effects.sql", "sqlite-wasm", Capability.foundRows],
+  ["side_effects.sql", "wa-sqlite", 0],
+  ["stored_values.sql", "sqlite-wasm", 0],
+] as const;
 
-for (const [engine, capability] of [["sqlite-wasm", Capability.foundRows], ["wa-sqlite", 0]] as const) {
-  Deno.test(`writes have MySQL's side effects (${engine}, capability ${capability})`, () =>
+for (const [file, engine, capability] of RUNS) {
+  Deno.test(`${file} gives MySQL's results (${engine}, capability ${capability})`, () =>
     withClient(async (_, port) => {
       const client = await PacketClient.connect(port);
       await client.logIn("anyone", "", undefined, undefined, capability);
-      for (const line of SCRIPT.split("\n").filter((each) => /^\w/.test(each))) {
+      const script = await Deno.readTextFile(new URL(file, import.meta.url));
+      for (const line of script.split("\n").filter((each) => /^\w/.test(each))) {
         const [sql, expected = ""] = line.split(" -- ");
         const result = await client.query(sql!);
         const actual = "rows" in result

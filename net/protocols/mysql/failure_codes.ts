@@ -70,6 +70,7 @@ const SQLITE_WORDS: readonly (readonly [RegExp, Code])[] = [
   [/use DROP TABLE to delete table/, [1347, "HY000"]],
   [/no such column|has no column named/, [1054, "42S22"]],
   [/has \d+ columns but \d+ values were supplied|\d+ values for \d+ columns/, [1136, "21S01"]],
+  [/row value misused|sub-select returns \d+ columns/, [1241, "21000"]],
   [/integer overflow/, [1690, "22003"]],
   [/foreign key mismatch/, [1822, "HY000"]],
   [/ambiguous column name/, [1052, "23000"]],

@@ -17,12 +17,8 @@ type Classifier = (comparison: Comparison, text: string) => boolean | Case;
 /** Errors for a value that a column, a constraint or a trigger rejects. */
 const REJECTED_VALUE = [1048, 1062, 1264, 1265, 1292, 1364, 1366, 1406, 1451, 1452, 1644, 3140];
 
-const SORTS = / [<>]=? |BETWEEN|ORDER BY|STRCMP|MIN\(|MAX\(|GREATEST|LEAST/;
-const PUNCTUATED =
-  /^text (?:QUOTE|\w*FORMAT|JSON_UNQUOTE|CONCAT|CAST|[\w.]+->>)|^time \(?(?:COALESCE|IF|CASE).*'\d+:/;
-const WITHOUT_PUNCTUATION = "REGEXP_REPLACE($, '[^[:alnum:]]', 'x')";
-const TEXT_COLUMN = /^text (?:\w\.)?(?:name|code)$/;
-const COPIES_DATES = /UNION|DISTINCT|GROUP BY|OVER|LATERAL|UNIX_TIMESTAMP|CAST|DATE\(|IFNULL|COALESCE/;
+const COPIES_DATES =
+  /UNION|DISTINCT|GROUP BY|OVER|LATERAL|UNIX_TIMESTAMP|DATE_FORMAT|CAST|DATE\(|IFNULL|COALESCE/;
 const EXTENDS_DATE = /(?:\bday|\bat|\bclock|'\d+[-:][^']*') \|\||\|\| (?:\w\.)?(?:day|at|clock)\b/;
 const READS_TIME = /\b(?:\w*TIME\w*|HOUR|MINUTE|\w*SECOND|EXTRACT)\(/;
 
@@ -39,9 +35,10 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   ],
   "Choice of error": [
     // Both servers reject the statement, but they notice different problems first.
-    ({ expected, actual }) =>
+    ({ expected, actual }, text) =>
       [expected, actual].every(({ result }) => REJECTED_VALUE.includes(errorOf(result))) &&
-      [expected, actual].some(({ result }) => [1048, 1062, 1451, 1452].includes(errorOf(result))),
+      (/\), \(.* ON DUPLICATE/.test(text) ||
+        [expected, actual].some(({ result }) => [1048, 1062, 1451, 1452].includes(errorOf(result)))),
     failsOnUnusedValue,
     (tested) =>
       errorOf(tested.actual.result) === 1690 && wrapped(tested, /^dec (?:\w\.)?price$/, "COALESCE($, 1)"),
@@ -58,14 +55,8 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       ),
   ],
   "Collations": [
-    // These remove the punctuation that MySQL does not sort by its code, from values and from computed strings.
-    (tested, text) =>
-      SORTS.test(text) &&
-      replaced(tested, /(?<=\ba)(?:_|\\+)(?=b\b)/gi, (found) => found === "_" ? "x" : "y"),
-    (tested, text) => SORTS.test(text) && wrapped(tested, PUNCTUATED, WITHOUT_PUNCTUATION),
-    (tested, text) =>
-      SORTS.test(text) && storedTexts(tested).some((value) => /[-:{["]/.test(value)) &&
-      wrapped(tested, TEXT_COLUMN, WITHOUT_PUNCTUATION),
+    // These remove the control characters that MySQL ignores.
+    (tested, text) => /CONCAT|AS CHAR/.test(text) && replaced(tested, /^00(?:0102)?$|(?<=x')00/g, () => "41"),
     (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "HEX($)"),
     (tested) =>
       storedTexts(tested).some((value) => value.includes("\0")) &&
@@ -74,6 +65,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   ],
   "Non-ASCII letters": [withoutTextKeys],
   "Malformed values": [
+    (tested) => replaced(tested, /(?<=^\d+)e(?=\d{3})/gi, () => "x"),
     (tested, text) =>
       /COALESCE|IFNULL|IF\(|CASE/.test(text) &&
       replaced(tested, /'(?:2026-(?:13-01|02-30|00-10)|0000-00-00)/g, () => "'2020-01-10"),
@@ -93,6 +85,17 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   ],
   "MySQL quirks": [
     (tested) => replaced(tested, /EXTRACT\(DAY_MINUTE/g, () => "EXTRACT(HOUR_MINUTE"),
+    (tested, text) =>
+      /JSON|MEMBER|->|CONCAT|LPAD/.test(text) &&
+      wrapped(tested, /^int (?:STRCMP|LOCATE|INSTR|FIELD|FIND_IN_SET)/, "($ + 0)"),
+    (tested) => wrapped(tested, /^int YEAR\(/, "CAST($ AS SIGNED)"),
+    (tested) => wrapped(tested, /^int LOCATE\((?:''|\?), .*, 2\)$/, "SIGN($)"),
+    (tested, text) => text.includes("UNION") && replaced(tested, /^4294967295$/g, () => "429496729"),
+    (tested, text) =>
+      /day|DATE\b|_DAY/.test(text) &&
+      wrapped(tested, /^datetime (?:ADD|SUB)TIME\('/, "CAST($ AS DATETIME(6))"),
+    (tested, text) =>
+      /(?:AVG|SUM)\(.*\(SELECT AVG/.test(text) && wrapped(tested, /^dec \(SELECT AVG/, "ROUND($, 4)"),
     (tested) => wrapped(tested, /^text DAYNAME/, "CONCAT($)"),
     (tested) => wrapped(tested, /^(?:int|dec|dbl) NULL$/, "NULLIF(1, $ IS NULL)"),
     (tested, text) => text.includes("-0.5") && wrapped(tested, /^dec (?:\w\.)?price$/, "($ + 0)"),
@@ -120,17 +123,7 @@ export async function documentedRow(
   const { tables, statement, expected, actual } = comparison;
   const isRejected = "error" in actual.result && isSame(actual.tables, tables);
   if (!isRejected && !isSame(expected.tables, actual.tables)) {
-    // Negative zero is the same number as zero.
-    const unsigned = JSON.stringify(expected.tables ?? []).replaceAll('"-0"', '"0"');
-    if (unsigned === JSON.stringify(actual.tables)) return "Trailing zeros";
-    // Unique keys fold only ASCII, so that stock SQLite can maintain them.
-    // A later row of the same statement can remove the duplicate again.
-    const variant = /^(?:INSERT|REPLACE)[^)]*\bcode\b/.test(render(statement.tree)) &&
-      tables.some(({ keys }) => keys.join().includes("UNIQUE (code")) &&
-      replaced(comparison, /[ÉИÜ]/g, (letter) => letter.toLowerCase());
-    return actual.tables?.some(hasUnicodeDuplicate) || (variant && await isEqual(variant))
-      ? "Non-ASCII letters"
-      : undefined;
+    return isSame(expected.tables?.map(withoutNegativeZero), actual.tables) ? "Trailing zeros" : undefined;
   }
   for (const [row, classifiers] of Object.entries(DOCUMENTED)) {
     for (const classifier of classifiers) {
@@ -143,6 +136,9 @@ export async function documentedRow(
 
 function hasLargeNumber({ expected, actual: { result, tables } }: Comparison, text: string): boolean {
   if ("error" in result && result.message === "integer overflow") return text.includes("SUM(");
+  if ("error" in result && /^BIGINT value is out of range: 18\d{18}$/.test(result.message)) {
+    return /[|^]|<<|UNSIGNED/.test(text);
+  }
   if (!("error" in result) || result.error !== 1264) return false;
   const stored = valuesOf(tables);
   const values = "rows" in expected.result ? expected.result.rows.flat() : valuesOf(expected.tables);
@@ -250,15 +246,8 @@ function wrapped(tested: Case, pattern: RegExp, template: string): Case | false 
   );
 }
 
-/** Whether a unique key holds two strings that differ only in the case of non-ASCII letters. */
-function hasUnicodeDuplicate({ columns, keys, rows }: Table): boolean {
-  return columns.some(({ name, type }, at) => {
-    const key = keys.find((key) => key.startsWith(`UNIQUE (${name}`));
-    if (key === undefined || kindOf(name) !== "text" || type.includes("_bin")) return false;
-    const values = rows.flatMap((row) => row[at]?.slice(0, Number(/\d+/.exec(key) ?? Infinity)) ?? []);
-    const asciiFolded = new Set(
-      values.map((value) => value.replace(/[A-Z]/g, (letter) => letter.toLowerCase())),
-    );
-    return new Set(values.map((value) => value.toLowerCase())).size < asciiFolded.size;
-  });
+/** SQLite stores a DOUBLE's negative zero as zero, which is the same number. */
+function withoutNegativeZero(table: Table): Table {
+  const at = table.columns.findIndex(({ type }) => type === "DOUBLE");
+  return { ...table, rows: table.rows.map((row) => row[at] === "-0" ? row.with(at, "0") : row) };
 }

@@ -37,7 +37,7 @@ Deno.test("the documented differences do not cover similar bugs", async () => {
       { statement: { tree: clause(sql) }, tables: [], expected, actual },
       () => Promise.resolve(isEqual),
     );
-  const sql = "name < 'a_b'";
+  const sql = "name < CAST(x'00' AS CHAR)";
   strictEqual(await rowFor(selected("0"), selected("1"), sql), "Collations");
   strictEqual(await rowFor(selected("0"), selected("1"), sql, false), undefined);
   strictEqual(await rowFor(stored("TEXT", "0"), stored("TEXT", "1"), sql), undefined);
@@ -46,10 +46,7 @@ Deno.test("the documented differences do not cover similar bugs", async () => {
   strictEqual(await rowFor(selected("1234567890123.45"), outOfRange), undefined);
   strictEqual(await rowFor(selected("12345678901234.56"), selected("12345678901234.6")), undefined);
   const duplicate = { result: { error: 1062, message: "Duplicate entry" } };
-  strictEqual(await rowFor(duplicate, stored("CHAR(8)", "émile", "Émile")), "Non-ASCII letters");
-  strictEqual(await rowFor(duplicate, stored("CHAR(8)", "émile", "éMILE")), undefined);
-  strictEqual(
-    await rowFor(duplicate, stored("CHAR(8) COLLATE utf8mb4_0900_bin", "émile", "Émile")),
-    undefined,
-  );
+  strictEqual(await rowFor(duplicate, stored("CHAR(8)", "émile", "Émile")), undefined);
+  strictEqual(await rowFor(stored("DOUBLE", "-0"), stored("DOUBLE", "0")), "Trailing zeros");
+  strictEqual(await rowFor(stored("TEXT", "-0"), stored("TEXT", "0")), undefined);
 });

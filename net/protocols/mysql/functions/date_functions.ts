@@ -75,7 +75,7 @@ export const DATE_FUNCTIONS: Functions = {
   str_to_date: strict(2, ([text, format]) => parsed(textOf(text), textOf(format))),
   /** STR_TO_DATE in a strict write. */
   checked_str_to_date: strict(2, ([text, format]) => {
-    const result = parsed(textOf(text), textOf(format));
+    const result = parsed(textOf(text), textOf(format), true);
     if (result !== null) return result;
     const shown = textOf(text).slice(0, 128);
     throw new MysqlFailure(1411, "HY000", `Incorrect datetime value: '${shown}' for function str_to_date`);

@@ -11,6 +11,7 @@ import {
   weekdayOf,
   weekOf,
 } from "./date_times.ts";
+import { MysqlFailure } from "../failure.ts";
 
 export const DAYS = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 export const MONTHS = "January|February|March|April|May|June|July|August|September|October|November|December"
@@ -84,8 +85,11 @@ export function kindOfFormat(format: string): "date" | "datetime" | "time" {
   return /%[abcDdejMmUuVvWwXxYy]/.test(format) ? "datetime" : "time";
 }
 
-/** Implements STR_TO_DATE. Returns null if the string does not match the format. */
-export function parsed(text: string, format: string): string | null {
+/**
+ * Implements STR_TO_DATE. Returns null if the string does not match the format.
+ * @param isStrict whether text after the last specifier is an error
+ */
+export function parsed(text: string, format: string, isStrict = false): string | null {
   const parts: Parts = {};
   let at = 0;
   const letters = format.replace(/%[Tr]/g, (letter) => SHORTHANDS[letter]!);
@@ -105,7 +109,13 @@ export function parsed(text: string, format: string): string | null {
     if (length === 0) return null;
     at += length;
   }
-  return written(parts, letters);
+  const result = written(parts, letters);
+  if (result === null || !isStrict || text.slice(at).trim() === "") return result;
+  throw new MysqlFailure(
+    1292,
+    "22007",
+    `Truncated incorrect ${kindOfFormat(format)} value: '${text.slice(0, 128)}'`,
+  );
 }
 
 /** @returns the number of characters consumed, or 0 if the input does not match the specifier */

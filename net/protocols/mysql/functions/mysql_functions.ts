@@ -11,13 +11,15 @@ import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 import { VALUE_FUNCTIONS } from "./value_functions.ts";
-import { compareWithoutCase } from "../values/collation.ts";
+import { compareAsUnicode, compareWithoutCase } from "../values/collation.ts";
 import { comparePrintedJson } from "../values/json.ts";
 
 /** The prefix for these function names, which avoids collisions with names from a schema or another protocol. */
 export const PREFIX = "walraft_mysql_";
 /** The name of the collation that ignores case in all of Unicode. */
 export const COLLATION = `${PREFIX}nocase`;
+/** Like `COLLATION`, but with MySQL's order of punctuation. It was added in release 0.5. */
+export const UNICODE_COLLATION = `${PREFIX}unicode`;
 /** The name of the collation that compares JSON values. */
 export const JSON_COLLATION = `${PREFIX}json`;
 /** The interval at which SLEEP() checks for cancellation. */
@@ -72,6 +74,7 @@ export const MYSQL_FUNCTIONS: AddedFunctions = new Map<string, AddedFunction | A
     run: ([pattern = null, text = null], stop) => MATCHES.run([text, pattern], stop),
   }],
   [COLLATION, { compare: compareWithoutCase }],
+  [UNICODE_COLLATION, { compare: compareAsUnicode }],
   [JSON_COLLATION, {
     compare: (bytes, a, aLength, b, bLength) =>
       comparePrintedJson(bytes.subarray(a, a + aLength), bytes.subarray(b, b + bLength)),

@@ -52,6 +52,11 @@ export const NUMBER_FUNCTIONS: Functions = {
   conv: strict(3, ([value, from, to]) => converted(textOf(value), wholeOf(from), wholeOf(to))),
   cot: strict(1, ([value]) => finite("cot", 1 / Math.tan(numberOf(value)))),
   exp: strict(1, ([value]) => finite("exp", Math.exp(numberOf(value)))),
+  log_argument: strict(2, ([value, isBase]) => {
+    const number = numberOf(value);
+    if (number > 0 && !(isBase === 1 && number === 1)) return number;
+    throw new MysqlFailure(3020, "2201E", `Invalid argument for logarithm: ${number}`);
+  }),
   pow: strict(2, ([base, exponent]) => finite("pow", numberOf(base) ** numberOf(exponent))),
   format: lenient(
     [2, 3],

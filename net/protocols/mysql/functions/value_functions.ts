@@ -5,7 +5,14 @@ import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, nullRejected, unsupported } from "../failure.ts";
 import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
-import { type Decimal, decimalOf, digitsOf, isInt64, NUMERIC_PREFIX } from "../values/decimals.ts";
+import {
+  type Decimal,
+  decimalOf,
+  digitsOf,
+  isInt64,
+  NUMERIC_PREFIX,
+  unpaddedResult,
+} from "../values/decimals.ts";
 import type { MysqlType } from "../values/types.ts";
 import {
   bitsOf,
@@ -19,6 +26,7 @@ import {
   textOf,
   wholeOf,
 } from "./arguments.ts";
+import { misplacedCode, nextSpellings, rangeStart } from "../values/collation.ts";
 
 const TYPES_MAX = 200;
 /** Caches parsed type arguments, because a statement passes the same types for every row. */
@@ -129,6 +137,17 @@ export const VALUE_FUNCTIONS: Functions = {
   decimal_divide: dividing((a, b) => a.dividedBy(b)),
   decimal_remainder: dividing((a, b) => a.modulo(b)),
   decimal_compare: strict(2, ([a, b]) => decimalOf(a!).comparedTo(decimalOf(b!))),
+  decimal_unpadded: strict(
+    4,
+    ([a, sign, b, increment]) => unpaddedResult(textOf(a), textOf(sign), textOf(b), scaleArgument(increment)),
+  ),
+  decimal_negate: strict(1, ([value]) => numberOf(value) > 0 ? `-${value}` : textOf(value).replace("-", "")),
+  /** Returns the largest number as it is written, or the smallest if the first argument is -1. */
+  decimal_extreme: strict(
+    [2, Infinity],
+    ([sign, ...values]) =>
+      values.reduce((a, b) => decimalOf(b).lessThan(decimalOf(a)) === (sign === -1) ? b : a),
+  ),
   /** Adds up a comma-separated list of numbers. */
   decimal_sum: strict(2, ([list, scale]) => {
     const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
@@ -152,6 +171,19 @@ export const VALUE_FUNCTIONS: Functions = {
     // A streaming decoder omits an incomplete last character.
     return value instanceof Uint8Array ? prefix : new TextDecoder().decode(prefix, { stream: true });
   }),
+  reject_duplicate: strict(3, ([value, key, isError]) => {
+    const message = `Duplicate entry '${textOf(value).slice(0, 64)}' for key '${textOf(key)}'`;
+    if (isError === 1) throw new MysqlFailure(1062, "23000", message);
+    throw new MysqlFailure(
+      1235,
+      "42000",
+      `${message} differs from another entry only in the case of non-ASCII letters, ` +
+        "which this statement cannot resolve; use the same spelling",
+    );
+  }),
+  next_spellings: strict(2, ([text, done]) => JSON.stringify(nextSpellings(textOf(text), wholeOf(done)))),
+  range_start: strict(2, ([low, high]) => rangeStart(textOf(low), textOf(high))),
+  misplaced_code: strict(3, ([low, high, at]) => misplacedCode(textOf(low), textOf(high), wholeOf(at))),
   reject_null: strict(1, ([column]) => {
     throw nullRejected(textOf(column));
   }),

@@ -121,6 +121,7 @@ export class SqlWriter implements Context {
   readonly warnings: Warning[] = [];
   isDefinition = false;
   isFilter = false;
+  isWrite = false;
   /** Whether the statement is an INSERT, UPDATE or DELETE without IGNORE. */
   failsOnWarnings = false;
   /** Whether ON DUPLICATE KEY UPDATE is being written, where `VALUES(a)` refers to the new row. */

@@ -14,6 +14,8 @@ export interface Column {
   /** Whether the column is an alias for the rowid, as an AUTO_INCREMENT column is. */
   readonly isId: boolean;
   readonly isGenerated: boolean;
+  /** The MySQL expression of a generated column. */
+  readonly expression?: string | undefined;
   readonly isNullable: boolean;
   /** The default as a SQLite expression, if the column has one. */
   readonly defaultSql: string | undefined;
@@ -24,6 +26,8 @@ export interface Column {
   readonly readBefore?: readonly string[];
   /** Whether the column is part of any key. */
   readonly isIndexed: boolean;
+  /** Whether the column is the first in a NOCASE index on all rows. */
+  readonly leadsIndex?: boolean;
   /** The expressions in the functional keys of the column's table. */
   readonly tableKeys?: readonly KeyExpression[];
   /**
@@ -61,6 +65,7 @@ export interface TableFacts {
 export interface UniqueKey {
   /** The name of the SQLite index. */
   readonly index: string;
+  readonly isPrimary: boolean;
   /** Whether the index has a WHERE clause. */
   readonly isPartial: boolean;
   readonly parts: readonly KeyPart[];

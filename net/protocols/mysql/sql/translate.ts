@@ -214,6 +214,7 @@ function write(writer: SqlWriter, tokens: Tokens): void {
   const [word = "", next = ""] = tokens.map((token) => token.word).slice(0, 2);
   const missing = MISSING.get(word);
   if (missing !== undefined) throw unsupported(missing);
+  writer.isWrite ||= /^(?:INSERT|REPLACE|UPDATE|DELETE)$/.test(word);
   if (word === "INSERT" || word === "REPLACE") requireTimelyValues(writer, tokens);
   // Distinguish MySQL's ANALYZE TABLE from SQLite's ANALYZE.
   const isAnalyze = word === "ANALYZE" && /^(?:LOCAL|NO_WRITE_TO_BINLOG|TABLES?)$/.test(next);

@@ -5,8 +5,7 @@
 import { ERROR_CODES, toErrorRecord } from "../../../../core/base/errors.ts";
 import { MysqlFailure, nullRejected } from "../failure.ts";
 import { isRestricted } from "../failure_codes.ts";
-import { PREFIX_SUFFIX } from "../sql/definition/prefix_keys.ts";
-import { prefixText, repeatsKey, type RowValues, rowWithKey } from "../sql/forms/key_lookups.ts";
+import { keyName, prefixText, repeatsKey, type RowValues, rowWithKey } from "../sql/forms/key_lookups.ts";
 import type { RowWrite } from "../sql/row_write.ts";
 import type { UniqueKey } from "../sql/table_facts.ts";
 import { convertValue } from "../values/convert.ts";
@@ -59,19 +58,13 @@ export async function brokenRule(
   if (index !== undefined && key === undefined) return error;
   const name = PRIMARY_CODES.includes(details.sqlite_code)
     ? "PRIMARY"
-    : keyName(table!, key) ?? columns.join("_");
+    : (key && keyName(key)) ?? columns.join("_");
   const entry = (key && await duplicateEntry(write!, key, place)) ?? columns.map(() => "?").join("-");
   return new MysqlFailure(
     1062,
     "23000",
     `Duplicate entry '${entry.slice(0, SHOWN_CHARACTERS_MAX)}' for key '${table}.${name}'`,
   );
-}
-
-/** Returns the key's name as `information_schema` shows it. */
-function keyName(table: string, key: UniqueKey | undefined): string | undefined {
-  const name = key?.index.replace(PREFIX_SUFFIX, "").replace("sqlite_autoindex_", "unique_");
-  return name?.startsWith(`${table}.`) ? name.slice(table.length + 1) : name;
 }
 
 /**

@@ -7,7 +7,7 @@ import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
-import { keyNoteOf, noteOf, type ViewColumn } from "../sql/definition/notes.ts";
+import { keyNoteOf, noteOf, textAfter, type ViewColumn } from "../sql/definition/notes.ts";
 import { keyExpressionsOf } from "../sql/definition/key_expressions.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
@@ -21,13 +21,16 @@ import {
   type UniqueKey,
 } from "../sql/table_facts.ts";
 import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../values/types.ts";
+import { inMysql } from "../sql/definition/mysql_text.ts";
 
 const SCHEMA =
   `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
   ORDER BY type NOT IN ('table', 'view'), type, rowid`;
 const TEMPORARY_SCHEMA = SCHEMA.replace("sqlite_schema", "sqlite_temp_schema");
 const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
-    x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k)
+    x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k),
+    x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_xinfo(i.name) k
+      WHERE k.seqno = 0 AND k.coll = 'NOCASE' AND NOT i.partial)
   FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x WHERE l.schema = ?2 AND x.hidden <> 1 ORDER BY x.cid`;
 
 /** @param before an earlier result, which is returned again if the table's definition is unchanged */
@@ -59,7 +62,7 @@ export async function factsOf(
   const parsers = parsersOf(schema);
   const early = beforeTriggersOf(schema);
   const columns = rows.map(
-    ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed], at): Column => {
+    ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed, leadsIndex], at): Column => {
       const own = text?.columns[at];
       const declared = (own && mysqlTypeOf(own)) ?? String(sqliteType);
       return {
@@ -69,11 +72,13 @@ export async function factsOf(
         type: columnType(declared, own, isMarked),
         isId: hasRowid && place === 1 && keyLength === 1 && sqliteType === "integer",
         isGenerated: hidden !== 0,
+        expression: own && expressionOf(own),
         isNullable: isRequired === 0,
         defaultSql: fallback === null ? undefined : String(fallback),
         parser: parsers.get(String(name).toLowerCase()),
         comment: own?.comment,
         isIndexed: isIndexed === 1,
+        leadsIndex: leadsIndex === 1,
         readBefore: early.filter(({ words }) => words.has(`new.${name}`.toLowerCase())).map(({ event }) =>
           event
         ),
@@ -110,6 +115,12 @@ export async function withRestrictions(node: Sql, database: string, facts: Table
     : { ...facts, restrictions };
 }
 
+/** Returns the MySQL expression of a generated column. */
+function expressionOf({ parts }: ColumnText): string | undefined {
+  const text = parts.find(({ kind }) => kind === "GENERATED")?.text.replace(/\s*(?:STORED|VIRTUAL)$/i, "");
+  return text && (noteOf(text)?.source ?? inMysql(textAfter(text, "AS")));
+}
+
 /** Returns the parser of each column in a FULLTEXT key, by lowercase name. */
 function parsersOf(schema: TableFacts["schema"]): ReadonlyMap<string, Column["parser"]> {
   return new Map(schema.flatMap(({ type, sql }) => {
@@ -133,7 +144,7 @@ function beforeTriggersOf(
     }));
 }
 
-const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno)
+const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno), i.origin
   FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k WHERE i."unique" = 1 GROUP BY i.seq ORDER BY i.origin <> 'pk', i.seq DESC`;
 /** Matches a part of the hidden index in `prefix_keys.ts`. */
 const PREFIX_PART = /^substr\((`(?:[^`]|``)+`), 1, (\d+)\)/;
@@ -147,7 +158,7 @@ async function keysOf(
 ): Promise<readonly UniqueKey[]> {
   const hasIndex = columns.some(({ isIndexed, isId }) => isIndexed && !isId) || schema.length > 1;
   const rows = hasIndex ? await rowsOf(node, database, KEYS, [columns[0]!.table], "linearizable") : [];
-  const keys = rows.flatMap(([index, isPartial, names]): UniqueKey[] => {
+  const keys = rows.flatMap(([index, isPartial, names, origin]): UniqueKey[] => {
     const texts = keyPartsOf(schema.find(({ name }) => name === index)?.sql ?? "");
     const parts = (JSON.parse(String(names)) as (string | null)[]).map((name, at) => {
       const [, prefixed = "", length] = name === null ? PREFIX_PART.exec(texts[at]?.text ?? "") ?? [] : [];
@@ -155,15 +166,16 @@ async function keysOf(
       return column && { column, length: length === undefined ? undefined : Number(length) };
     });
     return parts.every((part) => part !== undefined)
-      ? [{ index: String(index), isPartial: isPartial === 1, parts }]
+      ? [{ index: String(index), isPrimary: origin === "pk", isPartial: isPartial === 1, parts }]
       : [];
   });
   const isNullable = ({ parts }: UniqueKey): number => Number(parts.some(({ column }) => column.isNullable));
   keys.sort((a, b) => isNullable(a) - isNullable(b));
   const column = columns.find(({ isId }) => isId);
-  return column === undefined
-    ? keys
-    : [{ index: "PRIMARY", isPartial: false, parts: [{ column, length: undefined }] }, ...keys];
+  return column === undefined ? keys : [
+    { index: "PRIMARY", isPrimary: true, isPartial: false, parts: [{ column, length: undefined }] },
+    ...keys,
+  ];
 }
 
 const FOREIGN_KEYS = `SELECT id, "table", json_group_array("from" ORDER BY seq), json_group_array(

@@ -24,14 +24,15 @@ const BASES: Readonly<Record<string, string>> = {
   ı: "i",
 };
 
-export function withoutAccents(folded: string): string {
+/** @param symbol the ASCII character that other symbols sort next to */
+export function withoutAccents(folded: string, symbol = "/"): string {
   // The Cyrillic й is a letter of its own, although Unicode decomposes it.
   return folded.replace(
     /[^\0-\x7fй]+/g,
     (run) =>
       run.normalize("NFD").replace(/\p{Mn}|[ßæœøđðłı]/gu, (each) => BASES[each] ?? "")
         // Symbols such as emoji sort before digits and letters.
-        .replace(/[\p{P}\p{S}\p{Z}]/gu, "/$&"),
+        .replace(/[\p{P}\p{S}\p{Z}]/gu, `${symbol}$&`),
   );
 }
 
@@ -41,29 +42,73 @@ function compareUnits(a: string, b: string): number {
 
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Compares two UTF-8 strings. For ASCII strings, the result is the same as with SQLite's NOCASE. */
-export const compareWithoutCase: AddedCollation["compare"] = (bytes, a, aLength, b, bLength) => {
-  const length = Math.min(aLength, bLength);
-  for (let at = 0; at < length; at += 1) {
-    const left = bytes[a + at]!;
-    const right = bytes[b + at]!;
-    if ((left | right) >= 0x80) {
-      return compareFolded(foldedAt(bytes, a, aLength), foldedAt(bytes, b, bLength));
+/** The ASCII characters that precede the digits in MySQL's Unicode collations, in order. */
+const PUNCTUATION = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$";
+
+/** Returns a comparison of UTF-8 strings that sorts the printable ASCII characters in `first` before the others. */
+function comparison(first: string): AddedCollation["compare"] {
+  const ranks = Uint8Array.from(
+    { length: 0x80 },
+    (_, code) => code >= 0x41 && code <= 0x5a ? code + 0x20 : code,
+  );
+  for (const [at, character] of [...first].entries()) ranks[character.charCodeAt(0)] = 0x20 + at;
+  const keyOf = (folded: string): string =>
+    withoutAccents(folded, first === "" ? "/" : "~").replace(
+      /[!-`{-~]/g,
+      (each) => String.fromCharCode(ranks[each.charCodeAt(0)]!),
+    );
+  return (bytes, a, aLength, b, bLength) => {
+    const length = Math.min(aLength, bLength);
+    for (let at = 0; at < length; at += 1) {
+      const left = bytes[a + at]!;
+      const right = bytes[b + at]!;
+      if ((left | right) >= 0x80) {
+        const [x, y] = [foldedAt(bytes, a, aLength), foldedAt(bytes, b, bLength)];
+        return x === y ? 0 : compareUnits(keyOf(x), keyOf(y)) || compareUnits(x, y);
+      }
+      const difference = ranks[left]! - ranks[right]!;
+      if (difference !== 0) return difference;
     }
-    const difference = lowerByte(left) - lowerByte(right);
-    if (difference !== 0) return difference;
-  }
-  return aLength - bLength;
-};
+    return aLength - bLength;
+  };
+}
+
+/** Sorts ASCII strings like SQLite's NOCASE. */
+export const compareWithoutCase: AddedCollation["compare"] = comparison("");
+/** Sorts punctuation like MySQL 8. */
+export const compareAsUnicode: AddedCollation["compare"] = comparison(`${PUNCTUATION}0123456789`);
 
 function foldedAt(bytes: Uint8Array, start: number, length: number): string {
   return foldCase(UTF8.decode(bytes.subarray(start, start + length)));
 }
 
-function lowerByte(byte: number): number {
-  return byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte;
+/** Returns a NOCASE lower bound for the strings that `compareAsUnicode` puts between two ASCII bounds. */
+export function rangeStart(low: string, high: string): string {
+  let end = 0;
+  while (end < low.length && low[end] === high[end]) end += 1;
+  return low.slice(0, end) + /^[ a-z\d]*/i.exec(low.slice(end))![0];
 }
 
-function compareFolded(a: string, b: string): number {
-  return a === b ? 0 : compareUnits(withoutAccents(a), withoutAccents(b)) || compareUnits(a, b);
+/** Returns the lowest code that NOCASE may sort after `high[at]` although the string is within the bounds. */
+export function misplacedCode(low: string, high: string, at: number): number {
+  if (at >= high.length || low.startsWith(high.slice(0, at + 1))) return 0x80;
+  return (/[a-z]/i.test(high[at]!) ? "{" : /\d/.test(high[at]!) ? ":" : high[at]!).charCodeAt(0);
+}
+
+/**
+ * Spells the first non-ASCII letter after `done` characters in each of its cases.
+ * @returns the resulting strings, each with the number of characters up to and including that letter
+ */
+export function nextSpellings(text: string, done: number): Readonly<Record<string, number>> {
+  const letters = [...text];
+  for (let at = Math.max(done, 0); at < letters.length; at += 1) {
+    if (isAscii(letters[at]!)) continue;
+    const folded = foldCase(letters[at]!);
+    const cases = [...new Set([letters[at]!, folded, folded.toUpperCase(), "ς", "ẞ"])]
+      .filter((each) => !isAscii(each) && foldCase(each) === folded);
+    if (cases.length > 1) {
+      return Object.fromEntries(cases.map((each) => [letters.with(at, each).join(""), at + 1]));
+    }
+  }
+  return {};
 }

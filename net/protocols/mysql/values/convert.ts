@@ -95,6 +95,7 @@ export function unsignedValue(integer: bigint): bigint | string {
 
 function toText(value: Given, from: MysqlType): string {
   if (from.kind === "decimal" && typeof value !== "string") return digitsOf(decimalOf(value), from.scale);
+  if (from.kind === "double" && Object.is(value, -0)) return "-0";
   if (typeof value === "number" && from.kind !== "integer") return doubleText(value);
   return isTemporal(from) ? printedTemporal(textOf(value), from.scale) : textOf(value);
 }

@@ -61,3 +61,25 @@ export function doubleText(value: number): string {
   const isPlain = size < 1 ? size >= 1e-15 : !Number.isInteger(value);
   return isPlain ? new Exact(value).toFixed() : value.toExponential().replace("+", "");
 }
+
+/** MySQL computes decimals in groups of nine digits, and extends a quotient to a whole number of groups. */
+const WORD_DIGITS = 9;
+
+/** Returns the number of decimal places that MySQL computes. */
+export function resultScale(a: number, sign: string, b: number, increment: number): number {
+  if (sign !== "/") return sign === "*" ? a + b : Math.max(a, b);
+  const filled = (digits: number): number => Math.ceil(digits / WORD_DIGITS) * WORD_DIGITS;
+  return Math.max(filled(a) + filled(b), filled(a + b + increment));
+}
+
+const OPERATIONS = new Map(Object.entries({ "-": "minus", "*": "times", "/": "div", "%": "mod" } as const));
+
+/** Calculates with the scales that the operands are written with. As in MySQL, most zero results have no decimals. */
+export function unpaddedResult(left: string, sign: string, right: string, increment: number): string | null {
+  const [a, b] = [decimalOf(left), decimalOf(right)];
+  if ((sign === "/" || sign === "%") && b.isZero()) return null;
+  const result = a[OPERATIONS.get(sign) ?? "plus"](b);
+  if (result.isZero() && !(sign === "+" && a.isZero())) return "0";
+  const places = (digits: string): number => /\.(\d{1,81})/.exec(digits)?.[1]?.length ?? 0;
+  return digitsOf(result, resultScale(places(left), sign, places(right), increment), true);
+}

@@ -1,7 +1,16 @@
 /** Translates functions that return one of their arguments, and functions that are equivalent to operators. */
-import { BOOLEAN, DOUBLE, INT, isDigits, isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
+import {
+  ASCII_TEXT,
+  BOOLEAN,
+  DOUBLE,
+  INT,
+  isDigits,
+  isNumeric,
+  isTemporal,
+  type MysqlType,
+} from "../../values/types.ts";
 import { oneOf, withTypedParameters } from "../expressions/alternatives.ts";
-import { calculate, unrounded } from "../expressions/arithmetic.ts";
+import { calculate, unpadded, unrounded } from "../expressions/arithmetic.ts";
 import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
 import { asChoice } from "../expressions/compiler.ts";
 import {
@@ -50,7 +59,17 @@ function extreme(name: "max" | "min"): CallForm {
       };
       const hasQuotient = common.kind === "decimal" && !context.isPortable &&
         given.some((value) => unrounded(value) !== value);
-      return hasQuotient ? { ...of(given), intermediate: of(given.map(unrounded)) } : of(given);
+      return {
+        ...of(given),
+        ...hasQuotient && { intermediate: of(given.map(unrounded)) },
+        unpadded: () =>
+          added(
+            ASCII_TEXT,
+            "decimal_extreme",
+            name === "max" ? 1 : -1,
+            ...given.map((value) => unpadded(context, value)),
+          ),
+      };
     }
     if (temporal.length > 0 && temporal.every(({ kind }) => kind !== "time")) {
       const type = commonType(temporal);

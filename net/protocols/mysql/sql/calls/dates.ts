@@ -1,5 +1,5 @@
 /** Translates date and time functions. Common ones become built-in SQL, which is faster and works in a schema. */
-import { syntaxFailure } from "../../failure.ts";
+import { syntaxFailure, unsupported } from "../../failure.ts";
 import { UNIX_SECONDS_END } from "../../functions/date_functions.ts";
 import { kindOfFormat } from "../../functions/date_time_formats.ts";
 import { dateTimeOf } from "../../functions/date_times.ts";
@@ -24,9 +24,18 @@ import {
   forSqlite,
   sqliteTemporal,
   textTypeOf,
+  withMicroseconds,
 } from "../expressions/conversions.ts";
 import { toLocal, toUtc, withLocalClock } from "../expressions/session_zone.ts";
-import { added, builtIn, constant, type Context, Level, type Value } from "../expressions/value.ts";
+import {
+  added,
+  builtIn,
+  constant,
+  type Context,
+  hasRules05,
+  Level,
+  type Value,
+} from "../expressions/value.ts";
 import { appliesSettings, requireDefault, settingOf } from "../setting_effects.ts";
 import { type CallForm, type CallForms, form } from "./call_form.ts";
 import {
@@ -227,6 +236,11 @@ function extracted(context: Context, value: Value, unit: string): Value {
   if (unit === "QUARTER") return quarter(context, value);
   if (/^(?:YEAR|MONTH|DAY)$/.test(unit)) return datePart(context, value, unit);
   if (hasDate(value.type) && Object.hasOwn(PARTS, unit)) return storedPart(value, unit);
+  // MySQL drops the day from the results of some functions, but not of others.
+  const isComputed = hasDate(value.type) && (value.utc ?? value).column === undefined;
+  if (unit.startsWith("DAY_") && isComputed && context.isWrite && hasRules05(context)) {
+    throw unsupported(`EXTRACT(${unit}) of a computed date in a write (use DATE_FORMAT)`);
+  }
   const convertValue = unit === "YEAR_MONTH" ? asDateTime : unit.startsWith("DAY") ? asString : asTime;
   return added(BIGINT, "extract", `'${unit}'`, convertValue(context, value));
 }
@@ -296,7 +310,7 @@ function unixTime(context: Context, given: Value): Value {
   const value = toUtc(context, given.type.kind === "text" ? given : asDateTime(context, given));
   if (isSqliteDate(value) && !isTemporal(value.type)) return builtIn(type, "unixepoch", value);
   if (!context.isPortable && (scale > 0 || !isTemporal(value.type))) {
-    return added(scale === 0 ? type : digitsType(scale), "unix_timestamp", value, scale);
+    return withMicroseconds(added(scale === 0 ? type : digitsType(scale), "unix_timestamp", value, scale));
   }
   // The result is 0 for a zero date, and for any date outside the range of Unix times.
   const limited = `min(max(${asDateTime(context, value).sql}, '1970-01-01'), '3001-01-19')`;

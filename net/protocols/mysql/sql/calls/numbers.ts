@@ -15,7 +15,7 @@ import {
 } from "../../values/types.ts";
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asNumber, asSqliteNumber, cast, convert, forSqlite } from "../expressions/conversions.ts";
-import { added, builtIn, type Context, type Value } from "../expressions/value.ts";
+import { added, builtIn, type Context, hasRules05, type Value } from "../expressions/value.ts";
 import { type CallForm, type CallForms, form } from "./call_form.ts";
 import { converted, filled, passed, scalar, stringArgument } from "./scalar.ts";
 
@@ -28,7 +28,10 @@ function absolute(value: Value): Value {
   const { type } = value;
   if (type.kind === "integer" && type.isUnsigned) return value;
   const own = type.kind === "integer" ? { ...BIGINT, bits: type.bits } : type;
-  const result = isDigits(type) ? builtIn(type, "ltrim", value, "'-'") : builtIn(own, "abs", value);
+  const result = {
+    ...isDigits(type) ? builtIn(type, "ltrim", value, "'-'") : builtIn(own, "abs", value),
+    unpadded: value.unpadded && (() => builtIn(ASCII_TEXT, "ltrim", value.unpadded!(), "'-'")),
+  };
   const exact = unrounded(value);
   return exact === value ? result : { ...result, intermediate: absolute(exact) };
 }
@@ -98,12 +101,24 @@ function ofDigits(own: string, count: number): CallForm {
   });
 }
 
+/** Defines a logarithm. An invalid argument gives NULL, or an error in a strict write. */
+function logarithm(countMax: number, sql: (values: readonly Value[]) => string): CallForm {
+  return form([1, countMax], (context, given) => {
+    const values = converted(context, "d", given);
+    if (!context.isStrictWrite || !hasRules05(context)) return filled(DOUBLE, sql(values), values);
+    const checked = values.map((value, at) =>
+      added(DOUBLE, "log_argument", value, Number(at < values.length - 1))
+    );
+    return filled(DOUBLE, sql(values), checked);
+  });
+}
+
 const ATAN = scalar("d?d", DOUBLE, { sql: (values) => values.length === 1 ? "atan($1)" : "atan2($1, $2)" });
 const POW = scalar("dd", DOUBLE, { own: "pow", sql: passed("pow") });
 
 export const NUMBER_CALLS: CallForms = {
   ...Object.fromEntries(
-    "acos asin cos degrees ln log10 log2 radians sin sqrt tan".split(" ")
+    "acos asin cos degrees radians sin sqrt tan".split(" ")
       .map((name) => [name.toUpperCase(), scalar("d", DOUBLE, { sql: passed(name) })]),
   ),
   ABS: form(1, (context, [value]) => absolute(asNumber(context, value!))),
@@ -133,7 +148,10 @@ export const NUMBER_CALLS: CallForms = {
   IS_IPV4: scalar("a", INT, { own: "is_ipv4" }),
   IS_IPV6: scalar("a", INT, { own: "is_ipv6" }),
   // SQLite's own function returns NULL for a base below 1.
-  LOG: scalar("d?d", DOUBLE, { sql: (values) => values.length === 1 ? "ln($1)" : "(ln($2) / ln($1))" }),
+  LOG: logarithm(2, (values) => values.length === 1 ? "ln($1)" : "(ln($2) / ln($1))"),
+  LN: logarithm(1, passed("ln")),
+  LOG10: logarithm(1, passed("log10")),
+  LOG2: logarithm(1, passed("log2")),
   OCT: ofDigits("oct", 1),
   PI: scalar("", DOUBLE, { sql: "pi()" }),
   POW,

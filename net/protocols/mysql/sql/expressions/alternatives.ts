@@ -15,10 +15,11 @@ import {
   TEMPORAL_SCALE_MAX,
   type TemporalType,
 } from "../../values/types.ts";
-import { unrounded } from "./arithmetic.ts";
+import { unpadded, unrounded } from "./arithmetic.ts";
 import { asString, commonType, convert, unify } from "./conversions.ts";
 import { hasAnyForm } from "./date_forms.ts";
-import type { Context, Value } from "./value.ts";
+import { type Context, precomputed, type Value } from "./value.ts";
+import { convertValue } from "../../values/convert.ts";
 
 /**
  * Converts alternatives to their common type, and passes them to `choose`.
@@ -34,6 +35,12 @@ export function oneOf(
   let result = choose(...unify(context, values));
   if (isBranch && result.type.kind === "decimal" && !context.isPortable) {
     result = { ...result, printed: choose(ASCII_TEXT, values.map((value) => asString(context, value))) };
+  }
+  if (result.type.kind === "decimal") {
+    result = {
+      ...result,
+      unpadded: () => choose(ASCII_TEXT, values.map((value) => unpadded(context, value))),
+    };
   }
   const hasQuotient = !context.isPortable && values.some((value) => unrounded(value) !== value);
   if (!hasQuotient || !isNumeric(result.type)) return result;
@@ -64,8 +71,22 @@ export function withTypedParameters(
       : isNumeric(model)
       ? numericType(context, value, model, keepsInvalid, isBranch)
       : undefined;
+    if (type?.kind === "decimal") return decimalParameter(context, value, type);
     return type === undefined ? value : { ...hasAnyForm(type) ? value : convert(context, value, type), type };
   });
+}
+
+/** Converts a parameter that was sent as a string. Its unpadded form keeps the decimals that it was sent with. */
+export function decimalParameter(context: Context, value: Value, type: MysqlType): Value {
+  return {
+    ...convert(context, value, type),
+    type,
+    unpadded: () => precomputed(context, value, ASCII_TEXT, ownDigits(context.isStrictWrite))!,
+  };
+}
+
+function ownDigits(isStrict: boolean): (value: SqlValue) => SqlValue {
+  return (value) => convertValue(value, ASCII_TEXT, digitsType(decimalPlaces(value) ?? 0), isStrict);
 }
 
 function temporalType(

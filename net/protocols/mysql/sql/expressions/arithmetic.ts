@@ -1,6 +1,7 @@
 /** Translates arithmetic and bit operators. */
-import { decimalOf, digitsOf } from "../../values/decimals.ts";
+import { decimalOf, digitsOf, resultScale } from "../../values/decimals.ts";
 import {
+  ASCII_TEXT,
   BIGINT,
   digitsType,
   DOUBLE,
@@ -12,8 +13,8 @@ import {
   UNSIGNED,
 } from "../../values/types.ts";
 import { settingOf } from "../setting_effects.ts";
-import { withTypedParameters } from "./alternatives.ts";
-import { asNumber, asSqliteNumber, cast, convert } from "./conversions.ts";
+import { decimalParameter, withTypedParameters } from "./alternatives.ts";
+import { asNumber, asSqliteNumber, asString, cast, convert } from "./conversions.ts";
 import {
   added,
   addedFor,
@@ -28,8 +29,6 @@ import {
 
 /** The number of digits that a division adds to the scale of the dividend, unless `div_precision_increment` is set. */
 const QUOTIENT_DIGITS = 4;
-/** MySQL computes decimals in groups of nine digits, and extends a quotient to a whole number of groups. */
-const WORD_DIGITS = 9;
 const SIGNED_BITS = 63;
 /** MySQL gives a decimal parameter the type DECIMAL(65,30). */
 const PARAMETER_SCALE = 30;
@@ -80,7 +79,7 @@ function asOperand(context: Context, value: Value, sign: string, other: Value): 
   const isExact = value.parameter !== undefined && value.type.kind === "text" &&
     other.type.kind === "decimal";
   return isExact && !context.isPortable
-    ? convert(context, value, digitsType(PARAMETER_SCALE))
+    ? decimalParameter(context, value, digitsType(PARAMETER_SCALE))
     : asNumber(context, value);
 }
 
@@ -91,7 +90,10 @@ function asDivisor(context: Context, dividend: Value, divisor: Value): Value {
     (context.hasMode(mode) || context.hasMode("TRADITIONAL"));
   if (!isChecked || Number(divisor.constant ?? 0) !== 0) return divisor;
   const exact = unrounded(divisor);
-  return addedFor(context, mode, exact.type, "divisor", dividend, exact);
+  return {
+    ...addedFor(context, mode, exact.type, "divisor", dividend, exact),
+    unpadded: () => added(ASCII_TEXT, "divisor", dividend, unpadded(context, divisor)),
+  };
 }
 
 function inSqlite(type: MysqlType, a: Value, sign: string, b: Value): Value {
@@ -118,13 +120,20 @@ export function unrounded(value: Value): Value {
   return value.type.kind === "decimal" ? value.intermediate ?? value : value;
 }
 
+/** See `Value.unpadded`. */
+export function unpadded(context: Context, value: Value): Value {
+  return value.unpadded?.() ?? asString(context, unrounded(value));
+}
+
 function exactly(context: Context, left: Value, sign: string, right: Value): Value {
   const [a, b] = [unrounded(left), unrounded(right)];
   const increment = Number(settingOf(context.facts, "div_precision_increment") ?? QUOTIENT_DIGITS);
   const shown = digitsType(
-    sign === "/" ? scaleOf(left.type) + increment : resultScale(left, sign, right, increment),
+    sign === "/"
+      ? scaleOf(left.type) + increment
+      : resultScale(scaleOf(left.type), sign, scaleOf(right.type), increment),
   );
-  const scale = resultScale(a, sign, b, increment);
+  const scale = resultScale(scaleOf(a.type), sign, scaleOf(b.type), increment);
   if (context.isPortable) {
     const [x, y] = [asSqliteNumber(context, a), asSqliteNumber(context, b)];
     const inexact = sign === "%" ? builtIn(DOUBLE, "mod", x, y) : inSqlite(DOUBLE, x, sign, y);
@@ -138,15 +147,18 @@ function exactly(context: Context, left: Value, sign: string, right: Value): Val
     b,
     scale,
   );
-  return scale === shown.scale ? intermediate : { ...convert(context, intermediate, shown), intermediate };
-}
-
-/** Returns the number of decimal places that MySQL computes. */
-function resultScale(left: Value, sign: string, right: Value, increment: number): number {
-  const [a, b] = [scaleOf(left.type), scaleOf(right.type)];
-  if (sign !== "/") return sign === "*" ? a + b : Math.max(a, b);
-  const filled = (digits: number): number => Math.ceil(digits / WORD_DIGITS) * WORD_DIGITS;
-  return Math.max(filled(a) + filled(b), filled(a + b + increment));
+  return {
+    ...scale === shown.scale ? intermediate : { ...convert(context, intermediate, shown), intermediate },
+    unpadded: () =>
+      added(
+        ASCII_TEXT,
+        "decimal_unpadded",
+        unpadded(context, left),
+        `'${sign}'`,
+        unpadded(context, right),
+        increment,
+      ),
+  };
 }
 
 /** Translates DIV. */
@@ -174,8 +186,15 @@ export function negate(context: Context, given: Value): Value {
   const type = value.type.kind === "integer" ? { ...BIGINT, bits: value.type.bits } : value.type;
   const known = value.constant;
   if (typeof known === "number" || typeof known === "bigint") return constant(context, -known, type);
-  if (!isDigits(type)) return { sql: `-${operand(value)}`, type, level: Level.unary };
-  if (typeof known !== "string") return exactly(context, constant(context, 0, BIGINT), "-", value);
+  // SQLite negates by subtracting from zero, which never gives a negative zero.
+  if (type.kind === "double" && context.isWrite && !context.isFilter && !context.isDefinition) {
+    return inSqlite(type, value, "*", constant(context, -1, type));
+  }
+  const negated = (): Value => added(ASCII_TEXT, "decimal_negate", unpadded(context, value));
+  if (!isDigits(type)) return { sql: `-${operand(value)}`, type, level: Level.unary, unpadded: negated };
+  if (typeof known !== "string") {
+    return { ...exactly(context, constant(context, 0, BIGINT), "-", value), unpadded: negated };
+  }
   const digits = digitsOf(decimalOf(known).negated(), type.scale);
   return digits === String(-(2n ** 63n))
     ? constant(context, BigInt(digits), BIGINT)

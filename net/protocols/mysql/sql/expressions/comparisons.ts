@@ -2,7 +2,7 @@
  * Translates comparisons, sorting and grouping. Wherever MySQL's rules allow it, a column is left as it is and
  * the other operand is converted, so that SQLite can use the column's indexes.
  */
-import { COLLATION } from "../../functions/mysql_functions.ts";
+import { COLLATION, UNICODE_COLLATION } from "../../functions/mysql_functions.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { textOf } from "../../functions/arguments.ts";
 import { convertValue } from "../../values/convert.ts";
@@ -39,6 +39,7 @@ import {
 import {
   added,
   type Context,
+  hasRules05,
   infix,
   isGiven,
   isGivenUnicode,
@@ -47,6 +48,7 @@ import {
   precomputed,
   type Value,
 } from "./value.ts";
+import { spellingsIn } from "./spellings.ts";
 
 /** The kind of values that MySQL compares after it has converted the operands. */
 type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
@@ -71,6 +73,8 @@ export function compare(context: Context, first: Value, sign: string, second: Va
     });
   }
   if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
+  const folded = /^(?:=|<>|<=>)$/.test(sign) ? foldedInWrite(context, left, sign, right) : undefined;
+  if (folded !== undefined) return folded;
   const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
   const [a, b] = comparable(context, [left, right], isOrdered);
   const reversed = isOrdered ? (sign.startsWith("<") ? ">" : "<") : sign;
@@ -86,6 +90,31 @@ export function compare(context: Context, first: Value, sign: string, second: Va
     return withRange(context, exact, right, isAbove ? undefined : left, isAbove ? left : undefined);
   }
   return withRange(context, exact, left, isAbove ? right : undefined, isAbove ? undefined : right);
+}
+
+/** Matches the SQL that cannot be repeated in a subquery. */
+const UNREPEATABLE = /\b(?:min|max|sum|avg|count|\w*group_\w+|\w*rand\w*)\(| OVER /;
+
+/** Whether a write must ignore the case of non-ASCII letters, where a query uses only the column's index. */
+export function needsSpellings(context: Context, values: readonly Value[]): boolean {
+  return context.isWrite && hasRules05(context) && !needsUnicode(values) &&
+    values.every(({ type }) => type.kind === "text" && type.isAscii !== true) &&
+    textTypeOf(values.map(({ type }) => type)).collation === "insensitive";
+}
+
+/** Compares an indexed column with a computed string, so that a write finds the same rows as in MySQL. */
+function foldedInWrite(context: Context, left: Value, sign: string, right: Value): Value | undefined {
+  if (!needsSpellings(context, [left, right])) return undefined;
+  const exact = condition(collate(left, COLLATION), sign === "<=>" ? "IS" : sign, right);
+  if (sign === "<>" || UNREPEATABLE.test(`${left.sql} ${right.sql}`)) return exact;
+  // A later column of an index cannot be searched on its own.
+  if ([left, right].some(({ column }) => column?.isIndexed && !column.leadsIndex)) return undefined;
+  const lookups = ([[left, right], [right, left]] as const).flatMap(([{ sql, column }, other]) => {
+    if (column?.leadsIndex !== true) return [];
+    const lookup = `${sql} IN (${spellingsIn(column, `SELECT ${other.sql}`)})`;
+    return sign === "=" ? lookup : `(${lookup} OR ${sql} IS ${operand(other)})`;
+  });
+  return { sql: [exact.sql, ...lookups].join(" AND "), type: BOOLEAN, level: Level.and };
 }
 
 export function between(context: Context, value: Value, low: Value, high: Value): Value {
@@ -290,6 +319,7 @@ function needsUnicode([subject, ...others]: readonly Value[]): boolean {
 
 function collationName(context: Context, type: TextType, foldsUnicode: boolean): string {
   if (type.collation !== "insensitive") return "BINARY";
+  if (foldsUnicode && hasRules05(context)) return UNICODE_COLLATION;
   return foldsUnicode && type.isAscii !== true && !context.isPortable ? COLLATION : "NOCASE";
 }
 
@@ -321,7 +351,11 @@ function withRange(
     );
   if (!isUsable) return exact;
   const [from, to] = [low, high].map((bound) => bound && operand(bound));
-  return { sql: `(${foldedRange(subject.sql, from, to)}) AND ${exact.sql}`, type: BOOLEAN, level: Level.and };
+  return {
+    sql: `(${foldedRange(context, subject.sql, from, to)}) AND ${exact.sql}`,
+    type: BOOLEAN,
+    level: Level.and,
+  };
 }
 
 /**
@@ -360,17 +394,31 @@ const ACCENT_POSITIONS = 8;
  * Returns a condition that matches every string between two ASCII bounds and can use a NOCASE index. It may
  * match other strings too. The index sorts accented letters after `z`, so `Mélanie` is beyond the upper bound
  * `Mia`. The condition therefore also matches any prefix of the upper bound followed by a non-ASCII
- * character.
+ * character, or by punctuation that the index sorts too late.
  */
-export function foldedRange(subject: string, low: string | undefined, high: string | undefined): string {
-  const from = low === undefined ? "" : `${subject} >= ${low}`;
+export function foldedRange(
+  context: Context,
+  subject: string,
+  low: string | undefined,
+  high: string | undefined,
+): string {
+  const isReordered = hasRules05(context);
+  const bounds = [low, high].map((bound) => `coalesce(${bound ?? "NULL"}, '')`);
+  const from = low === undefined
+    ? ""
+    : `${subject} >= ${isReordered ? added(TEXT, "range_start", ...bounds).sql : low}`;
+  const firstCode = (at: number): string | number =>
+    isReordered ? added(INT, "misplaced_code", ...bounds, at).sql : 0x80;
   if (high === undefined) return from;
-  const after = (length: number, code: number): string => `substr(${high}, 1, ${length}) || char(${code})`;
+  const after = (length: number, code: string | number): string =>
+    `substr(${high}, 1, ${length}) || char(${code})`;
   const end = `iif(length(${high}) > ${ACCENT_POSITIONS}, ${after(ACCENT_POSITIONS, 0x10ffff)}, ${high})`;
   const accented = Array.from(
     { length: ACCENT_POSITIONS },
     (_, at) =>
-      ` OR likelihood(${subject} >= ${after(at, 0x80)}, 0.01) AND ${subject} <= ${after(at, 0x10ffff)}`,
+      ` OR likelihood(${subject} >= ${after(at, firstCode(at))}, 0.01) AND ${subject} <= ${
+        after(at, 0x10ffff)
+      }`,
   );
   return `${from && `${from} AND `}${subject} <= ${end}${accented.join("")}`;
 }

@@ -1,7 +1,15 @@
 /** Translates an expression tree to SQLite, inferring the MySQL type of each node. */
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { MysqlFailure, syntaxFailure, tooLong } from "../../failure.ts";
-import { BOOLEAN, Coercibility, type MysqlType, NULL, TEXT, UNKNOWN } from "../../values/types.ts";
+import {
+  ASCII_TEXT,
+  BOOLEAN,
+  Coercibility,
+  type MysqlType,
+  NULL,
+  TEXT,
+  UNKNOWN,
+} from "../../values/types.ts";
 import { translateCall } from "../calls/calls.ts";
 import { translateCast } from "../calls/casts.ts";
 import { columnNearLateral } from "../forms/lateral.ts";
@@ -12,8 +20,16 @@ import { eitherPipes } from "../pipes.ts";
 import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { oneOf } from "./alternatives.ts";
-import { calculate, combineBits, divideWhole, invertBits, negate, unrounded } from "./arithmetic.ts";
-import { among, between, comparable, compare, domainOf, row } from "./comparisons.ts";
+import {
+  calculate,
+  combineBits,
+  divideWhole,
+  invertBits,
+  negate,
+  unpadded,
+  unrounded,
+} from "./arithmetic.ts";
+import { among, between, comparable, compare, domainOf, needsSpellings, row } from "./comparisons.ts";
 import { asNumber, asString, convert, forSqlite, stringTypeOf } from "./conversions.ts";
 import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
@@ -21,6 +37,7 @@ import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./lite
 import { like, regexp } from "./patterns.ts";
 import { asRead, inCommonZone } from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
+import { spellingsIn } from "./spellings.ts";
 
 type Tokens = readonly Token[];
 
@@ -243,7 +260,11 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
     if (type.kind !== "decimal" || writer.isPortable) return value;
     let exact: Value = value;
     const text = query.text((result) => exact = unrounded(result));
-    return exact.type === type ? value : { ...value, intermediate: { sql: `(${text})`, type: exact.type } };
+    return {
+      ...value,
+      ...exact.type !== type && { intermediate: { sql: `(${text})`, type: exact.type } },
+      unpadded: () => ({ sql: `(${query.text((result) => unpadded(writer, result))})`, type: ASCII_TEXT }),
+    };
   }
   // SQLite would ignore every row after the first.
   const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
@@ -268,6 +289,10 @@ function inQuery(writer: SqlWriter, value: Value, tokens: Tokens): Value {
     items[at] = left!;
     return right!.sql === operand(result) ? result : right!;
   });
-  const sql = `${operand(row(items), Level.bitwise)} IN (${text})`;
+  const isFolded = value.column?.leadsIndex === true && query.columns?.length === 1 &&
+    needsSpellings(writer, [value, { sql: text, type: query.columns[0]!.type }]);
+  const sql = `${operand(row(items), Level.bitwise)} IN (${
+    isFolded ? spellingsIn(value.column!, text) : text
+  })`;
   return withQueryDateIndex(writer, { sql, type: BOOLEAN, level: Level.comparison }, value, query);
 }

@@ -40,7 +40,7 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
   const value = isNumeric(to) ? withoutLabel(context, given) : given;
   const from = value.type;
   if (from.kind === "null" || to.kind === "unknown" || to.kind === "null") return value;
-  if (isSameForm(from, to)) return { ...value, type: to, printed: undefined };
+  if (isSameForm(from, to)) return { ...value, type: to, printed: undefined, unpadded: undefined };
   if (from.kind === "time" && (to.kind === "date" || to.kind === "datetime")) {
     // A time stands for that time on the current day.
     const today = context.isPortable
@@ -227,7 +227,17 @@ export function asNumber(context: Context, given: Value): Value {
   }
   if (isNumeric(type) || type.kind === "unknown" || type.kind === "null") return value;
   if (!isTemporal(type)) return convert(context, value, DOUBLE);
-  return convert(context, value, type.scale === 0 ? { ...BIGINT, bits: 47 } : digitsType(type.scale));
+  if (type.scale === 0) return convert(context, value, { ...BIGINT, bits: 47 });
+  return withMicroseconds(convert(context, value, digitsType(type.scale)));
+}
+
+/** Gives a number of seconds the unpadded form that it has in MySQL: six decimals, or none. */
+export function withMicroseconds(value: Value): Value {
+  return {
+    ...value,
+    unpadded: () =>
+      builtIn(ASCII_TEXT, "replace", added(ASCII_TEXT, "decimal_add", value, 0, 6), "'.000000'", "''"),
+  };
 }
 
 /** Like `asNumber`, but the result is never a string of digits, so SQLite can compare it. */

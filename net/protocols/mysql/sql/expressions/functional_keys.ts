@@ -104,7 +104,7 @@ function keyTest(
   const texts = others.map((each, at) =>
     operand(asString(writer, isGiven(each) ? each : portable(writer, rest[at]!) ?? each))
   );
-  return textTest(key, own, sign, texts, ignoresCase);
+  return textTest(writer, key, own, sign, texts, ignoresCase);
 }
 
 /** Returns a further test for `true`, `false` and `null`, which a key on JSON holds as 1, 0 and NULL. */
@@ -137,6 +137,7 @@ function nearTest(own: string, sign: string, values: readonly string[], margin: 
 }
 
 function textTest(
+  writer: SqlWriter,
   key: Key,
   own: string,
   sign: string,
@@ -155,7 +156,7 @@ function textTest(
       sign.startsWith(">") ? undefined : texts.at(-1),
     ];
     // Numbers precede all strings in the index.
-    return (ignoresCase ? foldedRange(own, low, high) : test(own, sign, texts)) +
+    return (ignoresCase ? foldedRange(writer, own, low, high) : test(own, sign, texts)) +
       (isJson ? ` OR ${own} < '' OR ${own} IS NULL` : "");
   }
   if (ignoresCase && !key.ignoresCase && !isCall) {

@@ -51,6 +51,8 @@ export interface Value {
   readonly condition?: Value;
   /** The value as a string, if its scale varies from row to row. */
   readonly printed?: Value | undefined;
+  /** Returns a decimal as MySQL writes it to a string column, without padding it to the scale of its type. */
+  readonly unpadded?: (() => Value) | undefined;
   /** SQLite's own form of an extraction from JSON, which schemas and their indexes use. */
   readonly extracted?: Value;
   /** The same instant in UTC, if the value was converted to the client's time zone. */
@@ -78,6 +80,8 @@ export interface Context {
   readonly isPortable: boolean;
   /** Whether the statement writes in strict mode, where a string that is not a number is an error in arithmetic. */
   readonly isStrictWrite: boolean;
+  /** Whether the statement is an INSERT, REPLACE, UPDATE or DELETE. */
+  readonly isWrite: boolean;
   /** Whether the expression is part of WHERE, ON or HAVING. */
   readonly isFilter: boolean;
   /** The client's `sql_mode`. */
@@ -127,6 +131,11 @@ export function addedFor(
 ): Value {
   if (context.facts.hasVersion8 === true) return added(...call);
   throw unsupported(`${setting} while a node runs a release before 0.5`);
+}
+
+/** Whether the checks and the collation of release 0.5 apply. An upgraded cluster keeps its earlier behavior. */
+export function hasRules05(context: Context): boolean {
+  return !context.isPortable && context.facts.hasVersion8 === true && context.isAtLeast("0.5");
 }
 
 /** Returns the error for using one of walraft's functions in a schema. */

@@ -20,6 +20,7 @@ import type { Column, TableFacts } from "../table_facts.ts";
 import { inStoredForm, keysWithDates, type RowValues, sqlName } from "./key_lookups.ts";
 import { restrictedValue } from "./self_references.ts";
 import { ColumnValues, type StoredValue } from "./stored_values.ts";
+import { checkedChange } from "./row_checks.ts";
 
 type Tokens = readonly Token[];
 
@@ -246,6 +247,7 @@ export function setText(
   for (const [name, now] of timestamps) {
     pairs.push([name, `iif(${isChanged}, ${now}, ${target.name}.${name})`]);
   }
+  pairs[0] = [pairs[0]![0], checkedChange(writer, target, changes, pairs[0]![1])];
   // If the row now duplicates another row's key, even its unassigned dates must use that row's format.
   for (const column of new Set(keys.flatMap(({ parts }) => parts.map((part) => part.column)))) {
     const isAssigned = changes.some((change) => change.column === column) ||

@@ -217,14 +217,15 @@ export function defaultText(writer: SqlWriter, tokens: readonly Token[], column:
 
 /** @throws MysqlFailure if the literal does not fit the column */
 function literalDefault(writer: SqlWriter, given: Value, { name, declared, type }: Column): Value {
+  const mode = writer.isStrictMode && writer.isAtLeast("0.5") ? writer.mode : "";
   const assign = assignerOf({
     name,
     declared,
     isMarked: true,
     isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
     isStrict: true,
-    rejectsZeroDate: false,
-    rejectsZeroInDate: false,
+    rejectsZeroDate: /NO_ZERO_DATE|TRADITIONAL/i.test(mode),
+    rejectsZeroInDate: /NO_ZERO_IN_DATE|TRADITIONAL/i.test(mode),
     zone: settingOf(writer.facts, "time_zone") as string | undefined,
   });
   if (assign === undefined) return given;

@@ -178,6 +178,7 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
     throw syntaxFailure("CREATE TABLE needs columns or a query");
   }
   writer.isDefinition = false;
+  writer.isWrite = writer.failsOnWarnings = writer.isAtLeast("0.5");
   const rows = queryOf(writer, query, "table");
   const traits = traitsOf(writer, definition);
   // An unmarked table may hold values that do not fit their column, so its copy stays unmarked too.

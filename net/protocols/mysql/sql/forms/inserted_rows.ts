@@ -24,7 +24,8 @@ import {
 } from "./key_lookups.ts";
 import type { Query } from "./query.ts";
 import { referenceTests } from "./replaced_references.ts";
-import { ColumnValues } from "./stored_values.ts";
+import { ColumnValues, type StoredValue } from "./stored_values.ts";
+import { checkedRows } from "./row_checks.ts";
 
 type Tokens = readonly Token[];
 
@@ -64,6 +65,8 @@ export interface Rows {
   /** The same rows with the column names `column1`, `column2` and so on. */
   readonly numbered: string;
   readonly count: number | undefined;
+  /** The columns that may receive non-ASCII text. If the set is absent, all of them may. */
+  readonly unicode?: ReadonlySet<Column | undefined>;
   /** See `RowWrite.generatesIds`. It is undefined if the rows have no id column. */
   readonly ids: readonly (boolean | ClientValue)[] | undefined;
   readonly literalIds?: readonly SqlValue[];
@@ -112,12 +115,14 @@ export function insertValues(
   const ids: (boolean | ClientValue)[] = [];
   const literalIds: SqlValue[] = [];
   const end = `${implied.map((sql, at) => at + given.length === 0 ? sql : `, ${sql}`).join("")})`;
+  const unicode = new Set<Column | undefined>();
   let sql = "VALUES ";
   for (const [number, row] of rows.entries()) {
     if (row.length !== given.length && slots.length > 0) throw wrongCount(first + number);
     sql += number === 0 ? "(" : ", (";
     for (let at = 0; at < row.length; at += 1) {
-      const value = converters[at]?.of(row[at]!, first + number) ?? plainValue(writer, row[at]!);
+      const value: StoredValue = converters[at]?.of(row[at]!, first + number) ?? plainValue(writer, row[at]!);
+      if (value.isAscii !== true) unicode.add(given[at]?.column);
       if (at === idAt) ids.push(value.parameter ?? value.constant === null);
       if (at === idAt && value.constant !== undefined) literalIds.push(value.constant);
       sql += at === 0 ? value.sql : `, ${value.sql}`;
@@ -129,6 +134,7 @@ export function insertValues(
     sql,
     numbered: sql,
     count: rows.length,
+    unicode,
     ids: idAt < 0 ? undefined : ids,
     literalIds,
   });
@@ -204,7 +210,7 @@ function withImplied(
 }
 
 function add(writer: SqlWriter, insertion: Insertion, given: Rows): void {
-  const rows = withConsecutiveIds(writer, insertion, given);
+  const rows = withConsecutiveIds(writer, insertion, checkedRows(writer, insertion, given));
   const { facts, start, end, upsert, hasReturning } = insertion;
   const { slots, count } = rows;
   const names = slots.map((_, at) => `column${at + 1}`);

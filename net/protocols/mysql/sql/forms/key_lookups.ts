@@ -6,6 +6,7 @@ import { added, type Context, isGiven, operand, type Value } from "../expression
 import { inBackticks, quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, ForeignKey, KeyPart, TableFacts, UniqueKey } from "../table_facts.ts";
+import { PREFIX_SUFFIX } from "../definition/prefix_keys.ts";
 
 /** Returns a column's value in the row that is being written. */
 export type RowValues = (column: Column) => Value;
@@ -18,7 +19,7 @@ export function omittedValue({ defaultSql, type }: Column): Value {
 }
 
 /** Returns a FROM clause that renames the columns, so that they cannot hide a name in the new row's expressions. */
-function renamed(table: string, columns: readonly string[]): string {
+export function renamed(table: string, columns: readonly string[]): string {
   return `FROM (SELECT ${columns.map((sql, at) => `${sql} AS walraft_${at}`).join(", ")} FROM ${
     sqlName(table)
   })`;
@@ -123,4 +124,12 @@ export function repeatsKey({ parts }: UniqueKey, valueOf: RowValues, order: stri
   });
   const known = values.map((sql) => `${sql} IS NOT NULL`).join(" AND ");
   return `(${known} AND row_number() OVER (PARTITION BY ${values.join(", ")} ORDER BY ${order}) > 1)`;
+}
+
+/** Returns the key's name as `information_schema` shows it. */
+export function keyName({ index, isPrimary, parts }: UniqueKey): string {
+  if (isPrimary) return "PRIMARY";
+  const { table } = parts[0]!.column;
+  const name = index.replace(PREFIX_SUFFIX, "").replace("sqlite_autoindex_", "unique_");
+  return name.startsWith(`${table}.`) ? name.slice(table.length + 1) : name;
 }

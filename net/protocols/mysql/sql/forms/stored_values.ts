@@ -15,8 +15,8 @@ import {
 } from "../../values/assignment.ts";
 import { isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
 import { fits, isKept } from "../exact_numbers.ts";
-import { unrounded } from "../expressions/arithmetic.ts";
-import { asNumber, forSqlite, typeArgument } from "../expressions/conversions.ts";
+import { unpadded, unrounded } from "../expressions/arithmetic.ts";
+import { asNumber, forSqlite, textTypeOf, typeArgument } from "../expressions/conversions.ts";
 import { holdsUtc, zoneOf } from "../expressions/session_zone.ts";
 import { added, builtIn, constant, isGiven, operand, type Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -39,6 +39,8 @@ const OVERFLOW = "abs(-9223372036854775808)";
 export interface StoredValue extends Value {
   /** Built-in SQL with the same result, except that it fails with an integer overflow if the value does not fit. */
   readonly quick?: string;
+  /** Whether the value is known to have only ASCII characters. */
+  readonly isAscii?: boolean;
 }
 
 /** Converts the values that one statement assigns to one column. */
@@ -95,12 +97,21 @@ export class ColumnValues {
   of(tokens: readonly Token[], row = 1): StoredValue {
     const value = this.#writer.value(tokens);
     if (!this.#isExact(value)) this.#requireExactLiterals(tokens);
-    return this.stored(this.source(value), row);
+    const stored = this.stored(this.source(value), row);
+    const isKeyText = this.#column.isIndexed && this.#column.type.kind === "text";
+    return isKeyText && textTypeOf([value.type]).isAscii ? { ...stored, isAscii: true } : stored;
   }
 
   /** Returns the form of a value that MySQL assigns, such as an ENUM's position or all digits of a quotient. */
   source(value: Value): Value {
     if (!this.#column.isMarked || this.#conversion.assign === undefined) return value;
+    const { type } = this.#column;
+    const isString = type.kind === "binary" || (type.kind === "text" && type.members === undefined);
+    if (
+      isString && value.type.kind === "decimal" && !this.#writer.isPortable && this.#writer.facts.hasVersion8
+    ) {
+      return unpadded(this.#writer, value);
+    }
     if (value.printed !== undefined && this.#column.type.kind === "text" && unrounded(value) === value) {
       return value.printed;
     }

@@ -1,0 +1,195 @@
+/**
+ * Checks a written row against the rules that a plain SQLite schema cannot express. Each check is a condition that
+ * is true or fails the statement.
+ */
+import { COLLATION, PREFIX } from "../../functions/mysql_functions.ts";
+import { UNKNOWN } from "../../values/types.ts";
+import type { SourceColumn } from "../expressions/scope.ts";
+import { hasUnicode, spellings } from "../expressions/spellings.ts";
+import { added, hasRules05, operand } from "../expressions/value.ts";
+import { readStatement } from "../grammar/statement.ts";
+import { keyOf, quoted, toBinary } from "../literals.ts";
+import { MysqlTokens } from "../mysql_tokens.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import type { Column, KeyPart, TableFacts, UniqueKey } from "../table_facts.ts";
+import { type Change, changedRow, hasTrigger, type Target } from "./assignments.ts";
+import type { Insertion, Rows } from "./inserted_rows.ts";
+import {
+  checksEachRow,
+  hasParent,
+  keyName,
+  omittedValue,
+  prefixText,
+  rejection,
+  renamed,
+  type RowValues,
+  rowWithKey,
+  sqlName,
+} from "./key_lookups.ts";
+import { convert } from "../expressions/conversions.ts";
+
+/** The authorizer would reject a name that starts with `walraft_` if a test reads none of its columns. */
+const ROWS = "`mysql checked rows`";
+/** The lookup for each text column of a key repeats the earlier ones, so later columns are only filtered. */
+const SEARCHED_PARTS_MAX = 3;
+
+/** Adds the checks to the rows of an INSERT or REPLACE. */
+export function checkedRows(writer: SqlWriter, { facts, upsert, replaces }: Insertion, rows: Rows): Rows {
+  if (!isChecked(writer, facts) || rows.slots.length === 0) return rows;
+  const valueOf: RowValues = (column) => {
+    const at = rows.slots.findIndex((slot) => slot.column === column);
+    return at < 0 ? omittedValue(column) : { sql: `${ROWS}.column${at + 1}`, type: column.type };
+  };
+  const isPlain = upsert === undefined && !replaces;
+  const isError = isPlain && writer.failsOnWarnings;
+  const skips = isPlain && !isError && !hasTrigger(facts, "INSERT", / BEFORE \w+ ON /);
+  const tests = foldedKeys(facts, (column) => rows.unicode?.has(column) ?? true).flatMap((key) => {
+    // SQLite replaces or updates a row that it finds through any key.
+    const known = isPlain ? [] : facts.keys.map((each) => rowWithKey(each, "_rowid_", valueOf));
+    const isNew = isUnique(key, valueOf, known.join(" UNION ALL "));
+    const reject = duplicateError(key, valueOf, isError);
+    const test = skips ? isNew : `iif(${isNew}, 1, ${reject})`;
+    return rows.count === 1 ? [test] : [test, `(SELECT ${reject} ${repeated(key, valueOf)}) IS NULL`];
+  }).concat(generatedTests(writer, facts, valueOf));
+  if (tests.length === 0) return rows;
+  // The LIMIT keeps SQLite from copying the tests into the subquery.
+  const sql = `WITH ${ROWS} AS MATERIALIZED (SELECT * FROM (${rows.numbered}) LIMIT -1) ` +
+    `SELECT * FROM ${ROWS} WHERE ${tests.join(" AND ")}`;
+  return { ...rows, sql, numbered: sql };
+}
+
+/** Adds the checks to `sql`, the value of one of the changes. */
+export function checkedChange(
+  writer: SqlWriter,
+  target: Target,
+  changes: readonly Change[],
+  sql: string,
+): string {
+  const { facts, name } = target;
+  if (!isChecked(writer, facts)) return sql;
+  const valueOf = changedRow(target, changes);
+  const changeOf = (column: Column): Change | undefined =>
+    changes.find((change) => change.column === column && !change.isSame);
+  const isAssigned = ({ parts }: UniqueKey): boolean => parts.some(({ column }) => changeOf(column));
+  const tests = [
+    ...foldedKeys(facts, (column) => changeOf(column)?.value.isAscii !== true).filter(isAssigned).map((key) =>
+      `iif(${isUnique(key, valueOf, `${name}._rowid_`)}, 1, ${
+        duplicateError(key, valueOf, writer.failsOnWarnings)
+      })`
+    ),
+    ...facts.keys.slice(0, 1).filter(isAssigned).flatMap((key) => orphanTests(writer, target, key, valueOf)),
+    ...generatedTests(writer, facts, valueOf),
+  ];
+  return tests.length === 0 ? sql : `iif(${tests.join(" AND ")}, ${sql}, NULL)`;
+}
+
+function isChecked(writer: SqlWriter, { columns, hasRowid }: TableFacts): boolean {
+  return hasRowid && columns[0]!.isMarked && !writer.isSqliteDialect && hasRules05(writer);
+}
+
+function isFolded({ column: { type } }: KeyPart): boolean {
+  return type.kind === "text" && type.collation === "insensitive" && type.members === undefined;
+}
+
+/** Returns the keys in which SQLite could miss a duplicate, because it ignores case only for A to Z. */
+function foldedKeys({ keys }: TableFacts, mayBeUnicode: (column: Column) => boolean): readonly UniqueKey[] {
+  return keys.filter(({ isPartial, parts }) =>
+    !isPartial && parts.some((part) => isFolded(part) && mayBeUnicode(part.column)) &&
+    !parts.some(({ column }) => column.isGenerated)
+  );
+}
+
+function keyValues({ parts }: UniqueKey, valueOf: RowValues): readonly string[] {
+  return parts.map((part) => prefixText(operand(valueOf(part.column)), part));
+}
+
+function isUnicodeKey(key: UniqueKey, valueOf: RowValues): string {
+  return keyValues(key, valueOf).filter((_, at) => isFolded(key.parts[at]!)).map(hasUnicode).join(" OR ");
+}
+
+/**
+ * Returns the condition that a row has no stored duplicate that SQLite would miss.
+ * @param exempt a list or query with the rowids to disregard
+ */
+function isUnique(key: UniqueKey, valueOf: RowValues, exempt: string): string {
+  const { parts } = key;
+  // The values get names of their own, because the columns of `json_each` could hide the table's.
+  const values = keyValues(key, valueOf).map((sql, at) => `${sql} AS walraft_value${at}`);
+  const columns = ["_rowid_", ...parts.map(({ column }) => sqlName(column.name))];
+  let rows = `${renamed(parts[0]!.column.table, columns)} WHERE true`;
+  let searched = 0;
+  for (const [at, part] of parts.entries()) {
+    const [stored, value] = [prefixText(`walraft_${at + 1}`, part), `walraft_value${at}`];
+    const indexed = `${stored} COLLATE NOCASE`;
+    if (!isFolded(part)) rows += ` AND ${stored} = ${value}`;
+    else if (++searched > SEARCHED_PARTS_MAX) rows += ` AND ${stored} COLLATE ${COLLATION} = ${value}`;
+    else rows += ` AND ${indexed} IN (${spellings(`SELECT ${value}`, rows, indexed)})`;
+  }
+  const isAbsent = `SELECT NOT EXISTS (SELECT 1 ${rows} AND walraft_0 NOT IN (${exempt})) ` +
+    `FROM (SELECT ${values.join(", ")})`;
+  return `iif((${isUnicodeKey(key, valueOf)}) AND NOT EXISTS (${
+    rowWithKey(key, "1", valueOf)
+  }), (${isAbsent}), 1)`;
+}
+
+/** Returns the clauses that find new rows with different spellings of the same key. */
+function repeated(key: UniqueKey, valueOf: RowValues): string {
+  const values = keyValues(key, valueOf);
+  const groups = values.map((sql, at) => isFolded(key.parts[at]!) ? `${sql} COLLATE ${COLLATION}` : sql);
+  const differs = values.map((sql) => `count(DISTINCT ${sql} COLLATE NOCASE) > 1`);
+  return `FROM ${ROWS} WHERE (${isUnicodeKey(key, valueOf)}) AND ${values.join(" || ")} IS NOT NULL ` +
+    `GROUP BY ${groups.join(", ")} HAVING ${differs.join(" OR ")}`;
+}
+
+/** @param isError whether MySQL also fails, instead of skipping, updating or replacing a row */
+function duplicateError(key: UniqueKey, valueOf: RowValues, isError: boolean): string {
+  const name = quoted(toBinary(`${key.parts[0]!.column.table}.${keyName(key)}`));
+  return added(
+    UNKNOWN,
+    "reject_duplicate",
+    keyValues(key, valueOf).join(" || '-' || "),
+    name,
+    Number(isError),
+  ).sql;
+}
+
+/** MySQL checks all of a row's foreign keys when its primary key changes. */
+function orphanTests(
+  writer: SqlWriter,
+  target: Target,
+  key: UniqueKey,
+  valueOf: RowValues,
+): readonly string[] {
+  if (!key.isPrimary || !writer.failsOnWarnings || !checksEachRow(writer)) {
+    return [];
+  }
+  const isSame = `(${keyValues(key, valueOf)}) IS (${keyValues(key, changedRow(target, []))})`;
+  // SQLite checks the foreign keys whose columns are assigned.
+  return target.facts.references.filter(({ columns }) =>
+    columns.every((each) => valueOf(each).column === each)
+  )
+    .map((each) =>
+      `iif(${isSame} OR ${hasParent(each, valueOf)}, 1, ${rejection("reject_orphan", each.parent, "1")})`
+    );
+}
+
+/** Evaluates the generated columns that may divide by zero. The stored expression would return NULL. */
+function generatedTests(writer: SqlWriter, { columns }: TableFacts, valueOf: RowValues): readonly string[] {
+  const divides = ({ expression = "" }: Column): boolean => /[/%]|\b(?:DIV|MOD)\b/i.test(expression);
+  const isStrict = writer.isStrictWrite && /ERROR_FOR_DIVISION_BY_ZERO|TRADITIONAL/.test(writer.mode);
+  // A BEFORE trigger may still replace the divisor.
+  if (!isStrict || !columns.some(divides) || columns.some(({ readBefore }) => readBefore?.length)) return [];
+  const row = new Map<string, SourceColumn>();
+  const define = ({ name, type }: Column, sql: string): void =>
+    void row.set(keyOf(sqlName(name)), { name, type, sql });
+  for (const column of columns) define(column, operand(valueOf(column)));
+  return writer.inScope(() => {
+    writer.scope.sources.push({ name: "", columns: row });
+    return columns.flatMap((column) => {
+      if (column.expression === undefined) return [];
+      const value = writer.value(readStatement(new MysqlTokens(toBinary(column.expression)), false).tokens);
+      define(column, operand(convert(writer, value, column.type)));
+      return value.sql.includes(`${PREFIX}divisor`) ? [`typeof(${value.sql}) <> ''`] : [];
+    });
+  }, null);
+}

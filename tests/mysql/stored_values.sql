@@ -1,0 +1,77 @@
+-- Each line is a statement. The text after "-- " is its result: rows, or an error number.
+-- The results are MySQL 8's, except for error 1235 and the last section.
+SET sql_mode = 'TRADITIONAL'
+
+-- Unique keys and non-ASCII letters
+CREATE TABLE k (id INT PRIMARY KEY AUTO_INCREMENT, value VARCHAR(20) UNIQUE, n INT)
+INSERT INTO k VALUES (1, 'Иван', 0), (2, 'müller', 0), (3, 'οδος', 0), (4, 'Ива', 0)
+INSERT INTO k (value) VALUES ('иВАН') -- 1062
+INSERT INTO k (value) VALUES ('ΟΔΟΣ') -- 1062
+INSERT INTO k (value) VALUES ('é'), ('É') -- 1062
+INSERT INTO k (value) SELECT UPPER(value) FROM k -- 1062
+UPDATE k SET value = 'MÜLLER' WHERE id = 1 -- 1062
+UPDATE k SET value = ELT(id, 'é', 'É') -- 1062
+INSERT INTO k (id) VALUES (1) ON DUPLICATE KEY UPDATE value = 'MÜLLER' -- 1062
+UPDATE k SET value = UPPER(value) WHERE id = 1
+REPLACE INTO k VALUES (2, 'MÜLLER', 0)
+INSERT IGNORE INTO k (value) VALUES ('иван'), ('ñ'), ('ñ')
+SELECT value FROM k ORDER BY id -- ИВАН MÜLLER οδος Ива ñ
+CREATE TABLE pair (n INT, a VARCHAR(9), b VARCHAR(9), UNIQUE (n, a, b(2)))
+INSERT INTO pair VALUES (1, 'иван', 'ééx'), (2, 'Иван', 'ÉÉy'), (NULL, 'é', 'é'), (NULL, 'É', 'É')
+INSERT INTO pair VALUES (1, 'ИВАН', 'éÉz') -- 1062
+UPDATE pair SET n = 1 WHERE n = 2 -- 1062
+CREATE TABLE other (value VARCHAR(20), KEY (value))
+INSERT INTO other VALUES ('иван'), ('müller')
+UPDATE k JOIN other ON k.value = other.value SET n = n + 1
+UPDATE k SET n = n + 1 WHERE value IN (SELECT value FROM other)
+UPDATE k SET n = n + 1 WHERE value <=> LOWER(value)
+SELECT n FROM k WHERE id < 4 ORDER BY id -- 3 3 1
+REPLACE INTO k (value) VALUES ('иван') -- 1235
+INSERT INTO k (value) VALUES ('müller') ON DUPLICATE KEY UPDATE n = 1 -- 1235
+
+-- Punctuation
+CREATE TABLE p (s VARCHAR(9), KEY (s))
+INSERT INTO p VALUES ('a_'), ('a-'), ('a@'), ('a~'), ('a1'), ('ab'), ('á.')
+SELECT s FROM p ORDER BY s -- a_ a- á. a@ a~ a1 ab
+SELECT s FROM p WHERE s BETWEEN 'a_' AND 'a1' ORDER BY s -- a_ a- á. a@ a~ a1
+DELETE FROM p WHERE s < 'a-' OR s > 'a@'
+SELECT s FROM p ORDER BY s -- a- á. a@
+
+-- Numbers in string columns
+CREATE TABLE t (p DECIMAL(6,2), r DOUBLE, at DATETIME(3), a TEXT, b TEXT, c TEXT, d BLOB)
+INSERT INTO t (p, r, at) VALUES (1.5, 0, '2026-01-31 10:00:00.5')
+UPDATE t SET a = p % p, b = ABS(p - p) + 1, c = COALESCE(p, 1.2345), d = GREATEST(p, 3)
+SELECT a, b, c, d FROM t -- 0,1,1.50,3
+UPDATE t SET a = at + 0, b = UNIX_TIMESTAMP(at), c = -r, d = 3 / p
+SELECT a, b, c, d FROM t -- 20260131100000.500000,1769853600.500000,-0,2.000000000
+
+-- Strict mode
+UPDATE t SET r = LOG(0) -- 3020
+UPDATE t SET r = LOG(1, 2) -- 3020
+UPDATE t SET r = LOG2(r) -- 3020
+UPDATE IGNORE t SET r = LN(0)
+UPDATE t SET at = STR_TO_DATE('2026-01-02 x', '%Y-%m-%d') -- 1292
+UPDATE t SET r = EXTRACT(DAY_MINUTE FROM TIMESTAMP(at)) -- 1235
+CREATE TABLE z (d DATE DEFAULT '0000-00-00') -- 1067
+ALTER TABLE t ADD e DATE DEFAULT '2026-00-01' -- 1067
+CREATE TABLE z AS SELECT 1 / 0 AS x -- 1365
+CREATE TABLE g (a INT, b INT, c INT AS (b - 1), q INT AS (a / c) STORED, r INT GENERATED ALWAYS AS (a % b))
+INSERT INTO g (a, b) VALUES (4, 3), (NULL, 0)
+INSERT INTO g (a, b) VALUES (4, 1) -- 1365
+UPDATE g SET b = 0 -- 1365
+INSERT IGNORE INTO g (a, b) VALUES (4, 1)
+
+-- A new primary key for a row without a parent
+CREATE TABLE child (id INT PRIMARY KEY, k INT, FOREIGN KEY (k) REFERENCES k (id))
+SET foreign_key_checks = 0
+INSERT INTO child VALUES (1, 99), (2, 3)
+SET foreign_key_checks = 1
+UPDATE child SET id = 3 WHERE id = 1 -- 1452
+UPDATE child SET id = 4 WHERE id = 2
+
+-- An upgraded cluster
+SET walraft_release = '0.4'
+INSERT INTO k (value) VALUES ('Ñ')
+UPDATE t SET r = LOG(0)
+CREATE TABLE z (d DATE DEFAULT '0000-00-00')
+SELECT 'a1' < 'a_' -- 1

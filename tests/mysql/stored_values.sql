@@ -44,6 +44,9 @@ UPDATE t SET a = p % p, b = ABS(p - p) + 1, c = COALESCE(p, 1.2345), d = GREATES
 SELECT a, b, c, d FROM t -- 0,1,1.50,3
 UPDATE t SET a = at + 0, b = UNIX_TIMESTAMP(at), c = -r, d = 3 / p
 SELECT a, b, c, d FROM t -- 20260131100000.500000,1769853600.500000,-0,2.000000000
+UPDATE t SET a = COALESCE(TIME(at), TIMEDIFF('2026-02-01T09:05:00', at))
+SELECT a FROM t -- 10:00:00.500
+SELECT SUM(1 / 3), AVG(1 / 3) FROM p -- 1.0000,0.33333333
 
 -- Strict mode
 UPDATE t SET r = LOG(0) -- 3020
@@ -68,6 +71,11 @@ INSERT INTO child VALUES (1, 99), (2, 3)
 SET foreign_key_checks = 1
 UPDATE child SET id = 3 WHERE id = 1 -- 1452
 UPDATE child SET id = 4 WHERE id = 2
+
+-- NULL outside strict mode
+SET sql_mode = ''
+INSERT INTO child VALUES (4, 3) ON DUPLICATE KEY UPDATE id = NULL -- 1048
+SET sql_mode = 'TRADITIONAL'
 
 -- An upgraded cluster
 SET walraft_release = '0.4'

@@ -19,7 +19,7 @@ const REJECTED_VALUE = [1048, 1062, 1264, 1265, 1292, 1364, 1366, 1406, 1451, 14
 
 const COPIES_DATES =
   /UNION|DISTINCT|GROUP BY|OVER|LATERAL|UNIX_TIMESTAMP|DATE_FORMAT|CAST|DATE\(|IFNULL|COALESCE/;
-const EXTENDS_DATE = /(?:\bday|\bat|\bclock|'\d+[-:][^']*') \|\||\|\| (?:\w\.)?(?:day|at|clock)\b/;
+const HAS_DATE = /\b(?:day|at|clock)\b|'\d+[-:]/;
 const READS_TIME = /\b(?:\w*TIME\w*|HOUR|MINUTE|\w*SECOND|EXTRACT)\(/;
 
 export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
@@ -60,7 +60,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "HEX($)"),
     (tested) =>
       storedTexts(tested).some((value) => value.includes("\0")) &&
-      mapped(tested, (tree) => tree, (value) => value.replaceAll("\0", "x")),
+      mapped(tested, (tree) => tree, (value) => value.replace(/\p{Cc}/gu, "x")),
     (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
   ],
   "Non-ASCII letters": [withoutTextKeys],
@@ -81,7 +81,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
         (found) => found === "10:61" ? "10:01" : "2020-01-10",
       ),
     (tested, text) =>
-      text.includes("PIPES_AS_CONCAT") && EXTENDS_DATE.test(text) && wrapped(tested, /^bool /, "($)"),
+      text.includes("PIPES_AS_CONCAT") && HAS_DATE.test(text) && wrapped(tested, /^bool /, "($)"),
   ],
   "MySQL quirks": [
     (tested) => replaced(tested, /EXTRACT\(DAY_MINUTE/g, () => "EXTRACT(HOUR_MINUTE"),
@@ -94,8 +94,6 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested, text) =>
       /day|DATE\b|_DAY/.test(text) &&
       wrapped(tested, /^datetime (?:ADD|SUB)TIME\('/, "CAST($ AS DATETIME(6))"),
-    (tested, text) =>
-      /(?:AVG|SUM)\(.*\(SELECT AVG/.test(text) && wrapped(tested, /^dec \(SELECT AVG/, "ROUND($, 4)"),
     (tested) => wrapped(tested, /^text DAYNAME/, "CONCAT($)"),
     (tested) => wrapped(tested, /^(?:int|dec|dbl) NULL$/, "NULLIF(1, $ IS NULL)"),
     (tested, text) => text.includes("-0.5") && wrapped(tested, /^dec (?:\w\.)?price$/, "($ + 0)"),

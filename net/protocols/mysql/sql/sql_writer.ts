@@ -126,6 +126,8 @@ export class SqlWriter implements Context {
   failsOnWarnings = false;
   /** Whether ON DUPLICATE KEY UPDATE is being written, where `VALUES(a)` refers to the new row. */
   isUpsert = false;
+  /** Whether the statement is an INSERT with a single row of values. */
+  insertsOneRow = false;
 
   /** @param parameterTypes the types of the client's parameters, which are unknown until a prepared statement runs */
   constructor(statement: Statement, facts: ServerFacts, parameterTypes: readonly MysqlType[]) {

@@ -12,7 +12,7 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
-import { calculate } from "../expressions/arithmetic.ts";
+import { calculate, unrounded } from "../expressions/arithmetic.ts";
 import { groupKey, sortKey } from "../expressions/comparisons.ts";
 import { asCondition, compile, concatenate } from "../expressions/compiler.ts";
 import {
@@ -40,6 +40,8 @@ export interface Aggregate {
   readonly context: Context;
   readonly values: readonly Value[];
   readonly isDistinct: boolean;
+  /** Whether the call has no GROUP BY, DISTINCT or OVER. MySQL then adds up quotients without rounding them. */
+  readonly isTotal: boolean;
   readonly separator: Value | undefined;
   /** Returns a call to a SQLite aggregate, with the DISTINCT, ORDER BY, FILTER and OVER of the client's call. */
   over(type: MysqlType, name: string, ...values: readonly (Value | string)[]): Value;
@@ -77,13 +79,18 @@ function count({ context, values, isDistinct, over }: Aggregate): Value {
   return over(type, "count", keys.join(" || ',' || "));
 }
 
-function sum({ context, values, over }: Aggregate): Value {
+function sum(call: Aggregate): Value {
+  const { context, values, over } = call;
   const value = asNumber(context, values[0]!);
   const { type } = value;
   if (type.kind !== "decimal") return over(type.kind === "integer" ? BIGINT : type, "sum", value);
   const result = digitsType(type.scale);
   if (context.isPortable) {
     return convert(context, over(DOUBLE, "sum", asSqliteNumber(context, value)), result);
+  }
+  if (call.isTotal && unrounded(value) !== value) {
+    const intermediate = sum({ ...call, isTotal: false, values: [unrounded(value)] });
+    return { ...convert(context, intermediate, result), intermediate };
   }
   if ((type.precision ?? Infinity) > DOUBLE_DIGITS) {
     return added(
@@ -258,6 +265,7 @@ export function translateAggregate(writer: SqlWriter, call: Call): Value {
     context: writer,
     values,
     isDistinct,
+    isTotal: !scope.hasGroupBy && !isDistinct && window === undefined,
     separator: separator && compile(writer, separator),
     over,
   });

@@ -43,7 +43,7 @@ export function secondsScale({ type }: Value): number {
  * as written.
  */
 export function timeScale(...values: readonly Value[]): number {
-  return values.reduce((most, value) => {
+  return values.map((value) => value.unchecked ?? value).reduce((most, value) => {
     const own = value.type.kind === "text" && value.constant !== undefined
       ? FRACTION.exec(String(value.constant))?.[1]?.length ?? 0
       : secondsScale(value);

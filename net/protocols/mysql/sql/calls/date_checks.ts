@@ -68,7 +68,7 @@ export function checkedArguments(
     const own = isBanned ? "real date" : validity;
     const isValid = value.constant === null ||
       (value.constant !== undefined && isValidAs(own, value.constant));
-    return isValid ? value : added(value.type, "valid_temporal", value, `'${own}'`);
+    return isValid ? value : { ...added(value.type, "valid_temporal", value, `'${own}'`), unchecked: value };
   });
 }
 

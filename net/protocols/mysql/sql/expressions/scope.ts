@@ -47,6 +47,7 @@ export class Scope {
   /** Whether a result column hides a table column with the same name, as it does in HAVING. */
   prefersResults = false;
   hasAggregate = false;
+  hasGroupBy = false;
   hasLateral = false;
   /** The score of the first MATCH … AGAINST in WHERE. */
   relevance: Value | undefined;

@@ -55,6 +55,8 @@ export interface Value {
   readonly unpadded?: (() => Value) | undefined;
   /** SQLite's own form of an extraction from JSON, which schemas and their indexes use. */
   readonly extracted?: Value;
+  /** The original, if this value only adds a validity check to it. */
+  readonly unchecked?: Value;
   /** The same instant in UTC, if the value was converted to the client's time zone. */
   readonly utc?: Value;
   /** Whether the expression is a hexadecimal literal, which is a number in arithmetic. */

@@ -71,6 +71,7 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
     { name: "excluded", columns: facts.source },
   );
   const rows = parsed.columns === undefined ? withoutGenerated(writer, parsed) : parsed.rows;
+  writer.insertsOneRow = rows?.length === 1;
   const [end, upsert] = restOf(writer, parsed, target);
   const insertion: Insertion = {
     facts,

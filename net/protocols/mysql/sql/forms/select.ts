@@ -38,6 +38,7 @@ export function selectOf(
   const [select, from, where, group, having, window, order] = inOrder(clauses);
   return writer.inScope(() => {
     const { scope } = writer;
+    scope.hasGroupBy = group !== undefined;
     const isDual = from === undefined || (from.body.length === 1 && from.body[0]!.word === "DUAL");
     const tables = isDual ? "" : ` FROM ${fromText(writer, from.body, use === "result")}`;
     const start = select!.body.findIndex(({ word }) =>
@@ -86,7 +87,7 @@ export function selectOf(
         const converted = new Set<Value>();
         const list = results.text(
           map === undefined && !isDistinct ? undefined : (value, at) => {
-            const own = map?.(value, at) ?? value;
+            const own = map?.(isDistinct || isOperand ? padded(value) : value, at) ?? value;
             if (own.sql !== value.sql) converted.add(value);
             return isDistinct ? groupKey(writer, own) : own;
           },
@@ -97,6 +98,11 @@ export function selectOf(
       },
     };
   });
+}
+
+/** DISTINCT and UNION give all of a column's decimals the same scale. */
+function padded(value: Value): Value {
+  return value.unpadded === undefined ? value : { ...value, unpadded: undefined };
 }
 
 /** Returns one entry for each name in `CLAUSE_ORDER`. */

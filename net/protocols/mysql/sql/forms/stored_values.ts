@@ -81,11 +81,13 @@ export class ColumnValues {
     // MySQL replaces NULL after the BEFORE triggers, which must not see the replacement.
     const isWatched = !isStrict && writer.isAtLeast("0.5") &&
       column.readBefore?.includes(isInsert ? "INSERT" : "UPDATE") === true;
+    const isOneRow = place === "one row" ||
+      (place === "upsert" && writer.insertsOneRow && writer.isAtLeast("0.5"));
     this.#conversion = {
       column,
       assign: isConverted ? assignerOf(this.#destination) : undefined,
       replacesNull: !isWatched && isConverted && isMarked && !isStrict && !column.isNullable && !isId &&
-        (place !== "one row" || !writer.failsOnWarnings),
+        (!isOneRow || !writer.failsOnWarnings),
       rejectsNull: (replaces || isWatched) && isConverted && !column.isNullable && !isId &&
         (isMarked || isStrict) &&
         !writer.isPortable,

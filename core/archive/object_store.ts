@@ -17,7 +17,10 @@ export interface ObjectStore {
    * @returns false if the name already existed, regardless of who wrote it
    */
   put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean>;
-  /** Returns undefined if the object does not exist. A range past the end returns the available bytes. */
+  /**
+   * Returns undefined if the object does not exist. A range past the end returns the available bytes. The caller
+   * owns the result's whole buffer.
+   */
   get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined>;
   /** Lists the objects with a prefix in name order, starting after the name `after`. */
   list(prefix: string, after?: string): AsyncIterable<ObjectInfo>;

@@ -185,6 +185,8 @@ async function fetchFile(
       file.writeAt(chunk, from);
       from += chunk.length;
       onBytes(chunk.length);
+      // Free the piece now. Otherwise, over 200 MiB of them can pile up before V8 collects any.
+      if (from < bytes) (chunk.buffer as ArrayBuffer).transfer(0);
     }
     return true;
   } finally {

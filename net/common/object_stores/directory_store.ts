@@ -20,6 +20,8 @@ const LEVELS = "ltx/";
  * view of the archive is stale. S3 has the same limit.
  */
 const STALL_MS_MAX = 15 * 60_000;
+/** A large object is synced in steps, because one large sync would delay a Raft log on the same device. */
+const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** An object store in a local directory, using a layout that unmodified Litestream can read. */
 export class DirectoryStore implements ObjectStore {
@@ -241,9 +243,14 @@ async function writeWhole(
   onChunk: () => void,
 ): Promise<void> {
   using file = await Deno.open(path, { write: true, createNew: true, mode: 0o600 });
+  let unsyncedBytes = 0;
   for await (const chunk of chunks) {
     onChunk();
     for (let at = 0; at < chunk.length;) at += await file.write(chunk.subarray(at));
+    unsyncedBytes += chunk.length;
+    if (unsyncedBytes < UNSYNCED_BYTES_MAX) continue;
+    unsyncedBytes = 0;
+    await file.syncData();
   }
   await file.utime(new Date(timeMs), new Date(timeMs));
   await file.sync();

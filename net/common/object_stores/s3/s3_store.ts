@@ -165,6 +165,8 @@ export class S3Store implements ObjectStore {
       const query = { partNumber: String(tags.length + 1), uploadId };
       const sent = await send({ method: "PUT", query, headers: this.#encryption.upload, body });
       tags.push(sent.headers.get("etag") ?? "");
+      // Free the part now instead of at the next full garbage collection.
+      body.buffer.transfer(0);
     };
     let isDone = false;
     try {
@@ -264,15 +266,15 @@ async function* partsOf(chunks: ObjectChunks): AsyncGenerator<Uint8Array<ArrayBu
   let partBytes: number = LIMITS.archivePieceBytesMax;
   // Most objects are only a few KiB. Collect the chunks first, and allocate each part's buffer once its size
   // is known.
-  let held: Uint8Array[] = [];
+  const held: Uint8Array[] = [];
   let [length, count] = [0, 0];
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length;) {
       // Yield a full part only when more data follows, so that the last part is never empty.
       if (length === partBytes) {
-        yield joined(held, length);
+        yield joined(held.splice(0), length);
         if (++count === SMALL_PARTS) partBytes *= PART_GROWTH_FACTOR;
-        [held, length] = [[], 0];
+        length = 0;
       }
       const some = chunk.subarray(at, at + partBytes - length);
       held.push(some);

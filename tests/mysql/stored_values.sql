@@ -47,11 +47,15 @@ SELECT a, b, c, d FROM t -- 20260131100000.500000,1769853600.500000,-0,2.0000000
 UPDATE t SET a = COALESCE(TIME(at), TIMEDIFF('2026-02-01T09:05:00', at))
 SELECT a FROM t -- 10:00:00.500
 SELECT SUM(1 / 3), AVG(1 / 3) FROM p -- 1.0000,0.33333333
+SET div_precision_increment = 0
+SELECT IF(r, p, 100) / 6, p / 7 FROM t -- 16.00,0.21
+SET div_precision_increment = 4
 
 -- Strict mode
 UPDATE t SET r = LOG(0) -- 3020
 UPDATE t SET r = LOG(1, 2) -- 3020
 UPDATE t SET r = LOG2(r) -- 3020
+UPDATE t SET r = CAST(a AS SIGNED) -- 1292
 UPDATE IGNORE t SET r = LN(0)
 UPDATE t SET at = STR_TO_DATE('2026-01-02 x', '%Y-%m-%d') -- 1292
 UPDATE t SET r = EXTRACT(DAY_MINUTE FROM TIMESTAMP(at)) -- 1235
@@ -71,6 +75,11 @@ INSERT INTO child VALUES (1, 99), (2, 3)
 SET foreign_key_checks = 1
 UPDATE child SET id = 3 WHERE id = 1 -- 1452
 UPDATE child SET id = 4 WHERE id = 2
+
+-- Another row takes a referenced key
+INSERT INTO k (id) VALUES (3), (3) ON DUPLICATE KEY UPDATE id = id + 70 -- 1451
+UPDATE k SET id = IF(id = 3, 70, 3) WHERE id IN (3, 4) -- 1451
+UPDATE k SET id = IF(id = 3, 3, 70) WHERE id IN (3, 4)
 
 -- NULL outside strict mode
 SET sql_mode = ''

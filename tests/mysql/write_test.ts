@@ -90,7 +90,7 @@ async function convertsEverywhere(client: PacketClient): Promise<void> {
     const writes = [
       `INSERT INTO typed (id, ${column}) VALUES (2, ${value}), (3, ${value})`,
       `INSERT INTO typed (id, ${column}) SELECT 2, ${value} FROM one`,
-      `INSERT INTO typed (id) VALUES (1) ON DUPLICATE KEY UPDATE ${column} = ${value}`,
+      `INSERT INTO typed (id) VALUES (1), (1) ON DUPLICATE KEY UPDATE ${column} = ${value}`,
       `UPDATE one, typed SET ${column} = ${value}`,
       `UPDATE typed SET ${column} = ${text === undefined ? value : "?"}`,
     ];

@@ -96,9 +96,9 @@ export function failureOf(error: unknown): MysqlFailure {
   return MysqlFailure.decode(message) ?? new MysqlFailure(number, state, message);
 }
 
-/** Whether a foreign key's RESTRICT action failed. SQLite reports that with the result code of a trigger. */
+/** Whether a foreign key's RESTRICT action failed. It has the result code of a trigger or a function. */
 export function isRestricted({ message, details }: ErrorRecord): boolean {
-  return details.sqlite_code === 1811 &&
+  return (details.sqlite_code === 1811 || details.sqlite_code === 1) &&
     message.replace(SQL_MESSAGE_PREFIX, "") === "FOREIGN KEY constraint failed";
 }
 

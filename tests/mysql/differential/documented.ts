@@ -32,14 +32,21 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     ({ tables, actual }, text) =>
       /IGNORE |sql_mode/.test(text) && errorOf(actual.result) === 1048 &&
       hasTrigger(tables, /^BEFORE .*NEW\.qty/),
+    ({ tables, actual }, text) =>
+      text.includes("UPDATE t JOIN") && errorOf(actual.result) === 1048 &&
+      hasTrigger(tables, /^BEFORE UPDATE ON t/),
   ],
   "Choice of error": [
     // Both servers reject the statement, but they notice different problems first.
     ({ expected, actual }, text) =>
       [expected, actual].every(({ result }) => REJECTED_VALUE.includes(errorOf(result))) &&
-      (/\), \(.* ON DUPLICATE/.test(text) ||
+      (/VALUES .*\), \(|INTO t .* SELECT id/.test(text) ||
         [expected, actual].some(({ result }) => [1048, 1062, 1451, 1452].includes(errorOf(result)))),
     failsOnUnusedValue,
+    // MySQL skips the remaining operands after a NULL.
+    ({ expected: { result }, actual }) =>
+      "rows" in result && result.rows.flat().includes(null) && "error" in actual.result &&
+      actual.result.message.startsWith("BIGINT UNSIGNED value is out of range: -"),
     (tested) =>
       errorOf(tested.actual.result) === 1690 && wrapped(tested, /^dec (?:\w\.)?price$/, "COALESCE($, 1)"),
   ],
@@ -67,7 +74,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   "Malformed values": [
     (tested) => replaced(tested, /(?<=^\d+)e(?=\d{3})/gi, () => "x"),
     (tested, text) =>
-      /COALESCE|IFNULL|IF\(|CASE/.test(text) &&
+      /COALESCE|IFNULL|IF\(|CASE|UNIX_TIMESTAMP/.test(text) &&
       replaced(tested, /'(?:2026-(?:13-01|02-30|00-10)|0000-00-00)/g, () => "'2020-01-10"),
     (tested, text) =>
       READS_TIME.test(text) && replaced(tested, /(?<='2026-02-01)(?:T09:05:00)?'/g, () => " 09:05:00'"),
@@ -106,7 +113,8 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested, text) =>
       / \/ |SIGNED/.test(text) &&
       wrapped(tested, /^dec \(?(?:UNIX_TIMESTAMP|(?:\w\.)?(?:at|clock) \+ 0)/, "CAST($ AS DECIMAL(30,6))"),
-    (tested, text) => text.includes("LEFT JOIN") && wrapped(tested, /^text QUOTE\(u/, "COALESCE($, '')"),
+    (tested, text) =>
+      text.includes("LEFT JOIN") && wrapped(tested, /^text (?:QUOTE|ELT)\(.*\bu\./, "COALESCE($, '')"),
   ],
 };
 

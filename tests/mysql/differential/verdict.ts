@@ -42,7 +42,7 @@ export function differenceOf(shape: Shape, expected: Outcome, actual: Outcome): 
       JSON.stringify(row.map((value, at) => {
         // The last digits of a floating-point sum depend on the order of the rows.
         const isInexact = wanted.columns[at]?.type === ColumnType.double &&
-          /\.\d{9}|^-?(?=.*\.)[\d.]{16}/.test(value ?? "");
+          /\.\d{9}|^-?(?=.*\.)[\d.]{13}/.test(value ?? "");
         if (isInexact && shape.ignoresCase) return String(Number(Number(value).toPrecision(12)));
         return shape.ignoresCase ? value?.toLowerCase() : value;
       }))

@@ -219,6 +219,10 @@ export const VALUE_FUNCTIONS: Functions = {
         `(table ${textOf(child)} references the replaced row; use ON DUPLICATE KEY UPDATE)`,
     );
   }),
+  /** Fails like a foreign key's RESTRICT action. See `isRestricted`. */
+  restrict: strict(2, () => {
+    throw new Error("FOREIGN KEY constraint failed");
+  }),
   too_many_rows: strict(1, () => {
     throw new MysqlFailure(1242, "21000", "Subquery returns more than 1 row");
   }),

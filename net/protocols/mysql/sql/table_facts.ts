@@ -60,6 +60,8 @@ export interface TableFacts {
     readonly from: readonly string[];
     readonly to: readonly (string | null)[];
   }[];
+  /** The foreign keys of other tables that prevent changing a referenced key. */
+  readonly keyRestrictions?: TableFacts["restrictions"];
 }
 
 export interface UniqueKey {

@@ -105,14 +105,17 @@ export async function factsOf(
   return { columns, source, hasRowid, schema, keys, references };
 }
 
-/** Updates `restrictions`, which depends on other tables. Returns the same object if they are unchanged. */
+/** Updates the restrictions, which depend on other tables. Returns the same object if they are unchanged. */
 export async function withRestrictions(node: Sql, database: string, facts: TableFacts): Promise<TableFacts> {
   if (facts.keys.length === 0) return facts;
   const table = facts.schema[0]!.name;
-  const restrictions = (await referencesOf(node, database, table)).filter(({ child }) => child !== table);
-  return JSON.stringify(restrictions) === JSON.stringify(facts.restrictions ?? [])
+  const against = async (event: "DELETE" | "UPDATE"): Promise<readonly Reference[]> =>
+    (await referencesOf(node, database, table, event)).filter(({ child }) => child !== table);
+  const [restrictions, keyRestrictions] = [await against("DELETE"), await against("UPDATE")];
+  return JSON.stringify([restrictions, keyRestrictions]) ===
+      JSON.stringify([facts.restrictions ?? [], facts.keyRestrictions ?? []])
     ? facts
-    : { ...facts, restrictions };
+    : { ...facts, restrictions, keyRestrictions };
 }
 
 /** Returns the MySQL expression of a generated column. */
@@ -255,16 +258,18 @@ const REFERENCES =
   `SELECT s.name, json_group_array(f."from"), f."table", json_group_array(f."to"), s.sql, f.id
   FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) f
   WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND instr(lower(s.sql), lower(?1))
-    AND (s.name = ?1 COLLATE NOCASE OR (f."table" = ?1 COLLATE NOCASE AND f.on_delete IN ('NO ACTION', 'RESTRICT')))
+    AND (s.name = ?1 COLLATE NOCASE OR (f."table" = ?1 COLLATE NOCASE
+      AND iif(?2 = 'UPDATE', f.on_update, f.on_delete) IN ('NO ACTION', 'RESTRICT')))
   GROUP BY s.name, f.id ORDER BY s.rowid, f.id DESC`;
 
-/** @returns the table's own foreign keys, and the foreign keys that prevent its rows from being deleted */
+/** @returns the table's own foreign keys, and the foreign keys that prevent `event` for its rows */
 export async function referencesOf(
   node: Sql,
   database: string,
   table: string,
+  event: "DELETE" | "UPDATE" = "DELETE",
 ): Promise<readonly Reference[]> {
-  const rows = await rowsOf(node, database, REFERENCES, [table], "stale");
+  const rows = await rowsOf(node, database, REFERENCES, [table, event], "stale");
   return rows.map(([child, from, parent, to, sql, id]) => ({
     id: Number(id),
     child: String(child),

@@ -14,7 +14,16 @@ import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
 import { stringLiteral } from "../expressions/literal_values.ts";
-import { added, builtIn, type Context, isGiven, Level, type Value } from "../expressions/value.ts";
+import {
+  added,
+  builtIn,
+  type Context,
+  hasRules05,
+  isGiven,
+  Level,
+  operand,
+  type Value,
+} from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { unsupportedMode } from "../setting_effects.ts";
 import { castToTemporal, precision, temporal, timeScale } from "./date_arguments.ts";
@@ -25,7 +34,10 @@ const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
 /** @param target the uppercase type, such as `DECIMAL(10,2)` */
 export function translateCast(context: SqlWriter, given: Value, target: string): Value {
   const [, name = "", size, scale = "0"] = TYPE.exec(target) ?? [];
-  const value = unrounded(given);
+  // An explicit cast to an integer also checks the value of a TEXT or BLOB column.
+  const isChecked = name.endsWith("SIGNED") && given.column !== undefined && context.isStrictWrite &&
+    hasRules05(context);
+  const value: Value = isChecked ? { sql: operand(given), type: given.type } : unrounded(given);
   switch (name) {
     case "SIGNED":
       return convert(context, value.type.kind === "integer" ? value.intermediate ?? value : value, BIGINT);

@@ -21,6 +21,7 @@ import {
   builtIn,
   constant,
   type Context,
+  hasRules05,
   infix,
   Level,
   operand,
@@ -140,24 +141,28 @@ function exactly(context: Context, left: Value, sign: string, right: Value): Val
     const intermediate = { ...inexact, type: { kind: "decimal", scale } as const };
     return { ...convert(context, inexact, shown), intermediate };
   }
-  const intermediate = added(
-    { kind: "decimal", scale, isDigits: true },
-    DECIMAL_FUNCTIONS[sign]!,
-    a,
-    b,
-    scale,
-  );
+  const own = (): Value =>
+    added(
+      ASCII_TEXT,
+      "decimal_unpadded",
+      unpadded(context, left),
+      `'${sign}'`,
+      unpadded(context, right),
+      increment,
+    );
+  // Without an increment, the number of decimals in each row's operands decides where a quotient is truncated.
+  const intermediate = sign === "/" && increment === 0 && hasRules05(context)
+    ? convert(context, own(), digitsType(scale))
+    : added(
+      { kind: "decimal", scale, isDigits: true },
+      DECIMAL_FUNCTIONS[sign]!,
+      a,
+      b,
+      scale,
+    );
   return {
     ...scale === shown.scale ? intermediate : { ...convert(context, intermediate, shown), intermediate },
-    unpadded: () =>
-      added(
-        ASCII_TEXT,
-        "decimal_unpadded",
-        unpadded(context, left),
-        `'${sign}'`,
-        unpadded(context, right),
-        increment,
-      ),
+    unpadded: own,
   };
 }
 

@@ -78,6 +78,7 @@ export function checkedChange(
       })`
     ),
     ...facts.keys.slice(0, 1).filter(isAssigned).flatMap((key) => orphanTests(writer, target, key, valueOf)),
+    ...childTests(writer, target, changes),
     ...generatedTests(writer, facts, valueOf),
   ];
   return tests.length === 0 ? sql : `iif(${tests.join(" AND ")}, ${sql}, NULL)`;
@@ -171,6 +172,29 @@ function orphanTests(
     .map((each) =>
       `iif(${isSame} OR ${hasParent(each, valueOf)}, 1, ${rejection("reject_orphan", each.parent, "1")})`
     );
+}
+
+/** SQLite checks NO ACTION after the statement, when another row may have taken over the referenced key. */
+function childTests(
+  writer: SqlWriter,
+  { facts, name }: Target,
+  changes: readonly Change[],
+): readonly string[] {
+  if (!writer.failsOnWarnings || !checksEachRow(writer)) return [];
+  return (facts.keyRestrictions ?? []).flatMap(({ child, from, to }) => {
+    const same = changes.filter(({ column, isSame }) =>
+      !isSame && to.some((each) => each?.toLowerCase() === column?.name.toLowerCase())
+    )
+      .map((change) => `${name}.${change.name} IS ${operand(change.value)}`);
+    // A BEFORE trigger may remove the references first.
+    const mayRelease = facts.schema.some(({ type, sql }) =>
+      type === "trigger" && sql.includes(" BEFORE UPDATE ") && sql.split(/\W+/).includes(child)
+    );
+    if (same.length === 0 || to.includes(null) || mayRelease) return [];
+    const tests = to.map((each, at) => `${name}.${sqlName(each!)} = walraft_${at}`).join(" AND ");
+    const children = `SELECT 1 ${renamed(child, from.map(sqlName))} WHERE ${tests}`;
+    return `iif(${same.join(" AND ")}, 1, ${rejection("restrict", child, children)})`;
+  });
 }
 
 /** Evaluates the generated columns that may divide by zero. The stored expression would return NULL. */

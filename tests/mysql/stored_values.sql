@@ -81,8 +81,11 @@ INSERT INTO k (id) VALUES (3), (3) ON DUPLICATE KEY UPDATE id = id + 70 -- 1451
 UPDATE k SET id = IF(id = 3, 70, 3) WHERE id IN (3, 4) -- 1451
 UPDATE k SET id = IF(id = 3, 3, 70) WHERE id IN (3, 4)
 
--- NULL outside strict mode
+-- Outside strict mode
 SET sql_mode = ''
+UPDATE t SET d = x'61ff01'
+UPDATE t SET a = CAST(d AS CHAR)
+SELECT a FROM t -- a
 INSERT INTO child VALUES (4, 3) ON DUPLICATE KEY UPDATE id = NULL -- 1048
 SET sql_mode = 'TRADITIONAL'
 

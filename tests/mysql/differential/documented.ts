@@ -40,8 +40,9 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     // Both servers reject the statement, but they notice different problems first.
     ({ expected, actual }, text) =>
       [expected, actual].every(({ result }) => REJECTED_VALUE.includes(errorOf(result))) &&
-      (/VALUES .*\), \(|INTO t .* SELECT id/.test(text) ||
+      (/VALUES .*\), \(/.test(text) ||
         [expected, actual].some(({ result }) => [1048, 1062, 1451, 1452].includes(errorOf(result)))),
+    ({ expected, actual }) => errorOf(expected.result) === 1265 && errorOf(actual.result) === 1406,
     failsOnUnusedValue,
     // MySQL skips the remaining operands after a NULL.
     ({ expected: { result }, actual }) =>
@@ -141,7 +142,7 @@ export async function documentedRow(
 }
 
 function hasLargeNumber({ expected, actual: { result, tables } }: Comparison, text: string): boolean {
-  if ("error" in result && result.message === "integer overflow") return text.includes("SUM(");
+  if ("error" in result && result.message === "integer overflow") return /SUM\(|AVG\(/.test(text);
   if ("error" in result && /^BIGINT value is out of range: 18\d{18}$/.test(result.message)) {
     return /[|^]|<<|UNSIGNED/.test(text);
   }

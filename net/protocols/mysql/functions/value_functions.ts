@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, nullRejected, unsupported } from "../failure.ts";
-import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
+import { type Assign, assignerOf, type Destination, validPrefix } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
 import {
   type Decimal,
@@ -153,8 +153,11 @@ export const VALUE_FUNCTIONS: Functions = {
     const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
     return digitsOf(sum, scaleArgument(scale));
   }),
-  /** Returns null for bytes that are not valid UTF-8. */
-  valid_text: strict(1, ([value]) => value instanceof Uint8Array && !isUtf8(value) ? null : textOf(value)),
+  /** For invalid UTF-8, returns null in strict mode, and otherwise the valid prefix. */
+  valid_text: strict(2, ([value, isStrict]) => {
+    if (!(value instanceof Uint8Array) || isUtf8(value)) return textOf(value);
+    return isStrict === 1 ? null : validPrefix(value);
+  }),
   /** Returns the divisor. Dividing NULL by zero is not an error. */
   divisor: strict(2, ([, divisor]) => {
     if (numberOf(divisor) === 0) throw new MysqlFailure(1365, "22012", "Division by 0");

@@ -315,7 +315,7 @@ function text(length: number, isTrimmed: boolean, { isMarked, truncatesBytes }: 
 }
 
 /** Returns the characters before the first byte that is not valid UTF-8. */
-function validPrefix(bytes: Uint8Array): string {
+export function validPrefix(bytes: Uint8Array): string {
   const repaired = bytesOf(textOf(bytes));
   let end = repaired.findIndex((byte, at) => byte !== bytes[at]);
   // The invalid bytes may begin like the replacement character.

@@ -104,7 +104,7 @@ function toString(context: SqlWriter, given: Value, isBinary: boolean, size: str
   const { sql, level = Level.atom, constant } = isBinary && !isGiven(string)
     ? cast(string, "BLOB", type)
     : !isBinary && string.type.kind === "binary" && !context.isPortable && context.facts.hasVersion8
-    ? added(type, "valid_text", string)
+    ? added(type, "valid_text", string, Number(context.isStrictMode))
     : convert(context, string, type);
   const whole = { sql, type, level, ...constant === undefined ? {} : { constant } };
   if (size === undefined) return whole;

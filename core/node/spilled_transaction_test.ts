@@ -11,6 +11,8 @@ import {
   start,
   storeOf,
 } from "../../tests/support/large_transactions.ts";
+import { encodeCreate, encodePart, encodeRollback } from "../pages/entry_body.ts";
+import { PageStore } from "../pages/page_store.ts";
 
 Deno.test("statements larger than memory and the log replicate, and survive a restart", async () => {
   const cluster = await start(2, { logBytesMax: 1_024 * KIB });
@@ -194,4 +196,23 @@ Deno.test("a follower reports a large commit's progress, and can cancel it", asy
   await cluster.finish(cluster.node(2).cancel("main", id));
   await rejects(cluster.finish(written), { code: "cancelled" });
   await cluster.close();
+});
+
+Deno.test("a catalog that is saved between the parts keeps the databases that a later rollback renamed", () => {
+  const shape = { wallMs: 0, pageSize: 512 };
+  const frames = [{ pageNumber: 2, bytes: new Uint8Array(512) }];
+  const bodies = [
+    ...["large", "a", "b"].map((name) => encodeCreate({ ...shape, name, staged: false })),
+    encodePart(frames, { ...shape, databaseId: 1, pageCount: 2 }, true, false),
+    encodeRollback({ wallMs: 0, databaseId: 3, name: "a", keepAs: "kept" }),
+  ];
+  const replay = (store: PageStore) => {
+    bodies.forEach((body, at) => store.append({ index: at + 1, body, bodyPosition: at * KIB }));
+    store.publish(bodies.length);
+    return store;
+  };
+  const catalog = replay(new PageStore()).catalog();
+  strictEqual(catalog.index, 3);
+  const restarted = replay(new PageStore([], catalog));
+  deepStrictEqual(restarted.list().map(({ name, id }) => [name, id]), [["a", 3], ["kept", 2], ["large", 1]]);
 });

@@ -41,9 +41,10 @@ class Shop {
   async run(text: string, isOlder = false): Promise<void> {
     const script = new Script(Buffer.from(text).toString("latin1"), FACTS);
     while (script.hasNext) {
-      const { text: sql, more, alterations } = script.next()!;
+      const statement = script.next()!;
+      const { text: sql, more, alterations } = statement;
       if (alterations.length > 0) {
-        await alterTables(this.#session(isOlder), alterations, "main", new AbortController().signal);
+        await alterTables(this.#session(isOlder), statement, "main", new AbortController().signal);
       } else this.database.batch([sql, ...more.map((each) => each.text)]);
     }
   }

@@ -1,10 +1,18 @@
-import { SELECT_TEMPORARY_DROPS } from "../../base/temporary_objects.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { rejectTemporaryName, type StatementFacts } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { TemporarySpace } from "../temporary_file.ts";
 import type { ForeignKeys } from "./foreign_keys.ts";
+
+/** The reason for rejecting a temporary object that would disappear as soon as it was created. */
+export const NEEDS_SCOPE = "a temporary object lasts only until its transaction ends; " +
+  "create and use it in one batch, script or procedure call, or between BEGIN and COMMIT";
+
+/** Selects a DROP statement for each temporary object. A virtual table precedes the tables that store its data. */
+const SELECT_TEMPORARY_DROPS =
+  `SELECT format('DROP %s IF EXISTS temp."%w"', type, name) FROM sqlite_temp_schema
+  WHERE name NOT GLOB 'sqlite_*' ORDER BY rootpage > 0, rowid DESC`;
 
 const UTF8 = new TextDecoder();
 const firstText = (row: EngineStatement): string => UTF8.decode(row.columnText(0));

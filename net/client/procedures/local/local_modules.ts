@@ -92,13 +92,11 @@ export class LocalModules {
     if (!mayWrite && !reads) throw mayWriteError(call);
     const result = await this.#sqlite.atomicallyAsync(async () => {
       const { text } = readCallInput(call, input, true);
-      const endScope = this.#sqlite.beginScope();
       const work = new LocalAsyncWork();
       this.#errors = [];
       this.#running = { work, mayWrite: !reads };
       try {
         const output = await work.run(() => module.call(call.procedure, text, callerText(caller)));
-        endScope();
         return this.#resultOf(titleOf(call), output, call);
       } finally {
         this.#running = undefined;
@@ -191,9 +189,8 @@ export class LocalModules {
       );
     },
     unpack: (stored) => new TextDecoder().decode(stored as Uint8Array<ArrayBuffer>),
-    batch: (statements) => {
-      const endScope = this.#sqlite.beginScope();
-      const results = statements.map((statement, index) => {
+    batch: (statements) =>
+      statements.map((statement, index) => {
         try {
           const { rows, columns } = this.#sqlite.run(statement);
           return toRowObjects(decodeRowArrays(rows), columns) as OwnRow[];
@@ -201,10 +198,7 @@ export class LocalModules {
           const { code, message, details } = error as NodeError;
           throw new NodeError(code, message, { ...details, statement_index: index }, { cause: error });
         }
-      });
-      endScope();
-      return results;
-    },
+      }),
   };
 }
 

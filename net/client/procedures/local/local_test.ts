@@ -203,18 +203,11 @@ Deno.test("a module and a client can have separate migration lists", async () =>
   await assert.rejects(db.migrate(["CREATE TABLE c (x)"]), /restore the original SQL/);
 });
 
-Deno.test("temporary tables last for one batch, migration, call or transaction, as on a node", async () => {
-  const create = "CREATE TEMP TABLE t AS SELECT 7 AS a";
-  const db = local({
-    m: procedures({ copy: (db) => void db.run(create) }, { migrations: [create, create] }),
-  });
-  await db.batch(["CALL m.copy()", "CALL m.copy()", create]);
-  await db.transaction(async (tx) => {
-    await tx.execute(create);
-    assert.deepEqual((await tx.query("SELECT a FROM t")).rows, [{ a: 7 }]);
-  });
-  await assert.rejects(db.query("SELECT a FROM t"), /no such table/);
-  await assert.rejects(db.execute(create), { code: "statement_refused" });
+Deno.test("temporary tables outlive their request, as in 0.4.0", async () => {
+  const db = local({ m: procedures({ copy: (db) => void db.run("CREATE TEMP TABLE c AS SELECT 3 AS c") }) });
+  await db.execute("CREATE TEMP TABLE a AS SELECT 1 AS a");
+  await db.batch(["CREATE TEMP TABLE b AS SELECT 2 AS b", "CALL m.copy()"]);
+  assert.deepEqual((await db.query("SELECT * FROM a, b, c")).rows, [{ a: 1, b: 2, c: 3 }]);
 });
 
 Deno.test("a local batch skips no cascade silently while foreign keys are on", async () => {

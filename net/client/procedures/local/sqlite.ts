@@ -1,6 +1,4 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
-import { NEEDS_SCOPE, SELECT_TEMPORARY_DROPS } from "../../../../core/base/temporary_objects.ts";
-import { createsTemporary } from "../../../common/temporary_names.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
 import { rowsOf, type Sqlite, type SqliteValue } from "../../native/native_sqlite.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
@@ -36,7 +34,6 @@ export class LocalSqlite {
   #originals: Sqlite | undefined;
   /** The current time in SQL, which is constant during a statement. */
   #statementMs: number | undefined;
-  #usesTemporary = false;
 
   /** @param path a file path or `:memory:` */
   constructor(path: string) {
@@ -81,33 +78,11 @@ export class LocalSqlite {
   /** @throws NodeError */
   run({ sql, params = [] }: LocalStatement): LocalResult {
     this.#statementMs = undefined;
-    this.#discardTemporary();
-    if (createsTemporary(sql)) {
-      if (!this.isInTransaction) {
-        throw new NodeError("statement_refused", `Cannot run the statement: ${NEEDS_SCOPE}`);
-      }
-      this.#usesTemporary = true;
-    }
     try {
       return this.#additions.run(sql, (text) => this.#run(text, params));
     } catch (error) {
       throw toNodeError(error);
     }
-  }
-
-  /** Deletes the temporary objects of a transaction that has ended, in the same way as a node. */
-  #discardTemporary(): void {
-    if (!this.#usesTemporary || this.isInTransaction) return;
-    this.#db.exec("PRAGMA temp_store = MEMORY; PRAGMA temp_store = DEFAULT");
-    this.#usesTemporary = false;
-  }
-
-  /** Starts a procedure call or migration. The returned function drops the temporary objects that it created. */
-  beginScope(): () => void {
-    const drops = (): string[] =>
-      this.#usesTemporary ? rowsOf(this.#db, SELECT_TEMPORARY_DROPS).map(String) : [];
-    const before = drops();
-    return () => drops().filter((sql) => !before.includes(sql)).forEach((sql) => this.#db.exec(sql));
   }
 
   #run(sql: string, params: unknown): LocalResult {
@@ -160,7 +135,6 @@ export class LocalSqlite {
   }
 
   #begin(): readonly [commit: string, undo: string] {
-    this.#discardTemporary();
     const isNested = this.isInTransaction;
     this.#db.exec(isNested ? "SAVEPOINT walraft" : "BEGIN IMMEDIATE");
     return isNested ? ["RELEASE walraft", "ROLLBACK TO walraft; RELEASE walraft"] : ["COMMIT", "ROLLBACK"];

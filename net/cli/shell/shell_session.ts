@@ -21,6 +21,7 @@ type SessionState = "running" | "failed" | "quit";
 const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
 /** The nesting limit for `.read`, which stops a script that reads itself. */
 const SCRIPT_DEPTH_MAX = 16;
+const TIMEOUT_SYNTAX = "PRAGMA statement_timeout = MS";
 
 /** The modes that print column names even if there are no rows. */
 const TABLES: ReadonlySet<OutputMode> = new Set<OutputMode>(["table", "column"]);
@@ -242,9 +243,28 @@ export class ShellSession implements Disposable {
       await runner.switchForeignKeys(foreignKeys, signal);
     }
     const [first, ...others] = instead;
+    if (statement.keyword === "VACUUM" && instead.at(-1)?.sql !== statement.text) {
+      if (first !== undefined) await runner.runTogether(instead, signal);
+      return await this.#vacuum(statement, signal);
+    }
     if (first === undefined) return [];
     if (others.length === 0 && first.sql === statement.text) return await runner.run(statement, signal);
     return await runner.runTogether(instead, signal);
+  }
+
+  /** Runs a script's VACUUM. A failure is only a warning, because scripts written for 0.4 and earlier ran without it. */
+  async #vacuum(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
+    try {
+      if (this.runner.dryRun) return [];
+      if (this.runner.buffered === undefined) return await this.runner.run(statement, signal);
+      this.output.stderr(
+        "Warning: Skipped VACUUM: it cannot run in a transaction or while temporary objects exist\n",
+      );
+    } catch (error) {
+      if (signal.aborted) throw error;
+      this.output.stderr(`Warning: VACUUM failed: ${describeError(error, TIMEOUT_SYNTAX)}\n`);
+    }
+    return [];
   }
 
   print(outcome: StatementOutcome, elapsedMs: number): void {
@@ -287,7 +307,7 @@ export class ShellSession implements Disposable {
       const place = this.#depth > 0 && statement !== undefined ? `line ${statement.line}: ` : "";
       const known = this.#advice ?? (this.#depth > 0 ? adviceForError(messageOf(error)) : undefined);
       const advice = known === undefined ? "" : `; ${known}`;
-      const message = describeError(error, statement && "PRAGMA statement_timeout = MS");
+      const message = describeError(error, statement && TIMEOUT_SYNTAX);
       this.#fail(place + message + advice + (hint === undefined ? "" : `\n${hint}`));
       return false;
     }

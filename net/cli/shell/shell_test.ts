@@ -46,6 +46,17 @@ Deno.test("--guard and .guard reject writes without a WHERE clause, even in a tr
   assert.deepEqual([code, err, node.rows("main", "SELECT * FROM t")], [0, "", []]);
 });
 
+Deno.test("a script runs VACUUM, and warns where it cannot", async () => {
+  await using node = new SqliteNode();
+  const freePages = () => node.rows("main", "PRAGMA freelist_count")[0].freelist_count;
+  await shell(node, "CREATE TABLE t AS SELECT zeroblob(50000) AS a");
+  const skipped = await shell(node, "BEGIN; DELETE FROM t; VACUUM; COMMIT; VACUUM nowhere");
+  assert.match(skipped.err, /^Warning: Skipped VACUUM: .*transaction.*\nWarning: VACUUM failed: .*nowhere/);
+  assert.deepEqual([skipped.code, freePages() > 0], [0, true]);
+  assert.deepEqual(await shell(node, "", { command: ["VACUUM"] }), { code: 0, out: "", err: "" });
+  assert.equal(freePages(), 0);
+});
+
 Deno.test("a script with Windows line endings preserves them inside strings", async () => {
   await using node = new SqliteNode();
   const { code, out, err } = await shell(

@@ -5,7 +5,7 @@ import { encodeMembership, isJoint, isSpare, leaveJoint, type Membership } from 
 import { type AppendReply, EntryType, type HeartbeatReply, type ReadIndexMessage } from "./message.ts";
 import { type ChangeRejection, type MembershipChange, planChange } from "./plan_change.ts";
 import { Progress } from "./progress.ts";
-import { isOnlyVoter, isQuorumOfTwo, quorumValue, quorumWith } from "./quorum.ts";
+import { isOnlyVoter, isQuorumOfTwo, quorumValue } from "./quorum.ts";
 import { ReadRounds, type WaitingRead } from "./read_index.ts";
 import { needsCommitNotice, replicate, retryIndexFor, sendHeartbeat } from "./replication.ts";
 import type { RaftState } from "./state.ts";
@@ -33,7 +33,6 @@ export type ProposedChange =
   };
 
 const EMPTY_DATA = new Uint8Array(0);
-const NO_FOLLOWERS: ReadonlySet<NodeId> = new Set();
 
 /**
  * The state that exists only while this node is the leader. Each election win creates a new instance (paper,
@@ -61,10 +60,10 @@ export class Leader {
   #quorumElapsed = 0;
   #heartbeatDue = true;
   /**
-   * The followers to contact for a new read round. It is empty unless the round contacts only some of the
-   * followers.
+   * The read round whose first responses choose the followers that later rounds ask. Until it is confirmed,
+   * rounds ask all followers. Afterward, this is Infinity.
    */
-  #asked = NO_FOLLOWERS;
+  #choosingRound = 1;
   #standsDown = false;
 
   /** See `start`. */
@@ -156,11 +155,17 @@ export class Leader {
     }
     // A leader that cannot write steps down, so that the followers can elect one that can.
     if (this.#state.isDiskStalled(hasLongWrite)) return this.#standDown("disk_stalled");
-    if (this.#heartbeatElapsed >= heartbeatTicks) this.#heartbeatDue = true;
+    if (this.#heartbeatElapsed >= heartbeatTicks) this.#askEveryone();
+  }
+
+  /** Sends heartbeats, so that any follower can confirm the pending read rounds, and chooses the quickest anew. */
+  #askEveryone(): void {
+    this.#heartbeatDue = true;
+    this.#choosingRound = Math.min(this.#choosingRound, this.#reads.newest + 1);
   }
 
   greet(): void {
-    this.#heartbeatDue = true;
+    this.#askEveryone();
   }
 
   get hasCommitNotice(): boolean {
@@ -213,7 +218,7 @@ export class Leader {
    */
   onReadIndex({ context, from }: ReadIndexMessage): void {
     const { commitIndex, membership, id } = this.#state;
-    const read: WaitingRead = { context, from, count: 1 };
+    const read: WaitingRead = { context, from };
     const isConfirmed = commitIndex >= this.#termStart && isQuorumOfTwo(membership, id, from);
     // A read under a lease is just as fast, and it keeps the lease in use.
     if (isConfirmed && !this.#lease.holds) this.#respond(read, commitIndex, false);
@@ -259,9 +264,8 @@ export class Leader {
     const follower = this.#progress.get(id);
     if (follower?.state !== "replicate") return;
     follower.becomeProbe(follower.match + 1);
-    // A read round may be waiting for this unreachable follower. Send heartbeats, so that the other followers
-    // can confirm the round instead.
-    this.#heartbeatDue = true;
+    // A read round may be waiting for this follower.
+    this.#askEveryone();
   }
 
   snapshotReported(id: NodeId, isInstalled: boolean): void {
@@ -279,10 +283,10 @@ export class Leader {
   /** Sends everything that became due since the last output. Called before each output. */
   flush(): void {
     const state = this.#state;
-    if (state.commitIndex >= this.#termStart) this.#serveReads();
-    const leaseMs = this.#heartbeatDue || this.#asked.size > 0 ? this.#lease.ask() : 0;
+    const hasNewRound = state.commitIndex >= this.#termStart && this.#serveReads();
+    const leaseMs = this.#heartbeatDue || hasNewRound ? this.#lease.ask() : 0;
     for (const follower of this.#progress.values()) {
-      if (this.#heartbeatDue || this.#asked.has(follower.id)) {
+      if (this.#heartbeatDue || (hasNewRound && follower.isQuick)) {
         sendHeartbeat(state, follower, this.#reads.newest, leaseMs);
       }
       if (follower.state === "spare") continue;
@@ -293,15 +297,15 @@ export class Leader {
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
     this.#heartbeatDue = false;
-    this.#asked = NO_FOLLOWERS;
     if (this.#standsDown) this.#standDown("removed");
   }
 
   /**
    * Serves pending reads immediately if this node holds a lease. Otherwise starts a read round, which also
    * requests a new lease.
+   * @returns whether a round began
    */
-  #serveReads(): void {
+  #serveReads(): boolean {
     const { commitIndex } = this.#state;
     const reads = this.#reads;
     if (reads.hasGathered && this.#lease.holds) {
@@ -312,19 +316,12 @@ export class Leader {
     }
     const isRenewal = this.#renewalWanted && this.#lease.isAttemptDue;
     this.#renewalWanted = false;
-    if (!reads.mayBegin || !(reads.hasGathered || isRenewal)) return;
-    if (reads.mayUseMinimalQuorum && !this.#lease.isAttemptDue) this.#asked = this.#quickestQuorum();
-    else this.#heartbeatDue = true;
+    if (!reads.mayBegin || !(reads.hasGathered || isRenewal)) return false;
+    if (this.#choosingRound < Infinity || this.#lease.isAttemptDue) this.#heartbeatDue = true;
     reads.begin(commitIndex);
     this.#lease.roundBegins(reads.newest);
     this.#confirmReads();
-  }
-
-  /** Returns just enough followers to form a quorum, preferring those that responded to the most recent rounds. */
-  #quickestQuorum(): ReadonlySet<NodeId> {
-    const { membership, id } = this.#state;
-    const quickest = [...this.#progress.values()].sort((a, b) => b.readRound - a.readRound);
-    return quorumWith(membership, id, quickest.map((follower) => follower.id));
+    return true;
   }
 
   #maybeCommit(): void {
@@ -377,6 +374,7 @@ export class Leader {
       else if (progress.state === "spare") progress.becomeProbe(Math.max(1, this.#termStart));
       this.#progress.set(id, progress);
     }
+    this.#choosingRound = this.#reads.newest + 1;
     this.#countPromises();
   }
 
@@ -402,6 +400,9 @@ export class Leader {
       (id) => id === state.id ? this.#reads.newest : this.#progress.get(id)?.readRound ?? 0,
     );
     this.#reads.confirmed(round, (read, index) => this.#respond(read, index, false));
+    if (round < this.#choosingRound) return;
+    this.#choosingRound = Infinity;
+    for (const follower of this.#progress.values()) follower.isQuick = follower.readRound >= round;
   }
 
   #respond(read: WaitingRead, index: LogIndex, rejected: boolean): void {

@@ -39,6 +39,8 @@ export class Progress {
   responseCount = 0;
   /** The latest read round that the follower confirmed. */
   readRound = 0;
+  /** Whether the follower is one of the quorum that read rounds currently ask. */
+  isQuick = false;
   /** The start time of the follower's latest lease promise. See lease.ts. */
   promisedFromMs: Milliseconds = -Infinity;
   /** The highest commit index sent to the follower. */

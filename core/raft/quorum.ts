@@ -34,19 +34,6 @@ export function quorumValue(electorate: Electorate, valueOf: (id: NodeId) => num
   return Math.min(incoming, majorityValue(electorate.votersOutgoing, valueOf));
 }
 
-/**
- * Takes voters from `candidates`, in order, until they form a quorum together with `self`. Returns those
- * voters, or all voters in `candidates` if no quorum is reached.
- */
-export function quorumWith(electorate: Electorate, self: NodeId, candidates: readonly NodeId[]): Set<NodeId> {
-  const chosen = new Set<NodeId>();
-  for (const id of candidates) {
-    if (quorumValue(electorate, (voter) => voter === self || chosen.has(voter) ? 1 : 0) >= 1) break;
-    if (electorate.voters.includes(id) || electorate.votersOutgoing.includes(id)) chosen.add(id);
-  }
-  return chosen;
-}
-
 /** Whether `id` is the only voter, and therefore a quorum on its own. */
 export function isOnlyVoter({ voters, votersOutgoing }: Electorate, id: NodeId): boolean {
   return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;

@@ -176,12 +176,10 @@ export class Raft {
   /**
    * Requests an index at which a linearizable read can be served. The result or rejection arrives in
    * `readStates`. `context` must be unique for each attempt, even across restarts.
-   *
-   * @param count the number of client reads that share this request
    */
-  readIndex(context: number, count = 1): void {
+  readIndex(context: number): void {
     const state = this.#state;
-    if (state.leading !== undefined) return state.leading.read({ context, from: state.id, count });
+    if (state.leading !== undefined) return state.leading.read({ context, from: state.id });
     if (state.leaderId === 0) return state.respondToRead(context, 0, true);
     if (!state.forwardedReads.add(context, state.tickCount)) return state.respondToRead(context, 0, true);
     state.outbox.sendNow({

@@ -5,8 +5,6 @@ import type { LogIndex, NodeId } from "../base/ids.ts";
 export interface WaitingRead {
   readonly context: number;
   readonly from: NodeId;
-  /** The number of client reads that share the request, if known. */
-  readonly count: number;
 }
 
 interface Round {
@@ -20,12 +18,6 @@ interface Round {
  * previous round trip to finish. The cap limits heartbeat traffic.
  */
 const ROUNDS_IN_FLIGHT_MAX = 4;
-
-/**
- * If at least this many reads are pending, a read round contacts only enough followers to form a quorum. With
- * fewer reads, the round contacts all followers, which minimizes latency and costs little.
- */
-const MINIMAL_QUORUM_READS_MIN = 4;
 
 /**
  * Maximum number of pending reads per node. Further reads are rejected. The limit is reached only if a quorum
@@ -44,15 +36,12 @@ export class ReadRounds {
   /** The number of the latest round. */
   newest = 0;
   #waiting = 0;
-  /** The number of client reads that the pending requests represent. */
-  #readCount = 0;
 
   /** Queues a read. Returns false if too many are pending. */
   add(read: WaitingRead): boolean {
     if (this.#waiting >= READS_WAITING_MAX) return false;
     this.#gathering.push(read);
     this.#waiting++;
-    this.#readCount += read.count;
     return true;
   }
 
@@ -62,11 +51,6 @@ export class ReadRounds {
 
   get mayBegin(): boolean {
     return this.#rounds.length < ROUNDS_IN_FLIGHT_MAX;
-  }
-
-  /** Whether enough reads are pending that a round should contact only a minimal quorum. */
-  get mayUseMinimalQuorum(): boolean {
-    return this.#readCount >= MINIMAL_QUORUM_READS_MIN;
   }
 
   /** Serves the queued reads without a round, and returns how many were served. */
@@ -107,12 +91,10 @@ export class ReadRounds {
     this.#rounds.length = 0;
     this.#gathering = [];
     this.#waiting = 0;
-    this.#readCount = 0;
   }
 
   #responded(reads: readonly WaitingRead[]): void {
     this.#waiting -= reads.length;
-    for (const { count } of reads) this.#readCount -= count;
   }
 }
 

@@ -3,7 +3,7 @@ import { BENCH_OPTIONS, RaftFixture } from "../../tests/support/raft_fixture.ts"
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import { ForwardedReads, ReadRounds, type WaitingRead } from "./read_index.ts";
 
-const read = (context: number, from = 1): WaitingRead => ({ context, from, count: 1 });
+const read = (context: number, from = 1): WaitingRead => ({ context, from });
 
 Deno.test("ReadRounds: a read that arrives during a round waits for the next one", () => {
   const rounds = new ReadRounds();
@@ -222,68 +222,51 @@ Deno.test("readIndex() on a sole voter needs no messages", () => {
 const to = (bench: RaftFixture) =>
   bench.sent("heartbeat").map((heartbeat) => [heartbeat.to, heartbeat.readRound]);
 
-/**
- * Returns a leader with up-to-date followers 2 and 3. Because many reads are pending, the leader has just
- * sent a read round to only one follower.
- */
-function askedOne(): { bench: RaftFixture; asked: number; other: number } {
+/** Returns a leader whose first round went to followers 2 and 3, and whose second awaits 3, which was quicker. */
+function askedOne(): RaftFixture {
   const bench = new RaftFixture();
   bench.lead();
   for (const id of [2, 3]) bench.acknowledge(id, 2);
   bench.forget();
-  ask(bench, 1, 4);
-  const [heartbeat, ...others] = bench.sent("heartbeat");
-  deepStrictEqual([heartbeat?.readRound, others.length], [1, 0]);
-  return { bench, asked: heartbeat!.to, other: 5 - heartbeat!.to };
+  deepStrictEqual(ask(bench, 1), [[2, 1], [3, 1]]);
+  for (const id of [3, 2]) bench.heartbeatReply(id, 1);
+  deepStrictEqual(ask(bench, 2), [[3, 2]]);
+  return bench;
 }
 
-function ask(bench: RaftFixture, context: number, count: number): void {
-  bench.raft.readIndex(context, count);
+function ask(bench: RaftFixture, context: number): number[][] {
+  bench.raft.readIndex(context);
   bench.node.run();
+  return to(bench);
 }
 
-Deno.test("a round for many reads contacts only a quorum, while regular heartbeats go to all", () => {
-  const { bench, asked, other } = askedOne();
-  bench.heartbeatReply(asked, 1);
-  strictEqual(bench.reads.length, 1);
-  ask(bench, 2, 4);
-  deepStrictEqual(to(bench), [[asked, 2]]);
+Deno.test("rounds ask only the quickest quorum, which is chosen again after each heartbeat", () => {
+  const bench = askedOne();
   bench.tick();
   deepStrictEqual(to(bench), [[2, 2], [3, 2]]);
-  // The next round goes to the follower that responded first.
-  bench.heartbeatReply(other, 2);
-  strictEqual(bench.reads.length, 2);
-  ask(bench, 3, 4);
-  deepStrictEqual(to(bench), [[other, 3]]);
-});
-
-Deno.test("a round contacts all followers when few reads are pending", () => {
-  const { bench, asked } = askedOne();
-  bench.heartbeatReply(asked, 1);
-  ask(bench, 2, 3);
-  deepStrictEqual(to(bench), [[2, 2], [3, 2]]);
-  ask(bench, 3, 1);
-  deepStrictEqual(to(bench), [[asked, 3]]);
+  // Follower 3 had a head start in this round, so the round does not count.
+  bench.heartbeatReply(3, 2);
+  deepStrictEqual(ask(bench, 3), [[2, 3], [3, 3]]);
+  for (const id of [2, 3]) bench.heartbeatReply(id, 3);
+  deepStrictEqual([bench.reads.length, ask(bench, 4)], [3, [[2, 4]]]);
 });
 
 Deno.test("an unresponsive follower delays reads only until the next heartbeat", () => {
-  const { bench, asked, other } = askedOne();
+  const bench = askedOne();
   bench.tick();
-  deepStrictEqual(to(bench), [[2, 1], [3, 1]]);
-  bench.heartbeatReply(other, 1);
-  strictEqual(bench.reads.length, 1);
-  ask(bench, 2, 4);
-  deepStrictEqual(to(bench), [[other, 2]], `${asked} has not responded`);
+  deepStrictEqual(to(bench), [[2, 2], [3, 2]]);
+  bench.heartbeatReply(2, 2);
+  strictEqual(bench.reads.length, 2);
 });
 
 Deno.test("a follower that is reported unreachable does not delay reads", () => {
-  const { bench, asked, other } = askedOne();
-  bench.raft.reportUnreachable(asked);
+  const bench = askedOne();
+  bench.raft.reportUnreachable(3);
   bench.node.run();
-  deepStrictEqual(to(bench), [[2, 1], [3, 1]]);
-  bench.heartbeatReply(other, 1);
-  strictEqual(bench.reads.length, 1);
-  bench.raft.reportUnreachable(asked);
+  deepStrictEqual(to(bench), [[2, 2], [3, 2]]);
+  bench.heartbeatReply(2, 2);
+  strictEqual(bench.reads.length, 2);
+  bench.raft.reportUnreachable(3);
   bench.node.run();
   deepStrictEqual(to(bench), [], "a repeated report sends no heartbeats");
 });

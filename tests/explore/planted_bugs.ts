@@ -161,7 +161,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     lost: ["idle_heartbeat", "read_index"],
     edit: {
       file: "core/raft/leader.ts",
-      find: "if (state.commitIndex >= this.#termStart) this.#serveReads();",
+      find: "state.commitIndex >= this.#termStart && this.#serveReads();",
       replace: "this.#serveReads();",
     },
     finds: /^Stale read/,
@@ -175,6 +175,17 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       file: "core/raft/leader.ts",
       find: "commitIndex >= this.#termStart && isQuorumOfTwo(",
       replace: "isQuorumOfTwo(",
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a follower that a round does not ask counts as confirming it",
+    scope: "quorum_reads",
+    edit: {
+      file: "core/raft/leader.ts",
+      find: "reads.begin(commitIndex);",
+      replace: "reads.begin(commitIndex); if (!this.#heartbeatDue) " +
+        "for (const each of this.#progress.values()) if (!each.isQuick) each.readRound = reads.newest;",
     },
     finds: /^Stale read/,
   },

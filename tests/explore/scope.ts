@@ -132,6 +132,15 @@ export const SCOPES: readonly Scope[] = [
     budget: upTo({ campaigns: 1, reads: 1 }),
   },
   {
+    name: "quorum_reads",
+    story: "two reads at a leader, so that the second may ask only one follower; one campaign against it",
+    start: LED,
+    preVote: false,
+    lost: ["idle_heartbeat", "read_index"],
+    actors: { candidate: 2, reader: 1 },
+    budget: upTo({ campaigns: 1, reads: 2 }),
+  },
+  {
     name: "divergent_reads",
     story: "an uncommitted entry that a leader left behind, one campaign, one read at that node",
     start: { logs: [[2], [], []], term: 2, leader: 0 },

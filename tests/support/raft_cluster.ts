@@ -227,8 +227,7 @@ export class RaftCluster {
     this.#reads.set(context, node.id);
     // Sometimes submit a large batch of reads. For such a batch, the leader contacts only as many nodes as it
     // needs for a quorum.
-    const count = this.random.chance(0.3) ? 5 : 1;
-    this.#input(node, (raft) => raft.readIndex(context, count));
+    this.#input(node, (raft) => raft.readIndex(context));
   }
 
   #crash(node: RaftNode | undefined): void {

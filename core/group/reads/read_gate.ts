@@ -145,7 +145,7 @@ export class ReadGate {
     this.#gathering = [];
     const { clock, raft, driver } = this.#deps;
     this.#rounds.set(context, { waiters, startedMs: clock.nowMs() });
-    raft.readIndex(context, waiters.length);
+    raft.readIndex(context);
     driver.schedule();
   }
 

@@ -11,8 +11,12 @@ import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts"
 
 /** Runs approved statements on the calling thread, in the main process or in a serving process. */
 export class InlineRunner {
-  readonly statements: InlineStatements = new InlineStatements();
+  readonly statements: InlineStatements;
   readonly #guard = new RunGuard();
+
+  constructor(clock: Clock) {
+    this.statements = new InlineStatements(clock);
+  }
 
   /** Returns the options for the `ExecutorCore` that holds this runner's sessions. */
   coreOptions(
@@ -40,9 +44,14 @@ export class InlineRunner {
     const deadlineMs = Number.MAX_VALUE;
     try {
       const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
-      return session.query(job).fields;
+      const { fields } = session.query(job);
+      // Skipping this for point reads saves them a second lookup.
+      if (this.#guard.isExtended) this.statements.finished(database, sql);
+      return fields;
     } catch (error) {
-      if (!isRequestError(error as { code: ErrorCode })) this.statements.delete(database, sql);
+      const { code } = error as { code: ErrorCode };
+      if (code === "cancelled") this.statements.stopped(database, sql);
+      else if (!isRequestError({ code })) this.statements.delete(database, sql);
       return undefined;
     }
   }

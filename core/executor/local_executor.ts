@@ -60,14 +60,13 @@ const STATEMENTS_MAX = 8;
 /**
  * Runs short statements inline, on the main thread. A round trip to an executor would take ten times as long
  * as such a statement. A statement runs inline only after an executor has reported it as short. A statement
- * that cannot finish inline is sent to an executor and is not run inline again.
+ * that cannot finish inline is sent to an executor.
  */
 export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
   readonly turn: TurnBudget;
-  readonly #runner = new InlineRunner();
-  readonly #statements = this.#runner.statements;
+  readonly #runner: InlineRunner;
   readonly #openingReaders = new Set<Database>();
   #core: ExecutorCore | undefined;
   #isLoading = false;
@@ -80,6 +79,7 @@ export class LocalExecutor implements Executor {
 
   constructor(options: LocalExecutorOptions) {
     this.#options = options;
+    this.#runner = new InlineRunner(options.clock);
     this.slot = new ExecutorSlot("main thread", options.segments, () => this);
     this.turn = new TurnBudget(options.endOfTurn, options.onNextTurn);
   }
@@ -87,7 +87,7 @@ export class LocalExecutor implements Executor {
   /** Records statements that executors have reported as safe to run inline. */
   addInlineSql(texts: readonly InlineSql[] = []): void {
     for (const text of texts) {
-      this.#statements.add(text);
+      this.#runner.statements.add(text);
       if (!this.#isLoading) void this.#load();
     }
   }
@@ -137,14 +137,14 @@ export class LocalExecutor implements Executor {
 
   /** Returns the approval to run a statement inline, if there is one. */
   inlineSql(database: Database, sql: string): InlineSql | undefined {
-    const schemaCookie = this.#statements.schemaCookie(database, sql);
+    const schemaCookie = this.#runner.statements.schemaCookie(database, sql);
     if (schemaCookie === undefined) return undefined;
     return { groupId: database.groupId, databaseId: database.id, sql, schemaCookie };
   }
 
   /** Runs a query at the given index. Returns undefined if an executor must run it instead. */
   read(database: Database, query: InlineQuery, viewIndex: LogIndex): EncodedFields | undefined {
-    const schemaCookie = this.#statements.schemaCookie(database, query.sql);
+    const schemaCookie = this.#runner.statements.schemaCookie(database, query.sql);
     if (schemaCookie === undefined || this.turn.isSpent) return undefined;
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
@@ -247,7 +247,7 @@ export class LocalExecutor implements Executor {
       // table, and a dry run recompiles statements.
       if (idempotencyKey !== undefined || isDry === true) return undefined;
       for (const { sql } of statements) {
-        const cookie = this.#statements.schemaCookie(database, sql);
+        const cookie = this.#runner.statements.schemaCookie(database, sql);
         if (cookie === undefined || cookie !== (schemaCookie ??= cookie)) return undefined;
         if (++count > STATEMENTS_MAX) return undefined;
       }
@@ -284,7 +284,7 @@ export class LocalExecutor implements Executor {
    * @param failed a request that could not finish inline
    */
   sendAway(database: Database, failed?: WriteJob): void {
-    for (const { sql } of failed?.statements ?? []) this.#statements.delete(database, sql);
+    for (const { sql } of failed?.statements ?? []) this.#runner.statements.delete(database, sql);
     this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
   }
 }

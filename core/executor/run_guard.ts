@@ -1,10 +1,16 @@
 import type { ErrorCode } from "../base/errors.ts";
+import type { Milliseconds } from "../base/ids.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 
 /** A session polls the guard before each page read, and also once per this many VDBE operations. */
 const OPERATIONS_PER_CHECK = 20;
 export const CHECKS_MAX = 64;
+/**
+ * A run may continue beyond `CHECKS_MAX` while it is within both of these limits. The count also bounds
+ * it in the simulator, whose clock stands still.
+ */
+export const EXTENSION = { ms: 1, checksMax: 1_024 };
 
 /**
  * Limits for sessions on the main thread. Copying larger values or results would block the thread for
@@ -24,14 +30,24 @@ export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
  * limited at run time.
  */
 export class RunGuard implements CancelFlag {
-  #checksLeft = 0;
+  #statements = 0;
+  #checks = 0;
+  #beganMs: Milliseconds = 0;
 
   begin(statements: number): void {
-    this.#checksLeft = statements * CHECKS_MAX;
+    this.#statements = statements;
+    this.#checks = 0;
   }
 
-  isCancelled(): boolean {
-    return --this.#checksLeft < 0;
+  /** Whether the latest run needed more than `CHECKS_MAX` checks per statement. */
+  get isExtended(): boolean {
+    return this.#checks > this.#statements * CHECKS_MAX;
+  }
+
+  isCancelled(nowMs: Milliseconds): boolean {
+    if (this.#checks++ === 0) this.#beganMs = nowMs;
+    if (!this.isExtended) return false;
+    return this.#checks > EXTENSION.checksMax || nowMs - this.#beganMs >= EXTENSION.ms;
   }
 }
 

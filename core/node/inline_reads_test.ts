@@ -55,14 +55,21 @@ Deno.test("a short query runs inline after two runs, and sees every write", asyn
   });
 });
 
-Deno.test("a query that does too much work falls back to an executor and no longer runs inline", async () => {
+Deno.test("a query that does too much work falls back to an executor for longer after each stop", async () => {
   await withRows(async (cluster, read) => {
     const range = "SELECT SUM(id) FROM t WHERE id <= ?";
     await warm(cluster, read, range, [10]);
     const before = shortReads(cluster);
-    deepStrictEqual(await read(range, [20_000]), [[200_010_000]]);
+    for (let stop = 0; stop < 4; stop++) {
+      await cluster.advance(200);
+      deepStrictEqual(await read(range, [20_000]), [[200_010_000]]);
+    }
+    await cluster.advance(200);
     deepStrictEqual(await read(range, [10]), [[55]]);
     strictEqual(shortReads(cluster), before);
+    await cluster.advance(500);
+    deepStrictEqual(await read(range, [1_000]), [[500_500]]);
+    strictEqual(shortReads(cluster), before + 1);
   });
 });
 

@@ -276,7 +276,7 @@ Deno.test("a write delayed by a full disk is not lost when its session moves (pr
 Deno.test("replacing or deleting a value that spans many pages does not run inline", async () => {
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
-    for (const id of [1, 2]) await run("INSERT INTO large VALUES (?, randomblob(2000000))", [id]);
+    for (const id of [1, 2]) await run("INSERT INTO large VALUES (?, zeroblob(4500000))", [id]);
     for (let id = 3; id <= 60; id++) await run("INSERT INTO large VALUES (?, 'x')", [id]);
     await cluster.checkpoint(1);
     const update = "UPDATE large SET v = 'y' WHERE id = ?";

@@ -45,9 +45,8 @@ const TIMES_MAX = 100;
 export class BorrowedViews {
   readonly #options: BorrowedViewsOptions;
   readonly #core: ExecutorCore;
-  readonly #runner = new InlineRunner();
+  readonly #runner: InlineRunner;
   readonly #turn: TurnBudget;
-  readonly #statements = this.#runner.statements;
   /** The database that each name had when one of its queries was last approved. */
   readonly #databases = new RecentMap<string, Pick<LentView, "groupId" | "id">>(NAMES_MAX);
   readonly #views = new Map<DatabaseId, LentView>();
@@ -64,6 +63,7 @@ export class BorrowedViews {
 
   constructor(options: BorrowedViewsOptions) {
     this.#options = options;
+    this.#runner = new InlineRunner(options.clock);
     const { clock, endOfTurn, cacheKib, ask } = options;
     this.#turn = new TurnBudget(endOfTurn, () => {});
     this.#core = new ExecutorCore({
@@ -108,7 +108,7 @@ export class BorrowedViews {
   /** Allows a query to run here from now on. */
   approve(name: string, inline: InlineSql): void {
     this.#databases.set(name, { groupId: inline.groupId, id: inline.databaseId });
-    this.#statements.add(inline);
+    this.#runner.statements.add(inline);
   }
 
   /** Returns the result, or undefined if the node must run the query instead. The node also reports all errors. */
@@ -117,7 +117,7 @@ export class BorrowedViews {
     const database = this.#databases.get(name);
     if (level === "as_of" || database === undefined || this.#isBroken) return undefined;
     if (request.isDescribed || request.signal?.aborted) return undefined;
-    if (this.#statements.schemaCookie(database, sql) === undefined) return undefined;
+    if (this.#runner.statements.schemaCookie(database, sql) === undefined) return undefined;
     const startMs = this.#options.clock.nowMs();
     const isFresh = !this.#isOutdated && startMs - (this.#update?.askedMs ?? -Infinity) < FRESH_MS_MAX;
     const run = (isEarlier: boolean) => this.#run(request, database.id, startMs, isEarlier);
@@ -169,7 +169,7 @@ export class BorrowedViews {
   }
 
   #read(view: LentView, request: QueryRequest): EncodedFields | undefined {
-    const schemaCookie = this.#statements.schemaCookie(view, request.sql);
+    const schemaCookie = this.#runner.statements.schemaCookie(view, request.sql);
     if (schemaCookie === undefined) return undefined;
     const session = this.#core.reader(view);
     if (session === undefined) return void this.#open(view);

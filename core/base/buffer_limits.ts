@@ -17,6 +17,7 @@ export interface BufferLimits {
   readonly queuedWritesBytesMax: number;
   readonly queuedFailuresBytesMax: number;
   readonly liveQueriesBytesMax: number;
+  readonly transactionResultsBytesMax: number;
   readonly logCacheBytesMax: number;
   readonly appendBytesInFlightMax: number;
   readonly uncommittedBytesMax: number;
@@ -44,6 +45,8 @@ export function bufferLimits(shares: MemoryShares | undefined): BufferLimits {
     queuedWritesBytesMax: atMost("queuedWritesBytesMax", clients / 16),
     queuedFailuresBytesMax: atMost("queuedFailuresBytesMax", clients / 64),
     liveQueriesBytesMax: atMost("liveQueriesBytesMax", clients / 64),
+    // These results are optional, so they get only the part of the share that responses cannot use.
+    transactionResultsBytesMax: atMost("transactionResultsBytesMax", clients / 2 - LIMITS.responsesBytesMax),
     logCacheBytesMax: atMost("logCacheBytesMax", replication / 8),
     appendBytesInFlightMax: atMost("appendBytesInFlightMax", replication / 8),
     uncommittedBytesMax: atMost("uncommittedBytesMax", replication / 2),

@@ -18,9 +18,10 @@ Deno.test("bufferLimits() fits the client limits in their share, and never raise
     for (const name of Object.keys(limits) as (keyof BufferLimits)[]) {
       ok(Number.isInteger(limits[name]) && limits[name] >= 1 && limits[name] <= LIMITS[name], name);
     }
+    const results = limits.transactionResultsBytesMax === 1 ? 0 : limits.transactionResultsBytesMax;
     const sum = limits.requestBodiesBytesMax + limits.responsesBytesMax + limits.strangersBytesMax +
       limits.keptBytesMax + limits.queuedWritesBytesMax + limits.queuedFailuresBytesMax +
-      limits.liveQueriesBytesMax +
+      limits.liveQueriesBytesMax + results +
       connectionCountOf(shares) * LIMITS.connectionBufferBytes;
     ok(sum <= shares.clientBufferBytes, `${sum} of ${shares.clientBufferBytes} bytes`);
     ok(limits.requestBodiesBytesMax > LIMITS.statementBytesMax, "the longest statement fits");

@@ -91,7 +91,7 @@ Deno.test("Node.activity() shows what each statement waits for, and cancelling t
     strictEqual(await cluster.finish(cluster.node(3).cancel("main", first)), "cancelled");
     await cluster.finish(write);
     strictEqual(holder.isOpen, false);
-    await rejects(holder.run(statement, OPTIONS), {
+    await rejects(Promise.resolve(holder.run(statement, OPTIONS)), {
       code: "cancelled",
       message: /another client cancelled it/,
     });

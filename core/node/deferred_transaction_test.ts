@@ -243,7 +243,7 @@ Deno.test("installing a snapshot expires a deferred transaction's view without a
     const options = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
     while (!codes.has("view_expired")) {
       const query = reader.transaction.run({ sql: SUM, parameters: [] }, options);
-      await cluster.finish(query.then(() => codes.add("ok"), ({ code }) => codes.add(code)));
+      await cluster.finish(Promise.resolve(query).then(() => codes.add("ok"), ({ code }) => codes.add(code)));
     }
     deepStrictEqual(codes, new Set(["ok", "view_expired"]));
     deepStrictEqual(await cluster.rows(3, SUM), [[0]]);

@@ -104,7 +104,7 @@ const RESPONSES_THAT_WAIT: Record<string, (transaction: Transaction) => Promise<
   "RETURNING": (open) => run(open, "UPDATE t SET name = name RETURNING name"),
   "a procedure's result": (open) => run(open, "CALL m.touch('null')"),
   "a description": (open) =>
-    open.run({ sql: insert("x"), parameters: [] }, { ...OPTIONS, isDescribed: true }),
+    Promise.resolve(open.run({ sql: insert("x"), parameters: [] }, { ...OPTIONS, isDescribed: true })),
   "an error": (open) => rejects(run(open, insert("old")), { code: "constraint_failed" }),
   "a zero count": (open) => run(open, "INSERT OR IGNORE INTO t (name) VALUES ('old')"),
   "a schema change": (open) => run(open, "CREATE TABLE IF NOT EXISTS t (a)"),

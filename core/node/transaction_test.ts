@@ -67,7 +67,10 @@ Deno.test("a transaction sees its own changes, which are invisible to others unt
       "the transaction is committed when commit() resolves",
     );
     await assertNames(cluster, ["a", "b"]);
-    await rejects(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS), /it was committed/);
+    await rejects(
+      Promise.resolve(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS)),
+      /it was committed/,
+    );
     await transaction.rollback();
     await assertNames(cluster, ["a", "b"]);
   });
@@ -229,7 +232,7 @@ Deno.test("beginning a transaction fails after a queue timeout or for an invalid
     );
     await cluster.finish(transaction.rollback());
     const [first, second] = [0, 1].map(() => transaction.run({ sql: NAMES, parameters: [] }, OPTIONS));
-    await Promise.all([rejects(first!), rejects(second!)]);
+    await Promise.all([rejects(Promise.resolve(first)), rejects(Promise.resolve(second))]);
   });
 });
 
@@ -237,7 +240,9 @@ Deno.test("a transaction runs one statement at a time", async () => {
   await withCluster(1, async (cluster) => {
     const transaction = await begin(cluster);
     const first = run(cluster, transaction, insert("a"));
-    await rejects(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS), { code: "bad_request" });
+    await rejects(Promise.resolve(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS)), {
+      code: "bad_request",
+    });
     await first;
     await cluster.finish(transaction.commit(5_000));
     await assertNames(cluster, ["a"]);
@@ -251,7 +256,9 @@ Deno.test("a leader change aborts an open transaction completely (promise 5)", a
     await cluster.finish(cluster.node(1).transferLeadership(2, 5_000));
     await cluster.until(() => metric(cluster.node(1), "is_leader") === 0);
     strictEqual(transaction.isOpen, false);
-    await rejects(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS), { code: "not_leader" });
+    await rejects(Promise.resolve(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS)), {
+      code: "not_leader",
+    });
     await rejects(transaction.commit(1_000), { code: "not_leader" });
     await transaction.rollback();
     const next = await begin(cluster, 2);

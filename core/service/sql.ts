@@ -1,6 +1,7 @@
 import type { Caller } from "../base/caller.ts";
 import type { ErrorRecord } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import type { MaybePromise } from "../base/maybe_promise.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type {
   ActiveStatement,
@@ -261,8 +262,10 @@ export interface Transaction {
    * Runs one statement. While the transaction holds the write lock, the result has the same fields as for
    * `execute`, including the rows of a plain query. Before it takes the lock, the result has the same fields
    * as for a query. After a NodeError, check `isOpen`: as in SQLite, most errors leave the transaction open.
+   *
+   * A statement that needs no waiting may return synchronously. A failure is always a rejected promise.
    */
-  run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields>;
+  run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields>;
   /** False after `commit`, `rollback`, a timeout, or the loss of the writer session or of leadership. */
   readonly isOpen: boolean;
   /**

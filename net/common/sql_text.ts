@@ -302,6 +302,8 @@ export function keywordOf(sql: string): string {
 /** Whether `sql` calls any of `functions`, whose names must be lowercase. Strings and comments are ignored. */
 export function callsOneOf(functions: ReadonlySet<string>, sql: string): boolean {
   if (!sql.includes("(")) return false;
+  const lowercase = sql.toLowerCase();
+  if (![...functions].some((each) => lowercase.includes(each))) return false;
   let name = "";
   return someToken(sql, (token, kind) => {
     if (token === "(" && functions.has(name.toLowerCase())) return true;

@@ -56,7 +56,9 @@ async function begin(
   const run = async (sql: string): Promise<Fields> => {
     const needsWriter = !sql.startsWith("SELECT");
     const options = { needsWriter, format: "json", rowShape: "arrays", timeoutMs: TIMEOUT_MS } as const;
-    const { bytes } = await ask((open) => open.run({ sql, parameters: [] }, { ...options, reserveMs }));
+    const { bytes } = await ask((open) =>
+      Promise.resolve(open.run({ sql, parameters: [] }, { ...options, reserveMs }))
+    );
     return JSON.parse(`{${new TextDecoder().decode(bytes)}}`);
   };
   return { ask, run, rowsOf: async (sql) => (await run(sql)).rows ?? [], transaction };

@@ -70,6 +70,11 @@ export const SQL_LIMITS = {
    */
   transactionAnswersBytesMax: 4 * MIB,
   /**
+   * Memory for the query results that all transactions on a node keep for conflict detection. Results that do
+   * not fit are hashed instead, which takes more CPU time.
+   */
+  transactionResultsBytesMax: 4 * MIB,
+  /**
    * Time limit for rerunning a transaction's queries to detect conflicts at its first write. Other writers
    * wait in the meantime, so it is shorter than the idle limit.
    */

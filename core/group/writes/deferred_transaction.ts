@@ -1,8 +1,11 @@
+import { Buffer } from "node:buffer";
+import type { ByteBudget } from "../../base/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import type { MaybePromise } from "../../base/maybe_promise.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
-import { digestOf } from "../../codec/page_digest.ts";
+import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { InlineQuery, PoolQuery } from "../../executor/job.ts";
 import type { QueryTask } from "../../executor/messages.ts";
@@ -15,11 +18,13 @@ import type { Reservation } from "./reservation.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { WritePath } from "./write_path.ts";
 
-interface DeferredTransactionDeps {
+export interface DeferredTransactionDeps {
   readonly reads: ReadPath;
   readonly pool: SqlPool;
   readonly writes: WritePath;
   readonly clock: Clock;
+  /** See `LIMITS.transactionResultsBytesMax`. */
+  readonly keptResults: ByteBudget;
 }
 
 type DeferredOptions = Omit<TransactionOptions, "timeoutMs" | "signal">;
@@ -53,7 +58,7 @@ export class DeferredTransaction implements Transaction {
   readonly #name: string;
   readonly #options: DeferredOptions;
   readonly #deps: DeferredTransactionDeps;
-  readonly #seen = new SeenResults();
+  readonly #seen: SeenResults;
   #pointInTime: PointInTime | undefined;
   /** The view of the state at `#pointInTime`. It stays open as long as it is needed. */
   #view: View | undefined;
@@ -68,6 +73,7 @@ export class DeferredTransaction implements Transaction {
     this.#name = name;
     this.#options = options;
     this.#deps = deps;
+    this.#seen = new SeenResults(deps.keptResults);
   }
 
   get isOpen(): boolean {
@@ -86,16 +92,22 @@ export class DeferredTransaction implements Transaction {
     return this.#writer?.isProvisional === true;
   }
 
-  async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
-    if (this.#writer !== undefined) return await this.#writer.run(statement, options);
-    this.#requireIdle();
-    this.#isBusy = true;
+  run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
+    if (this.#writer !== undefined) return this.#writer.run(statement, options);
     try {
-      if (options.needsWriter !== true) return await this.#read(statement, options);
-    } finally {
-      this.#becomeFree();
+      this.#requireIdle();
+      if (options.needsWriter === true) {
+        return this.#takeWriter(options).then((writer) => writer.run(statement, options));
+      }
+      const fields = this.#pointInTime === undefined
+        ? this.#readFirst(statement, options)
+        : this.#read(statement, options, this.#pointInTime);
+      if (!(fields instanceof Promise)) return fields;
+      this.#isBusy = true;
+      return fields.finally(() => this.#becomeFree());
+    } catch (error) {
+      return Promise.reject(error);
     }
-    return await (await this.#takeWriter(options)).run(statement, options);
   }
 
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
@@ -112,6 +124,7 @@ export class DeferredTransaction implements Transaction {
 
   #end(): void {
     this.#isOver = true;
+    this.#seen.close();
     this.#letViewGo();
   }
 
@@ -124,23 +137,36 @@ export class DeferredTransaction implements Transaction {
     );
   }
 
-  async #read(
+  async #readFirst(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
+    const deadlineMs = this.#deps.clock.nowMs() + options.timeoutMs;
+    this.#pointInTime = await this.#pin(deadlineMs, options.reserveMs, options.signal);
+    return await this.#read(statement, options, this.#pointInTime, deadlineMs);
+  }
+
+  /** @param deadlineMs set if the statement has already used some of its time */
+  #read(
     { sql, parameters, caller }: Statement,
-    { timeoutMs, signal, format, rowShape, isDescribed, reserveMs }: TransactionRunOptions,
-  ): Promise<EncodedFields> {
+    { timeoutMs, signal, format, rowShape, isDescribed }: TransactionRunOptions,
+    { wallMs }: PointInTime,
+    deadlineMs?: Milliseconds,
+  ): MaybePromise<EncodedFields> {
     const { pool, clock } = this.#deps;
-    const deadlineMs = clock.nowMs() + timeoutMs;
-    const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs, reserveMs, signal);
     const view = this.#view;
     if (view === undefined) throw viewExpired();
     const query: SeenQuery = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
-    const { tokenId } = this.#options;
     view.requireRetained();
     const mayRunInline = isDescribed !== true && signal?.aborted !== true;
-    const outcome = (mayRunInline ? pool.readInline(view.database, query, view.index) : undefined) ??
-      await outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
+    const fields = mayRunInline ? pool.readInline(view.database, query, view.index) : undefined;
+    if (fields !== undefined) return this.#record(query, view, fields);
+    deadlineMs ??= clock.nowMs() + timeoutMs;
+    return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId: this.#options.tokenId, signal }))
+      .then((outcome) => this.#record(query, view, outcome));
+  }
+
+  /** Records a query's outcome for revalidation, and then returns or throws it. */
+  #record(query: SeenQuery, view: View, outcome: EncodedFields | NodeError): EncodedFields {
     // A read-only transaction never revalidates its queries.
-    if (isDescribed !== true && !this.isReadOnly) this.#seen.add(query, outcome);
+    if (query.isDescribed !== true && !this.isReadOnly) this.#seen.add(query, outcome);
     if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
     return outcome;
   }
@@ -228,6 +254,7 @@ export class DeferredTransaction implements Transaction {
         await writer.rollback();
         throw error;
       }
+      this.#seen.close();
       this.#letViewGo();
       return this.#writer = writer;
     } finally {
@@ -256,7 +283,7 @@ export class DeferredTransaction implements Transaction {
         pool.readInline(now.database, query, now.index) ??
           await pool.read(now, { ...query, deadlineMs: untilMs })
       );
-      if (!isSame) throw conflict();
+      if (!isSame) throw this.#isOver ? notOpen() : conflict();
     } finally {
       now.close();
     }
@@ -265,14 +292,28 @@ export class DeferredTransaction implements Transaction {
 
 type SeenQuery = InlineQuery & Pick<PoolQuery, "caller"> & QueryTask;
 
+interface SeenResult {
+  readonly query: SeenQuery;
+  readonly size: number;
+  /** The result, or its digest. */
+  readonly expected: Uint8Array | string;
+}
+
 /**
- * Records digests of a transaction's query results, to check later whether the queries still return the same
- * results.
+ * Records a transaction's query results, to check later whether the queries still return the same results. Most
+ * are never compared, so a result is hashed only if there is no memory to keep it.
  */
 export class SeenResults {
-  readonly #responses: { readonly query: SeenQuery; readonly size: number; readonly digest: string }[] = [];
+  readonly #budget: ByteBudget;
+  /** Undefined once the results have been discarded. */
+  #results: SeenResult[] | undefined = [];
   #queryBytes = 0;
   #responseBytes = 0;
+  #keptBytes = 0;
+
+  constructor(budget: ByteBudget) {
+    this.#budget = budget;
+  }
 
   /**
    * Whether there are too many queries or results to record. The limits restrict both memory use and the time
@@ -285,24 +326,49 @@ export class SeenResults {
 
   add(query: SeenQuery, outcome: EncodedFields | NodeError): void {
     const bytes = bytesOf(outcome);
-    if (bytes === undefined || this.isTooMuch) return;
+    if (bytes === undefined || this.#results === undefined) return;
     this.#queryBytes += QUERY_BYTES + statementSize(query);
     this.#responseBytes += bytes.length;
-    if (this.isTooMuch) this.#responses.length = 0;
-    else this.#responses.push({ query, size: bytes.length, digest: digestOf(bytes).toHex() });
+    if (this.isTooMuch) return this.close();
+    this.#results.push({ query, size: bytes.length, expected: this.#keep(bytes) ?? hexDigestOf(bytes) });
+  }
+
+  #keep(bytes: Uint8Array): Uint8Array | undefined {
+    // The result may be part of a larger message, all of which would stay in memory.
+    const size = bytes.buffer.byteLength + BUFFER_BYTES;
+    const budget = this.#budget;
+    if (this.#keptBytes + size > KEPT_BYTES_MAX || budget.bytes + size > budget.bytesMax) return undefined;
+    this.#keptBytes += size;
+    budget.bytes += size;
+    return bytes;
   }
 
   /** Reruns the queries in order and stops at the first result that differs. */
   async areSame(run: (query: SeenQuery) => Promise<EncodedFields>): Promise<boolean> {
-    if (this.isTooMuch) return false;
-    for (const { query, size, digest } of this.#responses) {
+    if (this.#results === undefined) return false;
+    for (const { query, size, expected } of this.#results) {
       const bytes = bytesOf(await outcomeOf(run(query)));
-      if (bytes?.length !== size || digestOf(bytes).toHex() !== digest) return false;
+      if (bytes?.length !== size) return false;
+      const isSame = typeof expected === "string"
+        ? hexDigestOf(bytes) === expected
+        : Buffer.compare(bytes, expected) === 0;
+      if (!isSame) return false;
     }
     return true;
   }
+
+  /** Discards the results and releases their memory. */
+  close(): void {
+    this.#results = undefined;
+    this.#budget.bytes -= this.#keptBytes;
+    this.#keptBytes = 0;
+  }
 }
 
+/** Limits the results that one transaction keeps, so that a few transactions cannot use the whole budget. */
+const KEPT_BYTES_MAX = 64 * 1024;
+/** Memory overhead of a kept result. */
+const BUFFER_BYTES = 256;
 /** Memory overhead of a recorded query, in addition to its SQL and parameters. */
 const QUERY_BYTES = 128;
 const UTF8 = new TextEncoder();

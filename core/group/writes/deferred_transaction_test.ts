@@ -1,4 +1,4 @@
-import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -17,6 +17,7 @@ function rows(text: string): EncodedFields {
   return { format: "json", count: 1, bytes: new TextEncoder().encode(text) };
 }
 
+const budget = (bytesMax = 1_000_000) => ({ bytes: 0, bytesMax });
 const noTable = () => new NodeError("sql_error", "no such table: t");
 
 /** Reruns the queries and returns whether the results matched and which queries ran. */
@@ -34,7 +35,7 @@ async function compare(
 }
 
 Deno.test("SeenResults compares all results, including SQL errors, and stops at the first difference", async () => {
-  const seen = new SeenResults();
+  const seen = new SeenResults(budget());
   seen.add(query("a"), rows("1"));
   seen.add(query("b"), noTable());
   seen.add(query("c"), rows("3"));
@@ -47,18 +48,36 @@ Deno.test("SeenResults compares all results, including SQL errors, and stops at 
   }
 });
 
+Deno.test("SeenResults keeps results within a shared budget, and compares the rest by digest", async () => {
+  const shared = budget(1_500);
+  const [same, changed] = [rows("x".repeat(1_000)), rows("y".repeat(1_000))];
+  const both = [new SeenResults(shared), new SeenResults(shared)];
+  for (const seen of both) {
+    seen.add(query("a"), same);
+    ok(shared.bytes >= 1_000 && shared.bytes <= shared.bytesMax, String(shared.bytes));
+    strictEqual((await compare(seen, { a: same })).isSame, true);
+    strictEqual((await compare(seen, { a: changed })).isSame, false);
+  }
+  for (const seen of both) {
+    seen.close();
+    // A query can finish after its transaction was rolled back.
+    seen.add(query("a"), same);
+  }
+  strictEqual(shared.bytes, 0);
+});
+
 Deno.test("SeenResults ignores errors that reveal nothing about the database", async () => {
-  const seen = new SeenResults();
+  const seen = new SeenResults(budget());
   seen.add(query("a"), new NodeError("timeout", "late"));
   deepStrictEqual(await compare(seen, {}), { isSame: true, ran: [] });
 });
 
 Deno.test("SeenResults discards oversized reads and treats them as changed", async () => {
-  const many = new SeenResults();
+  const many = new SeenResults(budget());
   for (let i = 0; i < LIMITS.transactionReadsBytesMax / 128; i++) many.add(query("a"), rows("1"));
-  const texts = new SeenResults();
+  const texts = new SeenResults(budget());
   texts.add(query("a", ["x".repeat(LIMITS.transactionReadsBytesMax)]), rows("1"));
-  const responses = new SeenResults();
+  const responses = new SeenResults(budget());
   responses.add(query("a"), rows("x".repeat(LIMITS.transactionAnswersBytesMax + 1)));
   for (const seen of [many, texts, responses]) {
     strictEqual(seen.isTooMuch, true);
@@ -81,15 +100,20 @@ Deno.test("DeferredTransaction does not report another write's unknown outcome a
     isPublished: () => false,
     barrier: () => Promise.reject(new NodeError("commit_unknown", "no majority")),
   } as unknown as WritePath;
+  const keptResults = budget();
   const transaction = new DeferredTransaction("main", { access: "deferred" }, {
     reads,
     pool,
     writes,
     clock: new ManualClock(),
+    keptResults,
   });
   const run = (needsWriter: boolean) =>
     transaction.run({ sql: "a", parameters: [] }, { ...OPTIONS, needsWriter, timeoutMs: 1_000 });
   await run(false);
-  await rejects(run(true), { code: "timeout", mayHaveCommitted: false });
+  await rejects(Promise.resolve(run(true)), { code: "timeout", mayHaveCommitted: false });
   deepStrictEqual([rollbacks, transaction.isOpen], [1, true]);
+  ok(keptResults.bytes > 0);
+  await transaction.rollback();
+  strictEqual(keptResults.bytes, 0);
 });

@@ -108,7 +108,7 @@ Deno.test("OpenTransaction confirms its starting state on a commit without state
 Deno.test("OpenTransaction returns nothing, not even errors, until its starting state is confirmed (promises 1, 2)", async () => {
   const { bench, transaction } = await opened();
   let hasResponded = false;
-  const failed = transaction.run(STATEMENT, OPTIONS).finally(() => (hasResponded = true));
+  const failed = Promise.resolve(transaction.run(STATEMENT, OPTIONS)).finally(() => (hasResponded = true));
   failed.catch(() => {});
   const error = { code: "constraint_failed", message: "UNIQUE", details: {} } as const;
   await bench.respondToStep({ responses: packResponses([{ ok: false, error }]) });
@@ -128,7 +128,7 @@ Deno.test("OpenTransaction.rollback() stops the running statement and then rolls
   strictEqual(transaction.isOpen, false);
   deepStrictEqual([bench.stopped, bench.stepKinds], [[bench.steps[1]!.batchNumber], ["begin", "run"]]);
   await bench.respondToStep();
-  await rejects(running, { code: "sql_error" });
+  await rejects(Promise.resolve(running), { code: "sql_error" });
   deepStrictEqual(bench.stepKinds, ["begin", "run", "rollback"]);
   strictEqual(bench.writer.isIdle, false);
   await bench.respondToStep();
@@ -146,9 +146,11 @@ Deno.test("OpenTransaction stops only the statement whose signal is aborted", as
   await bench.respondToStep({ responses: packResponses([{ ok: false, error }]) });
   await settle();
   bench.commit();
-  await rejects(stopped, { code: "cancelled" });
+  await rejects(Promise.resolve(stopped), { code: "cancelled" });
   strictEqual(transaction.isOpen, true);
-  await rejects(transaction.run(STATEMENT, { ...OPTIONS, signal: controller.signal }), { code: "cancelled" });
+  await rejects(Promise.resolve(transaction.run(STATEMENT, { ...OPTIONS, signal: controller.signal })), {
+    code: "cancelled",
+  });
   const late = new AbortController();
   const done = transaction.run(STATEMENT, { ...OPTIONS, signal: late.signal });
   await bench.respondToStep();
@@ -192,7 +194,7 @@ Deno.test("OpenTransaction ends when its executor is lost, but is retried if it 
   const running = transaction.run(STATEMENT, OPTIONS);
   const begun = bench.begin();
   await bench.loseExecutor(false);
-  await rejects(running, { code: "transaction_conflict", retry: "safe" });
+  await rejects(Promise.resolve(running), { code: "transaction_conflict", retry: "safe" });
   await rejects(transaction.commit(1_000), { code: "transaction_conflict" });
   await transaction.rollback();
   deepStrictEqual(bench.stepKinds, ["begin", "run", "begin"]);
@@ -213,7 +215,7 @@ Deno.test("OpenTransaction ends with the writer's close reason and ignores late 
   await rejects(committed, { code: "not_leader" });
   await bench.respondToStep();
   deepStrictEqual([bench.proposed.length, bench.closedSessions], [0, 1]);
-  await rejects(transaction.run(STATEMENT, OPTIONS), { code: "not_leader" });
+  await rejects(Promise.resolve(transaction.run(STATEMENT, OPTIONS)), { code: "not_leader" });
 });
 
 Deno.test("OpenTransaction limits idle time while other writes wait", async () => {
@@ -238,7 +240,7 @@ Deno.test("OpenTransaction limits idle time while other writes wait", async () =
 /** Runs a statement that takes `runMs`, with a tick just before it ends. */
 async function runFor(bench: WriterFixture, transaction: Transaction, runMs: number): Promise<void> {
   const done = transaction.run(STATEMENT, { ...OPTIONS, timeoutMs: runMs + 1 });
-  done.catch(() => {});
+  Promise.resolve(done).catch(() => {});
   bench.writer.expire(bench.nowMs += runMs);
   await bench.respondToStep();
   await settle();
@@ -254,7 +256,7 @@ Deno.test("only the time between statements counts toward the limit of a transac
     await responded(bench, transaction);
     bench.writer.expire(bench.nowMs += 5_000);
   }
-  await rejects(transaction.run(STATEMENT, OPTIONS), /open for 60000 ms/);
+  await rejects(Promise.resolve(transaction.run(STATEMENT, OPTIONS)), /open for 60000 ms/);
 });
 
 Deno.test("consecutive statements cannot keep a transaction open indefinitely", async () => {

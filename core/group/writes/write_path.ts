@@ -1,9 +1,10 @@
 import { assert } from "../../base/assert.ts";
-import { bufferLimits } from "../../base/buffer_limits.ts";
+import { bufferLimits, byteBudget } from "../../base/buffer_limits.ts";
 import type { MemoryShares } from "../../base/memory_budget.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { catching } from "../../base/maybe_promise.ts";
 import type { CancelSignal, Clock, EndOfTurn } from "../../base/ports.ts";
 import { replacing } from "../../base/replacing.ts";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../base/settings.ts";
@@ -19,7 +20,7 @@ import { CommitNotices } from "./commit_notices.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { requireValidName } from "../database_name.ts";
 import { DatabaseWriters } from "./database_writer.ts";
-import { DeferredTransaction } from "./deferred_transaction.ts";
+import { DeferredTransaction, type DeferredTransactionDeps } from "./deferred_transaction.ts";
 import type { Driver } from "../driver.ts";
 import type { Statement } from "../../sql/values.ts";
 import { statementsSize } from "../../sql/statement_size.ts";
@@ -66,6 +67,7 @@ export class WritePath {
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
   readonly #notices: CommitNotices;
+  readonly #deferredDeps: DeferredTransactionDeps;
   #isStopped = false;
 
   constructor(deps: WritePathDeps) {
@@ -84,6 +86,8 @@ export class WritePath {
     const writers = this.#writers = new DatabaseWriters(shared);
     this.catalog = new CatalogChanges({ ...deps, log, writers });
     this.rollbacks = new RollbackEntries({ ...deps, log, writers });
+    const keptResults = byteBudget(bufferLimits(deps.memory), "transactionResultsBytesMax");
+    this.#deferredDeps = { ...deps, writes: this, keptResults };
   }
 
   get waitingCount(): number {
@@ -169,7 +173,7 @@ export class WritePath {
       throw transaction.isOpen ? error : await this.#afterFailure(database, error, deadline());
     };
     return replacing(transaction, {
-      run: (statement, options) => transaction.run(statement, options).catch(onFailed),
+      run: (statement, options) => catching(() => transaction.run(statement, options), onFailed),
       commit: async (timeoutMs) => {
         isCommitting = true;
         const committed = await transaction.commit(timeoutMs).catch(onFailed).finally(() =>
@@ -243,7 +247,7 @@ export class WritePath {
       const transaction = await this.#turn(database, deadlineMs, pendingOf, signal);
       return this.catalog.isUnused(database) ? this.#asFirstWrite(transaction, database) : transaction;
     }
-    return new DeferredTransaction(name, { access, ...own }, { ...this.#deps, writes: this });
+    return new DeferredTransaction(name, { access, ...own }, this.#deferredDeps);
   }
 
   /**

@@ -88,7 +88,7 @@ Deno.test("RemoteTransaction can be cancelled or rolled back during its first st
   withFollower(async (cluster) => {
     const stopped = await begin(cluster, 2);
     const caller = new AbortController();
-    const running = rejects(run(stopped, ENDLESS, caller.signal), { code: "cancelled" });
+    const running = rejects(Promise.resolve(run(stopped, ENDLESS, caller.signal)), { code: "cancelled" });
     caller.abort();
     await cluster.finish(running);
     ok(stopped.isOpen);
@@ -97,12 +97,12 @@ Deno.test("RemoteTransaction can be cancelled or rolled back during its first st
 
     const left = await begin(cluster, 2);
     const sinceMs = cluster.network.clock.nowMs();
-    const leaving = run(left, `INSERT INTO t ${ENDLESS}`).catch(() => {});
+    const leaving = Promise.resolve(run(left, `INSERT INTO t ${ENDLESS}`)).catch(() => {});
     await cluster.finish(left.rollback());
     await cluster.finish(leaving);
     await cluster.finish(cluster.write(1, INSERT));
     ok(cluster.network.clock.nowMs() - sinceMs < 1_000, "the write lock was released");
-    await rejects(run(left, COUNT), /nothing was committed; begin again/);
+    await rejects(Promise.resolve(run(left, COUNT)), /nothing was committed; begin again/);
     deepStrictEqual(await cluster.rows(1, COUNT), [[2]]);
   }));
 

@@ -1,5 +1,6 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { andThen } from "../../base/maybe_promise.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { ReadPath } from "../../group/reads/read_path.ts";
@@ -20,7 +21,8 @@ type Count = (startMs: Milliseconds) => void;
 
 interface Counts {
   readonly nowMs: () => Milliseconds;
-  readonly read: Count;
+  readonly startRead: () => Milliseconds | undefined;
+  readonly read: (startMs: Milliseconds | undefined) => void;
   readonly write: Count;
 }
 
@@ -111,6 +113,7 @@ export class Traffic {
   #countsOf(database: string): Counts {
     return {
       nowMs: () => this.#deps.clock.nowMs(),
+      startRead: () => this.startRead(),
       read: (startMs) => this.countRead(database, startMs),
       write: (startMs) => this.countWrite(database, startMs),
     };
@@ -199,12 +202,13 @@ function countedTransaction(
 ): Transaction {
   let hasWriter = access === "write";
   return replacing(transaction, {
-    async run(statement, options) {
-      const startMs = counts.nowMs();
-      const fields = await transaction.run(statement, options);
-      if (options.needsWriter === true) hasWriter = true;
-      else if (options.isDescribed !== true) counts.read(startMs);
-      return fields;
+    run(statement, options) {
+      const startMs = counts.startRead();
+      return andThen(transaction.run(statement, options), (fields) => {
+        if (options.needsWriter === true) hasWriter = true;
+        else if (options.isDescribed !== true) counts.read(startMs);
+        return fields;
+      });
     },
     async commit(timeoutMs) {
       const startMs = counts.nowMs();

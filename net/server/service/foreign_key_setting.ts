@@ -4,6 +4,7 @@ import {
   type ForeignKeyMode,
   modeStatement,
 } from "../../../core/base/foreign_keys_switch.ts";
+import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 import { toRows } from "../../../core/base/settings.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import type { CompatibilitySettings } from "./compatibility.ts";
@@ -85,7 +86,7 @@ export class ForeignKeySetting {
   }
 
   /** @param run runs a statement on the writer in the open transaction, with the format `AS_ROWS` */
-  async apply(run: (sql: string) => Promise<EncodedFields>): Promise<void> {
+  async apply(run: (sql: string) => MaybePromise<EncodedFields>): Promise<void> {
     if (this.#mustDefer) await run(DEFER_FOREIGN_KEYS);
     this.#mustDefer = false;
     if (!this.isPending) return;

@@ -2,10 +2,11 @@ import { isCall, parseCall } from "../../../core/base/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
+import { andThen, catching } from "../../../core/base/maybe_promise.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { LiveListener } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
-import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
+import type { AsOf, Transaction, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
@@ -225,15 +226,14 @@ const OVERRIDES: {
     const transaction = await node.beginTransaction(database, own);
     const rethrow = (error: unknown) => Promise.reject(client.visibleError(error, database));
     const qualify = temporaryQualifier(principal, database);
+    const run: Transaction["run"] = (sent, options) => {
+      const statement = qualify(sent);
+      requireTimeout(principal, options.timeoutMs);
+      client.authorizeInTransaction(statement, database, access);
+      return transaction.run({ ...statement, caller: client.callerFor(statement, database) }, options);
+    };
     return replacing(transaction, {
-      async run(sent, options) {
-        await checkToken();
-        const statement = qualify(sent);
-        requireTimeout(principal, options.timeoutMs);
-        client.authorizeInTransaction(statement, database, access);
-        const own = { ...statement, caller: client.callerFor(statement, database) };
-        return await transaction.run(own, options).catch(rethrow);
-      },
+      run: (sent, options) => catching(() => andThen(checkToken(), () => run(sent, options)), rethrow),
       async commit(timeoutMs) {
         await checkToken();
         return await transaction.commit(timeoutMs).catch(rethrow);

@@ -6,6 +6,7 @@ import {
 } from "../../../core/base/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type {
@@ -208,7 +209,7 @@ export class Session {
     statement: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,
-  ): EncodedFields | undefined | Promise<EncodedFields | undefined> {
+  ): MaybePromise<EncodedFields | undefined> {
     const { kind, keyword, text } = statement;
     if (this.#hasLostCounters && callsOneOf(STATE_FUNCTIONS, text)) return Promise.reject(countersLost());
     const { foreignKeys, hasTransaction } = this;
@@ -243,10 +244,10 @@ export class Session {
         return this.#runInTransaction(statement, parameters, signal);
       case "read":
         if (this.#state.kind !== "none") {
-          return this.#runInTransaction(statement, parameters, signal).then(this.#withSpace);
+          return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
         }
         if (this.#asksForState(text)) return this.#write(text, parameters);
-        return this.#queried(text, parameters, signal);
+        return andThen(this.#query(text, parameters, signal), this.#withSpace);
       case "call":
         if (this.#state.kind !== "none") return this.#runInTransaction(statement, parameters, signal);
         return this.#options.calls.run(
@@ -256,11 +257,11 @@ export class Session {
           () => this.#write(text, parameters),
         );
       case "write":
-        return this.#recordChanges(
-          keyword,
+        return andThen(
           this.#state.kind === "none"
             ? this.#write(text, parameters)
             : this.#runInTransaction(statement, parameters, signal),
+          (fields) => this.#recordChanges(keyword, fields),
         );
     }
   }
@@ -322,7 +323,8 @@ export class Session {
       activityId,
     });
     // The statement returns only after the previous holder's commit has reached a majority.
-    await transaction.run({ sql: NO_OP, parameters: [] }, options).finally(() => transaction.rollback());
+    await Promise.resolve(transaction.run({ sql: NO_OP, parameters: [] }, options))
+      .finally(() => transaction.rollback());
   }
 
   /** Closes the session and rolls back any open transaction. */
@@ -358,8 +360,7 @@ export class Session {
   }
 
   /** Records the values that `changes()` and `last_insert_rowid()` must return next. */
-  async #recordChanges(keyword: string, response: Promise<EncodedFields>): Promise<EncodedFields> {
-    const fields = await response;
+  #recordChanges(keyword: string, fields: EncodedFields): EncodedFields {
     if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
       const { changes, lastInsertRowid } = fields.outcome;
       this.#counters = { lastInsertRowid, changes };
@@ -368,27 +369,17 @@ export class Session {
     return fields;
   }
 
-  #queried(
-    sql: string,
-    parameters: SqlParameters,
-    signal?: CancelSignal,
-  ): EncodedFields | Promise<EncodedFields> {
-    const response = this.#query(sql, parameters, signal);
-    return response instanceof Promise ? response.then(this.#withSpace) : this.#withSpace(response);
-  }
-
-  /** @throws NodeError queue_full */
-  readonly #withSpace = (fields: EncodedFields): EncodedFields => {
+  /** Rejects with `queue_full` if there is no memory to buffer the result. */
+  readonly #withSpace = (fields: EncodedFields): MaybePromise<EncodedFields> => {
     const rejection = this.#options.responses.queryRejection(fields.bytes.length);
-    if (rejection !== undefined) throw rejection;
-    return fields;
+    return rejection === undefined ? fields : Promise.reject(rejection);
   };
 
   #query(
     sql: string,
     parameters: SqlParameters,
     signal?: CancelSignal,
-  ): EncodedFields | Promise<EncodedFields> {
+  ): MaybePromise<EncodedFields> {
     const response = this.#ask(this.#queryOf(sql, parameters, signal));
     if (!(response instanceof Promise)) return response;
     return response.catch((error) => {
@@ -398,7 +389,7 @@ export class Session {
     });
   }
 
-  #ask(request: QueryRequest): EncodedFields | Promise<EncodedFields> {
+  #ask(request: QueryRequest): MaybePromise<EncodedFields> {
     const response = this.#node.query(request);
     return response instanceof Promise
       ? response.then(this.#fieldsOf, this.timeout.rethrow)
@@ -417,11 +408,13 @@ export class Session {
   #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
     const { rowShape } = RESPONSE;
     const timeoutMs = this.queryTimeoutMs ?? this.timeout.ms;
-    const own = { database: this.#database, format: this.format, mayBeMissing: this.#options.mayBeMissing };
+    const database = this.#database;
+    const { format } = this;
+    const { mayBeMissing } = this.#options;
     const index = this.#observedIndex;
     this.#observeIndex(0);
     const level = index === undefined || index === 0 ? "linearizable" : "index";
-    return { ...own, sql, parameters, level, index, timeoutMs, rowShape, signal };
+    return { database, format, mayBeMissing, sql, parameters, level, index, timeoutMs, rowShape, signal };
   }
 
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
@@ -460,13 +453,13 @@ export class Session {
     { kind, keyword, text }: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,
-  ): Promise<EncodedFields> {
+  ): MaybePromise<EncodedFields> {
     const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsOneOf(RANDOM_FUNCTIONS, text))));
     const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? this.timeout.ms;
-    const options = { ...RESPONSE, timeoutMs, format: this.format, needsWriter, signal };
+    const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.format, needsWriter, signal };
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
       return this.#inTransaction(text, parameters, options);
     }
@@ -474,30 +467,28 @@ export class Session {
       .then(() => this.#inTransaction(text, parameters, options));
   }
 
-  async #inTransaction(
+  #inTransaction(
     sql: string,
     parameters: SqlParameters,
     options: TransactionRunOptions,
-  ): Promise<EncodedFields> {
-    if (this.#state.kind !== "open") throw transactionLost();
+  ): MaybePromise<EncodedFields> {
+    if (this.#state.kind !== "open") return Promise.reject(transactionLost());
     const { transaction } = this.#state;
     const statement = { sql, parameters };
     const reserveMs = this.#reserveMsFor(statement);
-    try {
-      const fields = await transaction.run(
-        statement,
-        reserveMs === undefined ? options : { ...options, reserveMs },
-      );
-      this.#hasWriter ||= options.needsWriter === true;
-      if (this.#hasWriter) this.#recordOutcome("wrote");
-      return fields;
-    } catch (error) {
+    const own = reserveMs === undefined ? options : { ...options, reserveMs };
+    const response = catching(() => transaction.run(statement, own), (error) => {
       if (error instanceof NodeError && error.code === "transaction_conflict") {
         this.#recordOutcome("conflicted");
       }
       if (!transaction.isOpen) this.#state = { kind: "lost" };
       return this.timeout.rethrow(error);
-    }
+    });
+    return andThen(response, (fields) => {
+      this.#hasWriter ||= options.needsWriter === true;
+      if (this.#hasWriter) this.#recordOutcome("wrote");
+      return fields;
+    });
   }
 
   /** Returns the duration of the reservation, if the statement is the first of a transaction that needs one. */

@@ -1,5 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 import type {
   Sql,
   Transaction,
@@ -61,11 +62,17 @@ export class UncheckedTransaction implements Transaction {
     return this.#current?.isProvisional === true;
   }
 
-  async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
-    if (options.needsWriter === true && !this.#hasWriter) {
+  run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
+    const current = this.#hasWriter || options.needsWriter !== true ? this.#current : undefined;
+    return current?.run(statement, options) ?? this.#beginAndRun(statement, options);
+  }
+
+  /** Begins the transaction that the statement needs, if any, and runs the statement. */
+  async #beginAndRun(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
+    if (options.needsWriter === true) {
       // A read-only transaction rejects the statement with the usual error.
       if (!this.isReadOnly || this.#current === undefined) await this.#begin(!this.isReadOnly, options);
-    } else if (this.#current === undefined && this.#needsSnapshot) {
+    } else if (this.#needsSnapshot) {
       // As in InnoDB, the snapshot starts at the first query that reads a table.
       if (options.isDescribed !== true && readsTables(statement.sql)) await this.#begin(false, options);
     }

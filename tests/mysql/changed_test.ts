@@ -1,6 +1,6 @@
 /**
- * Tests that an UPDATE reports the number of changed rows by default, and the number of matched rows at the
- * client's request.
+ * Tests affected-row counts. An UPDATE reports the number of changed rows by default, and the number of matched
+ * rows at the client's request.
  */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
@@ -58,3 +58,24 @@ Deno.test("an UPDATE counts changed rows, or matched rows with the foundRows cap
     });
   }
 });
+
+Deno.test("CREATE TABLE … SELECT counts the rows that it copies", () =>
+  withClient(async (client) => {
+    await client.run(
+      "SET walraft_dialect = sqlite",
+      "CREATE TABLE unmarked AS SELECT 1 AS n UNION SELECT 2",
+      "SET walraft_dialect = mysql",
+    );
+    const counts = [
+      ["CREATE TABLE a AS SELECT 1 AS n UNION SELECT 2 UNION SELECT 3", 3],
+      ["CREATE TABLE IF NOT EXISTS b SELECT * FROM unmarked", 2],
+      ["CREATE TABLE c (id INT PRIMARY KEY AUTO_INCREMENT) AUTO_INCREMENT = 5", 0],
+      ["CREATE TABLE IF NOT EXISTS b SELECT * FROM a", 0],
+      ["BEGIN", 0],
+      ["CREATE TEMPORARY TABLE a SELECT * FROM a WHERE n = 1", 1],
+    ] as const;
+    for (const [sql, changes] of counts) {
+      deepStrictEqual(await client.query(sql), { changes, insertId: 0 }, sql);
+      if (changes > 0) strictEqual(await client.value("SELECT ROW_COUNT()"), String(changes), sql);
+    }
+  }));

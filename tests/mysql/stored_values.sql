@@ -81,6 +81,14 @@ INSERT INTO k (id) VALUES (3), (3) ON DUPLICATE KEY UPDATE id = id + 70 -- 1451
 UPDATE k SET id = IF(id = 3, 70, 3) WHERE id IN (3, 4) -- 1451
 UPDATE k SET id = IF(id = 3, 3, 70) WHERE id IN (3, 4)
 
+-- ORDER BY without LIMIT
+DELETE FROM child ORDER BY missing -- 1054
+DELETE FROM child c WHERE id = 0 ORDER BY id, child.id -- 1054
+DELETE FROM child ORDER BY (SELECT missing FROM k) -- 1054
+UPDATE k SET n = 1 ORDER BY missing + 1 -- 1054
+DELETE FROM child c WHERE id = 1 ORDER BY -c.id, RAND()
+SELECT id FROM child -- 4
+
 -- Outside strict mode
 SET sql_mode = ''
 UPDATE t SET d = x'61ff01'
@@ -95,3 +103,5 @@ INSERT INTO k (value) VALUES ('Ñ')
 UPDATE t SET r = LOG(0)
 CREATE TABLE z (d DATE DEFAULT '0000-00-00')
 SELECT 'a1' < 'a_' -- 1
+DELETE FROM z ORDER BY missing
+SELECT @@warning_count -- 1

@@ -450,6 +450,11 @@ export class ClientSession implements ServerFacts {
     try {
       for (const { text, sources, write } of [statement, ...statement.more]) {
         const part = { ...statement, ...only(text), sources, write };
+        if (statement.fillsTable && part.kind === "read") {
+          session.queryTimeoutMs = undefined;
+          changes = Number((await this.#rowsOf(part, [], signal, session))[0]![0]);
+          continue;
+        }
         const done = await this.#runIn(part, bind, format, signal, session);
         if (!("changes" in done)) {
           throw unsupported("RETURNING in a statement that needs multiple SQLite statements");
@@ -466,7 +471,7 @@ export class ClientSession implements ServerFacts {
       } else if (!isInside && session.hasTransaction) await session.run(ROLLBACK, []);
       throw error;
     }
-    if (CHANGES_SCHEMA.test(statement.command)) return DONE;
+    if (CHANGES_SCHEMA.test(statement.command) && !statement.fillsTable) return DONE;
     this.#changes = changes;
     this.#insertId = generated ?? this.#insertId;
     return { changes, insertId, warnings: statement.warnings };

@@ -114,6 +114,7 @@ export class SqlWriter implements Context {
   readonly alterations: TableAlteration[] = [];
   action: Action | undefined;
   unless: string | undefined;
+  fillsTable = false;
   isTemporary = false;
   /** The `keyOf` name of a new temporary table. In its query, that name still refers to the permanent table. */
   hiddenTable: string | undefined;

@@ -56,6 +56,8 @@ export interface Translated extends SqliteStatement {
   readonly action: Action;
   /** The statement is skipped if a table with this name exists. */
   readonly unless: string | undefined;
+  /** Whether this is CREATE TABLE … SELECT. Any statement in `more` either inserts the rows or counts them. */
+  readonly fillsTable: boolean;
   /** Whether the statement is a schema change to temporary tables only, which causes no implicit commit. */
   readonly isTemporary: boolean;
   /** The tables that the statement drops or truncates. */
@@ -168,6 +170,7 @@ export function translate(
     isTemporary: writer.isTemporary || altersTemporary(writer) || createsTemporary(first?.text ?? ""),
     action: writer.action,
     unless: writer.unless,
+    fillsTable: writer.fillsTable,
     // In the SQLite dialect, a referenced table can be dropped or truncated if no row refers to it.
     emptied: writer.isSqliteDialect ? [] : writer.emptied,
     database: writer.database,

@@ -178,12 +178,16 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
     throw syntaxFailure("CREATE TABLE needs columns or a query");
   }
   writer.isDefinition = false;
+  writer.fillsTable = true;
   writer.isWrite = writer.failsOnWarnings = writer.isAtLeast("0.5");
   const rows = queryOf(writer, query, "table");
   const traits = traitsOf(writer, definition);
   // An unmarked table may hold values that do not fit their column, so its copy stays unmarked too.
   if (!traits.isMarked || rows.columns?.every(({ column }) => column?.isMarked !== false) !== true) {
-    return writer.add(`${head} AS ${rows.text((value) => forSqlite(writer, value))}`);
+    writer.add(`${head} AS ${rows.text((value) => forSqlite(writer, value))}`);
+    // SQLite does not count these rows. The count stays 0 in the SQLite dialect and during an upgrade.
+    if (traits.isMarked) writer.add(`SELECT count(*) FROM ${target}`);
+    return;
   }
   // A TIMESTAMP stays one, although the query converts it to the client's time zone.
   const copied = rows.columns.map((each) =>

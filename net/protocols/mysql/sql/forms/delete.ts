@@ -15,7 +15,7 @@ import {
   rejectReturning,
   returningText,
   targetOf,
-  whereText,
+  unorderedWhereText,
   writeClauses,
 } from "./joined_rows.ts";
 import { joinedText } from "./from.ts";
@@ -55,7 +55,10 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
     return deleteFound(writer, table!, rows, write);
   }
   const target = joinedText(writer, items, true);
-  const where = filtered(whereText(writer, clauses), cascadeTests(writer, write.table, calledAs(table!)));
+  const where = filtered(
+    unorderedWhereText(writer, target, clauses),
+    cascadeTests(writer, write.table, calledAs(table!)),
+  );
   writer.add(`DELETE FROM ${target}${where}${returningText(writer, clauses)}`, write);
 }
 

@@ -27,7 +27,7 @@ import {
   rejectReturning,
   returningText,
   targetOf,
-  whereText,
+  unorderedWhereText,
   writeClauses,
 } from "./joined_rows.ts";
 import { fromText, joinedText } from "./from.ts";
@@ -78,8 +78,8 @@ function single(
   const set = setText(writer, target, changes, isCounted);
   const isOrdered = has("ORDER") && verb === "UPDATE" && from === undefined &&
     needsOrder(writer, target, changes, clauses);
-  const where = isOrdered || has("LIMIT") ? undefined : whereText(writer, clauses);
   const tables = others === undefined ? table : `${table}, ${others}`;
+  const where = isOrdered || has("LIMIT") ? undefined : unorderedWhereText(writer, tables, clauses);
   const found = where === undefined ? foundText(writer, tables, clauses) : ` FROM ${tables}${where}`;
   const counter = has("RETURNING") || writer.isDefinition
     ? undefined

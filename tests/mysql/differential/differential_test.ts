@@ -15,10 +15,12 @@ const isMariadbMissing = await isMissing("mariadbd", {
   version: /MariaDB/,
 });
 
-Deno.test("every accepted difference has a row in the manual", async () => {
+Deno.test("every accepted difference is documented", async () => {
   const manual = await Deno.readTextFile(new URL("../../../docs/mysql.md", import.meta.url));
+  const readme = await Deno.readTextFile(new URL("../../../net/protocols/mysql/README.md", import.meta.url));
+  const cornerCases = readme.split("\n## Corner cases\n")[1]!;
   for (const row of [...Object.keys(DOCUMENTED), CONCURRENCY_ROW]) {
-    ok(manual.includes(`\n| ${row} `), row);
+    ok(manual.includes(`\n| ${row} `) || cornerCases.includes(`\n### ${row}\n`), row);
   }
 });
 

@@ -1,4 +1,7 @@
-/** Recognizes the accepted differences. Each is a row of "Differences from MySQL" in docs/mysql.md. */
+/**
+ * Recognizes the accepted differences. Each is named after a row of "Differences from MySQL" in docs/mysql.md,
+ * or a heading under "Corner cases" in net/protocols/mysql/README.md.
+ */
 import { type Case, render, textOf, type Tree } from "./statement.ts";
 import { kindOf, type Table } from "./tables.ts";
 import { errorOf, isSame, type Outcome } from "./verdict.ts";
@@ -32,9 +35,6 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     ({ tables, actual }, text) =>
       /IGNORE |sql_mode/.test(text) && errorOf(actual.result) === 1048 &&
       hasTrigger(tables, /^BEFORE .*NEW\.qty/),
-    ({ tables, actual }, text) =>
-      text.includes("UPDATE t JOIN") && errorOf(actual.result) === 1048 &&
-      hasTrigger(tables, /^BEFORE UPDATE ON t/),
   ],
   "Choice of error": [
     // Both servers reject the statement, but they notice different problems first.
@@ -64,7 +64,8 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   ],
   "Collations": [
     // These remove the control characters that MySQL ignores.
-    (tested, text) => /CONCAT|AS CHAR/.test(text) && replaced(tested, /^00(?:0102)?$|(?<=x')00/g, () => "41"),
+    (tested, text) =>
+      /CONCAT|AS CHAR|INSTR\(/.test(text) && replaced(tested, /^00(?:0102)?$|(?<=x')00/g, () => "41"),
     (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "HEX($)"),
     (tested) =>
       storedTexts(tested).some((value) => value.includes("\0")) &&
@@ -116,11 +117,25 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       wrapped(tested, /^dec \(?(?:UNIX_TIMESTAMP|(?:\w\.)?(?:at|clock) \+ 0)/, "CAST($ AS DECIMAL(30,6))"),
     (tested, text) =>
       text.includes("LEFT JOIN") && wrapped(tested, /^text (?:QUOTE|ELT)\(.*\bu\./, "COALESCE($, '')"),
+    (tested, text) =>
+      text.includes("TIMEDIFF") &&
+      wrapped(
+        tested,
+        /^datetime \(?(?:CASE |IF\()(?=.*(?:CAST|CONVERT_TZ)\().*'\d{4}-/,
+        "CAST($ AS DATETIME(6))",
+      ),
+    (tested) =>
+      JSON.stringify(tested.expected.result).includes('"-00:00:00"') &&
+      wrapped(tested, /^time CAST\(/, "SEC_TO_TIME(TIME_TO_SEC($))"),
+    ({ statement, tables, actual }, text) =>
+      text.includes("UPDATE t JOIN") && errorOf(actual.result) === 1048 &&
+      hasTrigger(tables, /^\w+ \w+ ON t/) &&
+      { statement, tables: tables.map((table) => ({ ...table, triggers: [] })) },
   ],
 };
 
 /**
- * Returns the row of the manual that explains a difference, if there is one.
+ * Returns the row or heading that explains a difference, if there is one.
  * @param isEqual runs another case on both servers
  */
 export async function documentedRow(

@@ -203,6 +203,20 @@ Deno.test("a deposed leader's provisional result stays unconfirmed after it is r
     await rejects(cluster.finish(transaction.rollback(100)), UNCONFIRMED);
   }));
 
+Deno.test("a confirmation that starts after a reelection fails (promise 5)", () =>
+  Cluster.with(async (cluster) => {
+    const transaction = await cluster.begin(1);
+    await cluster.early(transaction, "DELETE FROM t WHERE id > 0");
+    // Without a timeout, this ends the transaction but starts no confirmation.
+    await cluster.finish(transaction.rollback());
+    await cluster.replaceLeader();
+    await cluster.assertNames("old", "new");
+    await cluster.finish(cluster.node(cluster.leaderId).transferLeadership(1, TIMEOUT_MS));
+    await cluster.until(() => cluster.leaderId === 1);
+    ok(transaction.isProvisional, "a short transaction needs no read round");
+    await rejects(cluster.finish(transaction.rollback(TIMEOUT_MS)), UNCONFIRMED);
+  }));
+
 Deno.test("a tip that never commits ends a pipelined transaction, and each call keeps its own timeout", () =>
   Cluster.with(async (cluster) => {
     await cluster.addToTip(insert("late"));

@@ -185,6 +185,6 @@ function mebibytes(bytes: number): number {
   return Math.ceil(bytes / (1024 * 1024));
 }
 
-function stoppedLeading(): NodeError {
+export function stoppedLeading(): NodeError {
   return new NodeError("not_leader", "Cannot write: this node lost leadership; nothing was committed");
 }

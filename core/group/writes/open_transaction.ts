@@ -23,6 +23,12 @@ import {
 import { StartingState } from "./starting_state.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
+/**
+ * Most transactions commit sooner than this, and their entry makes a read round unnecessary. Later, the round
+ * starts anyway, so that a leader change does not fail the ROLLBACK of a long transaction.
+ */
+const CONFIRM_AFTER_MS = 20;
+
 interface RunningStep {
   readonly kind: TransactionStep["kind"];
   readonly sentMs: Milliseconds;
@@ -75,6 +81,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #start: StartingState | undefined;
   /** Whether a statement has returned its result without waiting for the starting state. */
   #hasReturnedEarly = false;
+  /** The timeout of the first such statement, until `#confirmInBackground` uses it. */
+  #confirmTimeoutMs: Milliseconds | undefined;
   /** The index of the last entry that this transaction committed. */
   #committedIndex: LogIndex | undefined;
   #entered: EntryAt | undefined;
@@ -128,12 +136,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       } finally {
         signal?.removeEventListener("abort", stop);
       }
-      const seen = this.#seen(deadlineMs);
       if (this.#pending.isPipelined === true && mayBeProvisional(statement, await outcome)) {
         this.#hasReturnedEarly = true;
-        // A failed confirmation rolls the transaction back, so the next call reports it.
-        seen.catch(() => {});
-      } else await seen;
+        this.#confirmTimeoutMs ??= timeoutMs;
+      } else await this.#seen(deadlineMs);
       const value = valueOf(await outcome);
       if (isOnProbation) quarantine.exonerate(work);
       return value;
@@ -161,7 +167,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   async rollback(timeoutMs?: Milliseconds): Promise<void> {
     const startMs = this.#writer.deps.clock.nowMs();
-    // Release the write lock first, so that other writers do not wait for the confirmation.
+    // Start the confirmation before a leadership transfer can proceed, but do not make other writers wait for it.
+    if (timeoutMs !== undefined) this.#confirmInBackground(startMs);
     this.#rollBack(notOpen("it was rolled back"));
     await this.#over.promise;
     if (timeoutMs === undefined || !this.isProvisional) return;
@@ -431,6 +438,14 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       this.#end = failure;
       this.#pending.reject(failure);
     } else if (this.#running === undefined) this.#limitAge(nowMs, isAlone);
+    if (nowMs - this.#beganMs >= CONFIRM_AFTER_MS) this.#confirmInBackground(nowMs);
+  }
+
+  #confirmInBackground(nowMs: Milliseconds): void {
+    const timeoutMs = this.#confirmTimeoutMs;
+    this.#confirmTimeoutMs = undefined;
+    // A failed confirmation rolls the transaction back, so the next call reports it.
+    if (timeoutMs !== undefined) this.#seen(nowMs + timeoutMs).catch(() => {});
   }
 
   #limitAge(nowMs: Milliseconds, isAlone: boolean): void {

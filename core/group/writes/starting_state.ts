@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { EntryAt } from "./commit_queue.ts";
+import { stoppedLeading } from "./leader_log.ts";
 import { asNotLogged } from "./pending_write.ts";
 import type { WriterDeps } from "./write_lock_holder.ts";
 
@@ -12,10 +13,6 @@ import type { WriterDeps } from "./write_lock_holder.ts";
 export class StartingState {
   readonly tip: EntryAt;
   readonly #deps: Pick<WriterDeps, "log" | "clock">;
-  /**
-   * There is only one attempt. A second one could succeed after this node is reelected, even though another
-   * leader had changed the database before the transaction began.
-   */
   #attempt: { readonly deadlineMs: Milliseconds; readonly index: Promise<LogIndex> } | undefined;
   #isConfirmed = false;
 
@@ -42,6 +39,9 @@ export class StartingState {
 
   async #confirm(deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
+      // A read round in a later term proves nothing. Another leader may have changed the database before the
+      // transaction began.
+      if (this.#deps.log.tip().term !== this.tip.term) throw stoppedLeading();
       const index = await this.#deps.log.confirmed(this.tip, deadlineMs);
       this.#isConfirmed = true;
       return index;

@@ -13,8 +13,8 @@ Deno.test("a schema change through another protocol invalidates a cached table, 
     return node.write({ database: "shop", kind: "batch", statements, timeoutMs: 10_000, ...AS_ROWS });
   };
   const tables = new KnownTables(node);
-  const declared = (): Promise<string> =>
-    tables.withTables(() => {
+  const declared = async (): Promise<string> =>
+    await tables.withTables(() => {
       const facts = tables.get("shop", "t");
       if (facts === undefined) throw new TableNeeded("shop", "t");
       return facts.columns[0]!.declared;

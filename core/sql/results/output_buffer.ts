@@ -74,13 +74,18 @@ export class OutputBuffer {
   /** Empties the buffer and returns a copy of its contents, which may be transferred to another thread. */
   take(): Uint8Array<ArrayBuffer> {
     const taken = this.bytes.slice(0, this.length);
+    this.clear();
+    return taken;
+  }
+
+  /** Empties the buffer, and releases its memory if it is large. */
+  clear(): void {
     this.length = 0;
     if (this.bytes.length > KEPT_BYTES_MAX) this.#shrink();
     else if (this.bytes.length > SMALL_BYTES_MAX && large.add(this).size > LARGE_COUNT_MAX) {
       const [oldest] = large;
       oldest!.#shrink();
     }
-    return taken;
   }
 
   /** A buffer that is in use keeps its capacity until its next `take`. */

@@ -102,22 +102,19 @@ export abstract class ServedMessages<T> implements ServedConnection {
         return await stream.linger();
       }
       const interruption = this.#interruption = new Interruption(this.#readNext, this.#isInterrupt);
-      const continues = await this.#respond(message, interruption);
+      let continues: boolean;
+      try {
+        continues = await this.serve(message, interruption);
+      } catch (error) {
+        if (error instanceof SendError) throw error;
+        this.report(error);
+        continues = await this.refuse(error, message);
+      }
       this.#interruption = undefined;
       stream.release(this.sizeOf(message));
       if (this.#isDraining) return;
       if (!continues) return await stream.linger();
       next = interruption.next;
-    }
-  }
-
-  async #respond(message: T, signal: CancelSignal): Promise<boolean> {
-    try {
-      return await this.serve(message, signal);
-    } catch (error) {
-      if (error instanceof SendError) throw error;
-      this.report(error);
-      return await this.refuse(error, message);
     }
   }
 

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { andThen, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { mentionsTemporary } from "../../common/temporary_names.ts";
 import { Kept } from "../../server/service/client_memory.ts";
@@ -55,7 +56,8 @@ export class Commands {
     const reader = new PayloadReader(payload);
     const command = reader.u8();
     if (command === Command.query || command === Command.prepare || command === Command.execute) {
-      await this.#deps.compatibility.refresh();
+      const refreshed = this.#deps.compatibility.refresh();
+      if (refreshed instanceof Promise) await refreshed;
     }
     switch (command) {
       case Command.quit:
@@ -66,12 +68,9 @@ export class Commands {
       case Command.prepare:
         await this.#prepare(textOf(reader), reply);
         return true;
-      case Command.execute: {
-        const { statement: prepared, values } = this.#prepared.execution(reader);
-        const statement = await this.#session.knownTables.withTables(() => prepared.translate(values));
-        await this.#send(await this.#session.run(statement, values, "mysql_prepared", signal), reply, true);
+      case Command.execute:
+        await this.#execute(reader, reply, signal);
         return true;
-      }
       // The protocol defines no response for these two commands.
       case Command.sendLongData:
         this.#prepared.take(reader);
@@ -153,12 +152,25 @@ export class Commands {
     );
   }
 
-  async #query(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
+  #execute(reader: PayloadReader, reply: Reply, signal: CancelSignal): MaybePromise<void> {
     const session = this.#session;
-    const read = await session.knownTables.withTables(() => session.pointReads.translate(text));
-    if (read !== undefined) {
-      return await this.#send(await session.run(read.statement, read.values, "mysql", signal), reply, true);
-    }
+    const { statement: prepared, values } = this.#prepared.execution(reader);
+    const translated = session.knownTables.withTables(() => prepared.translate(values));
+    const response = andThen(translated, (each) => session.run(each, values, "mysql_prepared", signal));
+    return andThen(response, (result) => this.#send(result, reply, true));
+  }
+
+  #query(text: string, reply: Reply, signal: CancelSignal): MaybePromise<void> {
+    const session = this.#session;
+    return andThen(session.knownTables.withTables(() => session.pointReads.translate(text)), (read) => {
+      if (read === undefined) return this.#queryScript(text, reply, signal);
+      const response = session.run(read.statement, read.values, "mysql", signal);
+      return andThen(response, (result) => this.#send(result, reply, true));
+    });
+  }
+
+  async #queryScript(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
+    const session = this.#session;
     const script = new Script(text, session);
     // mysqldump emits statements that consist only of a comment.
     if (!script.hasNext) return await reply.done(session.transactions.status);
@@ -197,12 +209,11 @@ export class Commands {
     }
   }
 
-  async #send(result: Result, reply: Reply, isLast: boolean): Promise<void> {
+  #send(result: Result, reply: Reply, isLast: boolean): Promise<void> {
     const status = this.#status | (isLast ? 0 : Status.moreResults);
-    if (!("bytes" in result)) return await reply.done(status, result);
-    const hasEnd = result.isOfCall === true && this.#may(Capability.multiResults);
-    await reply.rows(result, hasEnd ? status | Status.moreResults : status);
-    if (hasEnd) await reply.done(status);
+    if (!("bytes" in result)) return reply.done(status, result);
+    if (result.isOfCall !== true || !this.#may(Capability.multiResults)) return reply.rows(result, status);
+    return reply.rows(result, status | Status.moreResults).then(() => reply.done(status));
   }
 }
 

@@ -103,14 +103,14 @@ export class MysqlConnection extends ServedMessages<Packet> {
     return true;
   }
 
-  protected override async serve(packet: Packet, signal: CancelSignal): Promise<boolean> {
+  protected override serve(packet: Packet, signal: CancelSignal): Promise<boolean> {
     const { number, payload } = packet;
     if (payload[0] === Command.changeUser) {
-      return await this.#enter((payload) => readChangeUser(payload, this.#capabilities), packet);
+      return this.#enter((payload) => readChangeUser(payload, this.#capabilities), packet);
     }
     this.#reply = this.#replyTo(number);
     this.requireFreeSpace();
-    return await this.#commands!.handle(payload, this.#reply, signal);
+    return this.#commands!.handle(payload, this.#reply, signal);
   }
 
   protected override async refuse(error: unknown, packet?: Packet): Promise<boolean> {

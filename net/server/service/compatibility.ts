@@ -2,6 +2,7 @@ import { isSince05 } from "../../../core/base/cluster_lineage.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
@@ -86,7 +87,7 @@ export class CompatibilitySettings {
     if (isSince05(this.#node.clusterId)) return;
     [this.#identify, this.#storeMs] = [identify, -Infinity];
     // Start now, while other nodes may still run that release. After a failure, the next statement tries again.
-    this.refresh().catch(() => {});
+    Promise.resolve(this.refresh()).catch(() => {});
   }
 
   /** Returns a setting as of the last `refresh`, or undefined if the built-in default applies. */
@@ -124,16 +125,20 @@ export class CompatibilitySettings {
   }
 
   /** Rereads the settings if they changed. Concurrent callers share one read. */
-  async refresh(): Promise<void> {
+  refresh(): MaybePromise<void> {
     // A read that is already in progress may have started before the latest change.
-    if (this.#reading !== undefined) await this.#reading.catch(() => {});
+    if (this.#reading === undefined) return this.#readIfChanged();
+    return this.#reading.catch(() => {}).then(() => this.#readIfChanged());
+  }
+
+  #readIfChanged(): MaybePromise<void> {
     const node = this.#node;
     // A spare has no databases, and the databases of a node that has just started may be outdated.
     const isLocal = (this.#hasCaughtUp ||= node.isReady()) && node.runsHere("read");
     const index = isLocal ? node.changeIndex(SETTINGS_DATABASE) : undefined;
     const isCurrent = isLocal ? index === this.#index : this.#clock.nowMs() < this.#untilMs;
     if (isCurrent && (this.#storeMs === Infinity || this.#clock.nowMs() < this.#storeMs)) return;
-    await (this.#reading ??= this.#read(index).finally(() => this.#reading = undefined));
+    return this.#reading ??= this.#read(index).finally(() => this.#reading = undefined);
   }
 
   async #read(index: LogIndex | undefined): Promise<void> {

@@ -1,5 +1,6 @@
 import { MessageError, type MessageReader } from "../../../common/tcp/message_stream.ts";
 import { HEAD_BYTES, PACKET_BYTES_MAX } from "./packet_writer.ts";
+import { pooledBytes } from "./pooled_bytes.ts";
 
 export interface Packet {
   /** The packet's sequence number. The response starts with the next number. */
@@ -54,7 +55,7 @@ export class PacketReader implements MessageReader<Packet> {
       this.#isInPacket = false;
       if (!this.#continues) break;
     }
-    const payload = this.#payload.subarray(0, this.#filled);
+    const payload = this.#payload;
     this.#payload = NOTHING;
     this.#filled = this.#announced = 0;
     return { number: this.#head[3]!, payload };
@@ -84,7 +85,7 @@ export class PacketReader implements MessageReader<Packet> {
   }
 
   #grow(): void {
-    const grown = new Uint8Array(
+    const grown = pooledBytes(
       Math.min(this.#announced, Math.max(this.#payload.length * 2, UNSENT_BYTES_MAX)),
     );
     grown.set(this.#payload);

@@ -1,7 +1,7 @@
-import { Buffer } from "node:buffer";
 import type { MysqlFailure } from "../failure.ts";
 import { HEAD_BYTES, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
+import { pooledBytes } from "./pooled_bytes.ts";
 import { Status } from "./protocol.ts";
 import type { QueryTables } from "../sql/query_tables.ts";
 import type { Warning } from "../values/assignment.ts";
@@ -60,18 +60,19 @@ export class Reply {
     });
   }
 
-  async rows({ bytes, database, tables }: Rows, status: number): Promise<void> {
+  rows({ bytes, database, tables }: Rows, status: number): Promise<void> {
     const { head, end } = withTableNames(bytes, database, tables);
     const rest = bytes.subarray(end);
     const needsRenumbering = this.#number !== 1 || status !== Status.autocommit;
     if (!needsRenumbering && rest.length > COPIED_BYTES_MAX) {
-      await this.#send(head);
-      return await this.#send(rest);
+      return this.#send(head).then(() => this.#send(rest));
     }
     // Only this copy may be modified, because `head` is cached and `bytes` may be shared.
-    const own = Buffer.concat([head, rest]);
+    const own = pooledBytes(head.length + rest.length);
+    own.set(head);
+    own.set(rest, head.length);
     if (needsRenumbering) this.#number = renumber(own, this.#number, status);
-    await this.#send(own);
+    return this.#send(own);
   }
 
   packet(write: (writer: PacketWriter) => void): Promise<void> {

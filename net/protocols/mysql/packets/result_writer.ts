@@ -170,8 +170,8 @@ export class MysqlResultWriter implements ResultWriter {
   clear(): void {
     this.#starts = [];
     // Release the buffers so that large ones are not retained for the next result.
-    this.#rows.take();
-    this.#result.take();
+    this.#rows.clear();
+    this.#result.clear();
   }
 
   #digits(text: string, seen: number): void {

@@ -1,4 +1,4 @@
-import { meansEveryRow } from "../../../common/change_guard.ts";
+import { andThen, catching, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
@@ -13,9 +13,9 @@ import {
   RELEASE,
   ROLLBACK,
   SAVEPOINT,
+  toSqlite,
   toStatement,
   UNDO,
-  withoutTypes,
   withTriggerRules,
   withTypes,
 } from "../sql/client_statement.ts";
@@ -36,6 +36,7 @@ import { TemporaryTables } from "./temporary_tables.ts";
 import { withinWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
+import { requireSafeUpdate, withSelectLimit } from "./safe_updates.ts";
 import type { TableFacts } from "../sql/table_facts.ts";
 import { quotedName } from "../sql/literals.ts";
 import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
@@ -46,7 +47,6 @@ import { settingsOf } from "../sql/settings.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { FOUND_ROWS } from "../sql/sql_writer.ts";
 import { hasCounters, hasTable, requireUnreferenced } from "../tables/table_columns.ts";
-import { positionOf } from "../sql/top_level.ts";
 import { preparedScript } from "../sql/script.ts";
 import { type ServerFacts, type SqliteStatement } from "../sql/translate.ts";
 import { withTimeoutAdvice } from "../../../server/service/timeout_setting.ts";
@@ -188,6 +188,7 @@ export class ClientSession implements ServerFacts {
   }
 
   /**
+   * Runs a statement. A query that needs no waiting returns synchronously.
    * @param values the parameter values that the client sent
    * @throws NodeError or MysqlFailure
    */
@@ -196,89 +197,97 @@ export class ClientSession implements ServerFacts {
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
-  ): Promise<Result> {
+  ): MaybePromise<Result> {
+    const usesTemporary = statement.isTemporary || this.temporary.isInUse;
+    if (!usesTemporary && statement.overrides === undefined) {
+      return this.#run(statement, values, format, signal);
+    }
     const run = (): Promise<Result> =>
       this.transactions.withOverrides(
         statement.overrides,
-        () => this.#run(statement, values, format, signal),
+        async () => await this.#run(statement, values, format, signal),
       );
-    return statement.isTemporary || this.temporary.isInUse ? this.temporary.run(statement, run) : run();
+    return usesTemporary ? this.temporary.run(statement, run) : run();
   }
 
-  async #run(
+  #run(
     statement: ClientStatement,
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
-  ): Promise<Result> {
+  ): MaybePromise<Result> {
     const { action, locking, sources } = statement;
-    if (locking !== undefined) await this.transactions.lock(statement, locking, signal);
-    if (action.kind === "set") return await this.#setAll(statement, values, signal);
-    if (sources.length > 0) await this.#locks.evaluate(sources, values, this.database, signal);
+    return andThen(locking && this.transactions.lock(statement, locking, signal), () => {
+      if (action.kind === "set") return this.#setAll(statement, values, signal);
+      const evaluated = this.#locks.evaluate(sources, values, this.database, signal);
+      return andThen(evaluated, () => this.#dispatch(statement, values, format, signal));
+    });
+  }
+
+  #dispatch(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): MaybePromise<Result> {
+    const { action, sources } = statement;
     const parameters = (): readonly SqlParameter[] => valuesOf(sources, values, this);
-    const respond = (sql: string): Promise<Result> =>
+    const respond = (sql: string): MaybePromise<Result> =>
       this.#runIn({ ...statement, ...only(sql) }, () => [], format, signal);
     switch (action.kind) {
       case "account": {
         const warnings: Warning[] = this.#warnings = [];
-        const shown = await this.#deps.accounts.run(
+        return this.#deps.accounts.run(
           action.account,
           (message) => warnings.push({ code: 1105, message }),
-        );
-        return shown === undefined ? { ...DONE, warnings } : await respond(shown);
+        ).then((shown) => shown === undefined ? { ...DONE, warnings } : respond(shown));
       }
       case "warnings":
-        return await respond(
+        return respond(
           action.isCount
             ? `SELECT ${this.#warnings.length} AS "@@session.warning_count"`
             : warningsText(this.#warnings),
         );
       case "explain":
-        return await respond(
-          planText((await this.#rowsOf(statement, parameters(), signal)).map((step) => String(step[3]))),
-        );
+        return this.#rowsOf(statement, parameters(), signal)
+          .then((steps) => respond(planText(steps.map((step) => String(step[3])))));
       case "execute":
-        return await this.#execute(action.name, parameters(), format, signal);
+        return this.#execute(action.name, parameters(), format, signal);
       case "use":
-        await this.transactions.use(action.database);
-        return DONE;
-      case "kill":
-        await killOther(
-          this.#deps.node,
-          this.database,
-          action.id ?? String(parameters()[0]),
-          action.isQueryOnly,
-          this.#deps.kill,
-        );
-        return DONE;
+        return this.transactions.use(action.database).then(() => DONE);
+      case "kill": {
+        const { node, kill } = this.#deps;
+        const id = action.id ?? String(parameters()[0]);
+        return killOther(node, this.database, id, action.isQueryOnly, kill).then(() => DONE);
+      }
       case "begin":
-        await this.transactions.start(action);
-        return DONE;
+        return this.transactions.start(action).then(() => DONE);
       case "end":
-        await this.transactions.finish(action.commits, action.chains);
-        return DONE;
+        return this.transactions.finish(action.commits, action.chains).then(() => DONE);
       case "nothing":
         return DONE;
       case "query": {
         const isPlain = statement.into !== undefined ||
           (statement.command === "WITH" && statement.kind === "write");
-        const shown = isPlain ? undefined : await this.#shown(statement, parameters());
-        if (shown !== undefined) return await this.#runIn(shown, () => shown.parameters, format, signal);
+        const shown = isPlain ? undefined : this.#shown(statement, parameters());
+        if (shown) return shown.then((query) => this.#runIn(query, () => query.parameters, format, signal));
       }
     }
     if (statement.command === "SAVEPOINT" && this.transactions.commitsEachStatement) return DONE;
-    return await this.#runOnData(statement, values, format, signal);
+    if (CHANGES_SCHEMA.test(statement.command)) return this.#changeSchema(statement, values, format, signal);
+    this.#requireAllowed(statement);
+    const entered = this.transactions.enter(statement, signal);
+    return andThen(entered, (runs) => runs ? this.#runInSqlite(statement, values, format, signal) : DONE);
   }
 
-  /** Runs a statement that reads or changes a database. */
-  async #runOnData(
+  async #changeSchema(
     statement: ClientStatement,
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
   ): Promise<Result> {
-    const { command, kind, text } = statement;
-    const commits = CHANGES_SCHEMA.test(command) && !statement.isTemporary;
+    const { command, text } = statement;
+    const commits = !statement.isTemporary;
     if (commits) this.temporary.requireNoneAtCommit(command);
     // Changing the collation is a write, which would wait for the client's own transaction.
     if (commits && command === "ALTER") await this.transactions.end(COMMIT);
@@ -286,41 +295,58 @@ export class ClientSession implements ServerFacts {
       this.knownTables.forget();
       return DONE;
     }
-    if (kind === "write") {
-      this.transactions.requireWritePermission(statement.database);
-      if (command !== "TRUNCATE") this.#checkSafeUpdates(statement);
-    }
-    if (commits) {
-      await this.transactions.end(COMMIT);
-      return await this.#runInSqlite(statement, values, format, signal).finally(() =>
-        this.knownTables.forget()
-      );
-    }
-    if (!await this.transactions.enter(statement, signal)) return DONE;
-    return await this.#runInSqlite(statement, values, format, signal);
+    this.#requireAllowed(statement);
+    if (commits) await this.transactions.end(COMMIT);
+    else await this.transactions.enter(statement, signal);
+    return await this.#changeTables(statement, values, format, signal).finally(() => {
+      if (commits) this.knownTables.forget();
+    });
   }
 
-  /** Enforces the client's `--safe-updates` option. */
-  #checkSafeUpdates({ text, write }: ClientStatement): void {
-    if (this.transactions.variables.get("sql_safe_updates") !== 1) return;
-    if (!(write?.isUnfiltered ?? meansEveryRow(text))) return;
-    throw new MysqlFailure(
-      1175,
-      "HY000",
-      "You are using safe update mode and you tried to update a table without a WHERE; add WHERE true to affect every row",
-    );
+  async #changeTables(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const { text, database = this.database, alterations, unless, emptied, command } = statement;
+    const isChecked = this.transactions.variables.get("foreign_key_checks") !== 0;
+    if (alterations.length > 0) {
+      await alterTables(
+        this.transactions.sessionFor(statement.database),
+        statement,
+        database,
+        signal,
+        isChecked,
+      );
+      return DONE;
+    }
+    if (text === "") return DONE;
+    const { node } = this.temporary;
+    if (unless !== undefined && await hasTable(node, database, unless)) return DONE;
+    if (isChecked && emptied.length > 0) {
+      await requireUnreferenced(node, database, emptied, command === "TRUNCATE");
+    }
+    const more = await this.#following(statement);
+    return await this.#runInSqlite({ ...statement, more }, values, format, signal);
+  }
+
+  #requireAllowed(statement: ClientStatement): void {
+    if (statement.kind !== "write") return;
+    this.transactions.requireWritePermission(statement.database);
+    if (statement.command !== "TRUNCATE") requireSafeUpdate(statement, this.transactions.variables);
   }
 
   /**
    * Translates a statement about the server or schema into a SQLite query. Returns undefined for other
    * statements.
    */
-  async #shown(
+  #shown(
     statement: ClientStatement,
     parameters: readonly SqlParameter[],
-  ): Promise<ClientStatement & { readonly parameters: readonly SqlParameter[] } | undefined> {
-    const query = await this.#browser.query(statement, parameters, this.database);
-    return query && { ...statement, ...only(query.text), ...query };
+  ): Promise<ClientStatement & { readonly parameters: readonly SqlParameter[] }> | undefined {
+    return this.#browser.query(statement, parameters, this.database)
+      ?.then((query) => ({ ...statement, ...only(query.text), ...query }));
   }
 
   /** Runs a statement such as `EXECUTE s USING @a`. */
@@ -389,43 +415,27 @@ export class ClientSession implements ServerFacts {
     return toRows(fields!.bytes);
   }
 
-  async #runInSqlite(
+  #runInSqlite(
     statement: ClientStatement,
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
-  ): Promise<Result> {
-    const { text, into, database = this.database, alterations, unless, emptied, command } = statement;
-    const isChecked = this.transactions.variables.get("foreign_key_checks") !== 0;
-    if (alterations.length > 0) {
-      await alterTables(
-        this.transactions.sessionFor(statement.database),
-        statement,
-        database,
-        signal,
-        isChecked,
-      );
-      return DONE;
-    }
+  ): MaybePromise<Result> {
+    const { text, into, more: [count] } = statement;
     if (text === "") return DONE;
-    const { node } = this.temporary;
-    if (unless !== undefined && await hasTable(node, database, unless)) return DONE;
-    if (isChecked && emptied.length > 0) {
-      await requireUnreferenced(node, database, emptied, command === "TRUNCATE");
-    }
     const warnings = [...statement.warnings];
     const bind: WritePlace["bind"] = (sources) => valuesOf(sources, values, this, warnings);
-    if (into !== undefined) return await this.#keep(statement, statement, bind(statement.sources), signal);
-    const more = await this.#following(statement);
-    const [count] = more;
+    if (into !== undefined) return this.#keep(statement, statement, bind(statement.sources), signal);
     if (count !== undefined && count.into === undefined) {
-      return await this.#runTogether({ ...statement, more, warnings }, bind, format, signal);
+      return this.#runTogether({ ...statement, warnings }, bind, format, signal);
     }
-    const result = await this.#runIn({ ...this.#limited(statement), warnings }, bind, format, signal);
-    if (count !== undefined) {
-      await this.#keep(statement, count, bind(count.sources), signal);
-    }
-    return result;
+    const limited = { ...withSelectLimit(statement, this.transactions.variables), warnings };
+    const response = this.#runIn(limited, bind, format, signal);
+    if (count === undefined) return response;
+    return andThen(
+      response,
+      (result) => this.#keep(statement, count, bind(count.sources), signal).then(() => result),
+    );
   }
 
   /** Returns the remaining SQLite statements if the client's statement translates to more than one. */
@@ -478,32 +488,39 @@ export class ClientSession implements ServerFacts {
   }
 
   /** Runs a statement in the database that the statement specifies. */
-  async #runIn(
+  #runIn(
     statement: ClientStatement,
     bind: WritePlace["bind"],
     format: string,
     signal: CancelSignal,
     session = this.transactions.sessionFor(statement.database),
-  ): Promise<Result> {
-    const { kind, database } = statement;
-    requireConsecutiveIds(this, statement.write, bind);
+  ): MaybePromise<Result> {
+    const { kind, database = this.database } = statement;
     session.format = format;
     session.queryTimeoutMs = settingOf(this, "max_execution_time") as number | undefined;
-    if (kind === "write" || kind === "call") {
-      const changed = database ?? this.database;
-      if (isSystemSchema(changed)) this.#requireDatabase(changed);
-      if (session.hasTransaction) this.transactions.noteWrite();
-      else this.#writing = session;
-    }
-    const run: WritePlace["run"] = async (text, values) =>
-      await session.run(
-        {
-          ...statement,
-          text: statement.isSqliteDialect ? withoutTypes(text) : withTriggerRules(statement, text),
-        },
-        values,
-        signal,
-      );
+    if (kind === "write" || kind === "call") return this.#write(statement, bind, signal, session);
+    const response = catching(
+      () => session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal),
+      (error) => {
+        const hasOwnLimit = kind === "read" && session.queryTimeoutMs !== undefined;
+        throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
+      },
+    );
+    return andThen(response, (fields) => this.#counted(this.#found(fields), database, statement));
+  }
+
+  async #write(
+    statement: ClientStatement,
+    bind: WritePlace["bind"],
+    signal: CancelSignal,
+    session: Session,
+  ): Promise<Result> {
+    const { kind, database = this.database } = statement;
+    requireConsecutiveIds(this, statement.write, bind);
+    if (isSystemSchema(database)) this.#requireDatabase(database);
+    if (session.hasTransaction) this.transactions.noteWrite();
+    else this.#writing = session;
+    const run: WritePlace["run"] = (text, values) => session.run(toSqlite(statement, text), values, signal);
     const rows: WritePlace["rows"] = (text, values) =>
       this.#rowsOf(
         { ...statement, ...only(text), text: withTriggerRules(statement, text) },
@@ -511,23 +528,17 @@ export class ClientSession implements ServerFacts {
         signal,
         session,
       );
+    const write = async (): Promise<Written | Uint8Array> =>
+      kind === "call"
+        ? (await run(statement.text, bind(statement.sources)))!.bytes
+        : await runWrite(statement, { node: this.#deps.node, database, bind, run, rows });
     try {
-      const place = { node: this.#deps.node, database: database ?? this.database, bind, run, rows };
-      const result = kind === "write" || kind === "call"
-        ? await withinWait(
-          async () =>
-            kind === "call"
-              ? (await run(statement.text, bind(statement.sources)))!.bytes
-              : await runWrite(statement, place),
-          this.transactions.waitIn(place.database),
-        )
-        : this.#found(await run(withTypes(statement), bind(statement.sources)));
-      return this.#counted(result, place.database, statement);
+      const result = session.holdsLock ? write() : withinWait(write, this.transactions.waitIn(database));
+      return this.#counted(await result, database, statement);
     } catch (error) {
       // MySQL treats a view as a missing table here, but SQLite rejects the statement.
       if (statement.text.startsWith("DROP TABLE IF EXISTS") && failureOf(error).number === 1051) return DONE;
-      const hasOwnLimit = kind === "read" && session.queryTimeoutMs !== undefined;
-      throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
+      throw error;
     } finally {
       this.#writing = undefined;
     }
@@ -569,16 +580,5 @@ export class ClientSession implements ServerFacts {
   /** Cancels an autocommit write. This needs a separate method because such writes ignore the cancel signal. */
   async cancelWrite(): Promise<void> {
     await this.#writing?.cancelWrite();
-  }
-
-  /** Applies `sql_select_limit`, which JDBC drivers use to limit the number of rows. */
-  #limited(statement: ClientStatement): ClientStatement {
-    const { keyword, kind, text } = statement;
-    const isQuery = keyword === "SELECT" || (keyword === "WITH" && kind === "read");
-    const limit = this.transactions.variables.get("sql_select_limit");
-    if (!isQuery || !/^\d{1,15}$/.test(String(limit)) || positionOf("LIMIT", text) >= 0) {
-      return statement;
-    }
-    return { ...statement, text: `${text} LIMIT ${limit}` };
   }
 }

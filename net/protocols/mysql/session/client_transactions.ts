@@ -2,6 +2,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
@@ -159,8 +160,7 @@ export class ClientTransactions {
   }
 
   /** Extends the open transaction to another database that a statement names. */
-  async #include({ kind, database = this.#database }: ClientStatement): Promise<void> {
-    if (database === this.#database || !this.session.hasTransaction) return;
+  async #include(database: string, { kind }: ClientStatement): Promise<void> {
     if (kind !== "read") throw unsupported(`Changing ${database} in a transaction on ${this.#database}`);
     await this.#otherReads.closeIfOld(database, this.#deps.clock.nowMs() - this.#beganMs);
     if (this.#otherReads.get(database) !== undefined || this.#tables.get(database) !== undefined) return;
@@ -190,27 +190,37 @@ export class ClientTransactions {
    * begins a transaction.
    * @returns false if the statement needs no further execution
    */
-  async enter(statement: ClientStatement, signal: CancelSignal): Promise<boolean> {
-    const { kind, keyword, text } = statement;
+  enter(statement: ClientStatement, signal: CancelSignal): MaybePromise<boolean> {
+    const { kind, keyword, text, database = this.#database } = statement;
     const checks = keyword === "PRAGMA" ? foreignKeysSwitch(text) : undefined;
     if (checks !== undefined && !this.session.hasTransaction) {
-      await this.set({ name: "foreign_key_checks", value: checks });
-      return false;
+      return this.set({ name: "foreign_key_checks", value: checks }).then(() => false);
     }
-    if (!this.session.hasTransaction && (kind !== "read" || readsTables(text))) {
-      if (this.#isAutocommit || kind === "begin_immediate") this.#settings.consume();
-      else await this.#begin();
-      if (kind === "begin_immediate") this.#beganMs = this.#deps.clock.nowMs();
-    }
-    if (statement.database !== undefined) await this.#include(statement);
-    if (kind === "write" || kind === "call") this.#otherReads.requireSnapshot(this.#database);
-    const savepoints = this.#savepoints;
-    if (savepoints === undefined || kind === "read" || this.session.isAutocommit) return true;
-    if (kind === "savepoint" && savepoints.run(text)) return false;
+    const included = andThen(this.#beginImplicitly(statement), () => {
+      if (database !== this.#database && this.session.hasTransaction) {
+        return this.#include(database, statement);
+      }
+    });
+    return andThen(included, () => {
+      if (kind === "write" || kind === "call") this.#otherReads.requireSnapshot(this.#database);
+      const savepoints = this.#savepoints;
+      if (savepoints === undefined || kind === "read" || this.session.isAutocommit) return true;
+      if (kind === "savepoint" && savepoints.run(text)) return false;
+      return this.#createSavepoints(savepoints, signal).then(() => true);
+    });
+  }
+
+  #beginImplicitly({ kind, text }: ClientStatement): MaybePromise<void> {
+    if (this.session.hasTransaction || (kind === "read" && !readsTables(text))) return;
+    if (kind === "begin_immediate") this.#beganMs = this.#deps.clock.nowMs();
+    else if (!this.#isAutocommit) return this.#begin();
+    this.#settings.consume();
+  }
+
+  async #createSavepoints(savepoints: DeferredSavepoints, signal: CancelSignal): Promise<void> {
     const run = async (sql: string): Promise<unknown> => await this.session.run(only(sql), [], signal);
     await withinWait(() => savepoints.create(run), this.waitIn(this.#database));
     this.#savepoints = undefined;
-    return true;
   }
 
   /** Takes or releases the locks that a statement specifies. */

@@ -74,7 +74,7 @@ export class PreparedStatements {
     const parameter = reader.u16();
     if (prepared === undefined || parameter >= prepared.parameterCount) return;
     if (prepared.chunkError !== undefined) return;
-    const chunk = reader.rest();
+    const chunk = reader.rest().slice();
     const bytes = chunk.length + CHUNK_BYTES;
     try {
       if (this.#sentBytes + bytes > LIMITS.valueBytesMax) throw tooLarge();

@@ -21,6 +21,8 @@ import { shown } from "../sql/show.ts";
 import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import type { Translated } from "../sql/translate.ts";
 
+type Asked = Pick<Translated, "text" | "database" | "namesTables">;
+
 type Query = Pick<Translated, "text" | "database"> & { readonly parameters: readonly SqlParameter[] };
 
 interface SchemaBrowserOptions {
@@ -44,14 +46,19 @@ export class SchemaBrowser {
    * @param client the client's current database
    * @returns the query and the database to run it in, or undefined if the statement does not request metadata
    */
-  async query(
-    { text, database: ofTables, namesTables }: Pick<Translated, "text" | "database" | "namesTables">,
+  query(statement: Asked, parameters: readonly SqlParameter[], client: string): Promise<Query> | undefined {
+    const show = shown(statement.text, statement.database ?? client);
+    if (show === undefined && !asksForSchema(statement.text)) return undefined;
+    return this.#query(statement, show, parameters, client);
+  }
+
+  async #query(
+    { text, database: ofTables, namesTables }: Asked,
+    show: ReturnType<typeof shown>,
     parameters: readonly SqlParameter[],
     client: string,
-  ): Promise<Query | undefined> {
+  ): Promise<Query> {
     const current = ofTables ?? client;
-    const show = shown(text, current);
-    if (show === undefined && !asksForSchema(text)) return undefined;
     const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
     if (show !== undefined && isSystemSchema(show.database) && !databases.includes(show.database)) {
       // A system schema has no file and no grants, so the query runs in the client's database.

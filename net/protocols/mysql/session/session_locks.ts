@@ -1,3 +1,4 @@
+import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
@@ -26,15 +27,23 @@ export class SessionLocks {
    * Evaluates a statement's lock functions in order.
    * @param values the parameter values that the client sent
    */
-  async evaluate(
+  evaluate(
     sources: readonly ParameterSource[],
+    values: readonly SqlParameter[],
+    database: string,
+    signal: CancelSignal,
+  ): MaybePromise<void> {
+    if (sources.some(isLockCall)) return this.#callAll(sources.filter(isLockCall), values, database, signal);
+  }
+
+  async #callAll(
+    calls: readonly LockCall[],
     values: readonly SqlParameter[],
     database: string,
     signal: CancelSignal,
   ): Promise<void> {
     this.#responses = new Map();
-    for (const source of sources) {
-      if (typeof source === "string" || source instanceof Uint8Array || !("lock" in source)) continue;
+    for (const source of calls) {
       const [name, seconds] = source.values.map((value) =>
         typeof value === "object" ? values[value.value] ?? null : value
       );
@@ -81,4 +90,8 @@ export class SessionLocks {
   close(): void {
     this.#locks.releaseAll(this.#owner);
   }
+}
+
+function isLockCall(source: ParameterSource): source is LockCall {
+  return typeof source === "object" && "lock" in source;
 }

@@ -28,13 +28,20 @@ export function withTypes({ text, tables: { types } }: ClientStatement): string 
 }
 
 /** Requests result columns whose types depend only on their values. Older nodes ignore the comment. */
-export function withoutTypes(text: string): string {
+function withoutTypes(text: string): string {
   return /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)\b/i.test(text) ? `/*untyped*/${text}` : text;
 }
 
 /** Requests MySQL's trigger rules for the SQL of a write. */
 export function withTriggerRules({ write, command, isSqliteDialect }: ClientStatement, text: string): string {
   return isSqliteDialect || (write === undefined && command !== "TRUNCATE") ? text : MYSQL_RULES + text;
+}
+
+/** Returns the statement that a session runs for `sql`, which is a variant of the statement's text. */
+export function toSqlite(statement: ClientStatement, sql: string): StatementText {
+  const { kind, keyword, parameterCount, line, end } = statement;
+  const text = statement.isSqliteDialect ? withoutTypes(sql) : withTriggerRules(statement, sql);
+  return { text, kind, keyword, parameterCount, line, end };
 }
 
 export function toStatement({ text, ...facts }: Translated): ClientStatement {

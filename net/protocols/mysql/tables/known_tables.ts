@@ -1,4 +1,5 @@
 import type { LogIndex } from "../../../../core/base/ids.ts";
+import { catching, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
@@ -18,6 +19,8 @@ interface Known {
   readonly untilMs: number;
   /** The `schemaIndex` before the definition was read. */
   readonly index: LogIndex | null;
+  /** Set while a connection reads the definition again. */
+  reloading?: Promise<void> | undefined;
 }
 
 type Node = Sql & Pick<Databases, "schemaIndex">;
@@ -58,19 +61,25 @@ export class KnownTables {
   }
 
   /** Calls `translate` until it no longer throws TableNeeded, and loads each table that it asks for. */
-  async withTables<T>(translate: () => T): Promise<T> {
-    try {
-      for (;;) {
-        try {
-          return translate();
-        } catch (error) {
-          if (!(error instanceof TableNeeded)) throw error;
-          await this.#load(error);
-        }
+  withTables<T>(translate: () => T): MaybePromise<T> {
+    return catching(translate, async (error) => {
+      if (!(error instanceof TableNeeded)) throw error;
+      try {
+        await this.#loadInTurn(error);
+        return await this.withTables(translate);
+      } finally {
+        this.#loaded.clear();
       }
-    } finally {
-      this.#loaded.clear();
-    }
+    });
+  }
+
+  /** Lets one connection reload an expired definition, which the others then find in the cache. */
+  async #loadInTurn(needed: TableNeeded): Promise<void> {
+    const known = this.#cache.get(`${needed.database}/${needed.table}`);
+    if (known?.reloading !== undefined) await known.reloading;
+    const loading = this.#load(needed);
+    if (known === undefined || known.reloading !== undefined) return await loading;
+    await (known.reloading = loading.finally(() => known.reloading = undefined));
   }
 
   async #load({ database, table }: TableNeeded): Promise<void> {

@@ -1,4 +1,5 @@
 /** Runs writes, and derives the counts and ids that MySQL reports but SQLite does not. */
+import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
@@ -33,7 +34,7 @@ export interface WritePlace {
   /** @throws MysqlFailure if a parameter does not fit its column */
   bind(sources: readonly ParameterSource[]): readonly SqlParameter[];
   /** Runs SQL, and encodes any rows for the client. */
-  run(text: string, parameters: readonly SqlParameter[]): Promise<EncodedFields | undefined>;
+  run(text: string, parameters: readonly SqlParameter[]): MaybePromise<EncodedFields | undefined>;
   rows(text: string, parameters: readonly SqlParameter[]): Promise<Rows>;
 }
 

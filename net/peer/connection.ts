@@ -104,7 +104,7 @@ export class Connection {
    */
   send(frame: EncodedFrame, lane: Lane, slot?: string): boolean {
     if (this.#isClosed) return false;
-    const isQueued = this.#options.queue.push({ frame, lane, ...(slot === undefined ? {} : { slot }) });
+    const isQueued = this.#options.queue.push({ frame, lane, slot });
     if (isQueued) this.flush();
     return isQueued;
   }
@@ -113,7 +113,7 @@ export class Connection {
   flush(): void {
     if (this.#isWriting || this.#isClosed || this.#options.queue.isEmpty) return;
     this.#isWriting = true;
-    queueMicrotask(() => void this.#writeLoop());
+    void this.#writeLoop();
   }
 
   /**
@@ -138,11 +138,13 @@ export class Connection {
 
   async #writeLoop(): Promise<void> {
     const { queue, socket, traffic } = this.#options;
+    await Promise.resolve();
     try {
       while (!this.#isClosed && !queue.isEmpty) {
         for (const gathered of this.#gatherer.gather(queue.take(WRITE_BYTES_MAX))) {
           for (const chunk of this.#sealer?.seal(gathered) ?? [gathered]) {
-            await writeAll(socket, chunk);
+            const count = await socket.write(chunk);
+            if (count < chunk.byteLength) await writeAll(socket, chunk.subarray(count));
             traffic.sentBytes += chunk.byteLength;
           }
         }

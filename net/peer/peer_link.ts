@@ -2,7 +2,7 @@ import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
-import { messageBytes, MessageEncoder } from "./wire/message_codec.ts";
+import { encodeMessage, messageBytes } from "./wire/message_codec.ts";
 import { WireError } from "./wire/wire_error.ts";
 import { CallClient } from "./call_client.ts";
 import type { TransportContext } from "./context.ts";
@@ -15,7 +15,6 @@ import { type Lane, SendQueue } from "./send_queue.ts";
 export class PeerLink {
   readonly address: PeerAddress;
   readonly #context: TransportContext;
-  readonly #encoder = new MessageEncoder();
   readonly #raftQueue: SendQueue;
   readonly #callQueue: SendQueue;
   readonly #raft: DialledChannel;
@@ -80,9 +79,9 @@ export class PeerLink {
       this.#reportUnreachable();
       return;
     }
-    const frame = this.#encoder.encode(message, version);
-    const slot = message.kind === "heartbeat" ? { slot: "heartbeat" } : {};
-    if (this.#raftQueue.push({ frame, lane, ...slot })) this.#raft.flush();
+    const frame = encodeMessage(message, version);
+    const slot = message.kind === "heartbeat" ? "heartbeat" : undefined;
+    if (this.#raftQueue.push({ frame, lane, slot })) this.#raft.flush();
     else this.#reportUnreachable();
   }
 

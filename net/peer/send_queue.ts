@@ -11,7 +11,7 @@ interface QueuedFrame {
   readonly frame: EncodedFrame;
   readonly lane: Lane;
   /** An optional key. If a queued frame has the same key, the new frame takes that frame's place in the queue. */
-  readonly slot?: string;
+  readonly slot?: string | undefined;
   /**
    * Called just before the frame is written. Returning `false` skips the frame, for example because its call
    * timed out.
@@ -108,7 +108,7 @@ export class SendQueue {
 class LaneQueue {
   #items: (QueuedFrame | undefined)[] = [];
   #head = 0;
-  /** The position of each slot. Positions are absolute, so they survive compaction. */
+  /** The position of each slot. Positions are absolute, so they survive compaction and need no deletion. */
   readonly #slots = new Map<string, number>();
   #cut = 0;
 
@@ -122,12 +122,12 @@ class LaneQueue {
 
   bySlot(slot: string): QueuedFrame | undefined {
     const position = this.#slots.get(slot);
-    return position === undefined ? undefined : this.#items[position - this.#cut];
+    return position === undefined || position < this.#cut ? undefined : this.#items[position - this.#cut];
   }
 
   push(item: QueuedFrame): void {
     const position = item.slot === undefined ? undefined : this.#slots.get(item.slot);
-    if (position !== undefined) {
+    if (position !== undefined && position >= this.#cut + this.#head) {
       this.#items[position - this.#cut] = item;
       return;
     }
@@ -138,11 +138,10 @@ class LaneQueue {
   shift(): void {
     const item = this.#items[this.#head];
     assert(item !== undefined, "Cannot take from an empty queue");
-    if (item.slot !== undefined) this.#slots.delete(item.slot);
     this.#items[this.#head] = undefined;
     this.#head += 1;
     if (this.#head * 2 >= this.#items.length) {
-      this.#items.splice(0, this.#head);
+      this.#items = this.length === 0 ? [] : this.#items.slice(this.#head);
       this.#cut += this.#head;
       this.#head = 0;
     }

@@ -6,6 +6,7 @@ import { Decoder, Encoder } from "@msgpack/msgpack";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { WireError } from "./wire_error.ts";
+import { decodeSmallFields, encodeSmallFields } from "./small_fields.ts";
 
 export type ControlValue = number | string | boolean | null | Uint8Array;
 
@@ -19,7 +20,7 @@ const decoder = new Decoder({
 });
 
 export function encodeControl(fields: readonly ControlValue[]): Uint8Array {
-  return encoder.encode(fields);
+  return encodeSmallFields(fields) ?? encoder.encode(fields);
 }
 
 /**
@@ -34,7 +35,7 @@ export class ControlReader {
   /** @param what the frame's name, for error messages */
   constructor(control: Uint8Array, what: string) {
     this.#what = what;
-    this.#fields = decodeFields(control, what);
+    this.#fields = decodeSmallFields(control) ?? decodeFields(control, what);
   }
 
   get remaining(): number {

@@ -1,6 +1,6 @@
 /** Defines and encodes frames, the unit of the peer protocol. `frame_reader.ts` decodes them. */
 import { crc32 } from "../../../core/codec/crc32.ts";
-import { ByteWriter } from "../../../core/codec/byte_writer.ts";
+import { pooledBytes } from "../../../core/base/byte_pool.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
@@ -68,12 +68,19 @@ export function encodeFrame(
     restBytes <= LIMITS.peerFrameBytesMax,
     () => `Cannot encode a frame of ${restBytes} bytes: the limit is ${LIMITS.peerFrameBytesMax}`,
   );
-  const writer = new ByteWriter(FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN + control.byteLength);
-  const head = writer.u32(restBytes).u32(0).u8(kind).bytesWithLength(control).finish();
+  const head = pooledBytes(FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN + control.byteLength);
+  setU32(head, 0, restBytes);
+  head[FRAME_HEAD_BYTES] = kind;
+  setU32(head, FRAME_HEAD_BYTES + 1, control.byteLength);
+  head.set(control, FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN);
   let checksum = crc32(head.subarray(FRAME_HEAD_BYTES));
   for (const body of bodies) checksum = crc32(body, checksum);
-  writer.patchU32(4, checksum);
+  setU32(head, 4, checksum);
   return { head, bodies, byteLength: FRAME_HEAD_BYTES + restBytes };
+}
+
+function setU32(bytes: Uint8Array, offset: number, value: number): void {
+  for (let i = 0; i < 4; i++) bytes[offset + i] = value >>> 8 * i;
 }
 
 /**

@@ -2,11 +2,13 @@ import { crc32 } from "../../../core/codec/crc32.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { type Frame, FRAME_HEAD_BYTES, FRAME_REST_BYTES_MIN } from "./frame.ts";
 import { WireError } from "./wire_error.ts";
+import { pooledBytes } from "../../../core/base/byte_pool.ts";
 
 /** The size of each connection's read buffer, which lets one read receive many small frames. */
 const CHUNK_BYTES = 64 * 1024;
 /** If at least this many bytes of a frame have yet to arrive, they are read directly into the frame's buffer. */
 const DIRECT_BYTES_MIN = 16 * 1024;
+const NO_BODY = new Uint8Array(0);
 
 /**
  * Splits an arbitrarily chunked byte stream into frames. The caller reads from its socket into `space()` and
@@ -47,6 +49,10 @@ export class FrameReader {
       return this.#rest.subarray(this.#restFilled);
     }
     this.#direct = false;
+    if (this.#start === this.#end) {
+      this.#start = this.#end = 0;
+      return this.#chunk;
+    }
     if (this.#start > 0) {
       this.#chunk.copyWithin(0, this.#start, this.#end);
       this.#end -= this.#start;
@@ -102,7 +108,10 @@ export class FrameReader {
     }
     this.#restChecksum = this.#chunkView.getUint32(this.#start + 4, true);
     this.#start += FRAME_HEAD_BYTES;
-    this.#rest = new Uint8Array(length);
+    // A body may be cached for too long to share a buffer.
+    const hasNoBody = this.#end - this.#start >= length &&
+      this.#chunkView.getUint32(this.#start + 1, true) === length - FRAME_REST_BYTES_MIN;
+    this.#rest = hasNoBody ? pooledBytes(length) : new Uint8Array(length);
     this.#restFilled = 0;
     return true;
   }
@@ -114,8 +123,7 @@ export class FrameReader {
         `Cannot accept a frame of ${rest.byteLength} bytes: its checksum is ${checksum}, not ${this.#restChecksum}`,
       );
     }
-    const view = new DataView(rest.buffer);
-    const controlBytes = view.getUint32(1, true);
+    const controlBytes = (rest[1]! | rest[2]! << 8 | rest[3]! << 16 | rest[4]! << 24) >>> 0;
     const bodyOffset = FRAME_REST_BYTES_MIN + controlBytes;
     if (bodyOffset > rest.byteLength) {
       throw new WireError(
@@ -123,9 +131,9 @@ export class FrameReader {
       );
     }
     return {
-      kind: view.getUint8(0),
+      kind: rest[0]!,
       control: rest.subarray(FRAME_REST_BYTES_MIN, bodyOffset),
-      body: rest.subarray(bodyOffset),
+      body: bodyOffset === rest.length ? NO_BODY : rest.subarray(bodyOffset),
     };
   }
 }

@@ -46,29 +46,6 @@ export function encodeMessage(message: Message, version = SPOKEN_VERSIONS.max): 
   return encodeFrame(FrameKind[message.kind], control, bodies);
 }
 
-/**
- * Encodes the messages for one peer. On an idle cluster, consecutive heartbeats are identical, and so are
- * their replies, so the encoder reuses the previous frame.
- */
-export class MessageEncoder {
-  #last: { message: Message; version: number; frame: EncodedFrame } | undefined;
-
-  encode(message: Message, version: number): EncodedFrame {
-    if (message.kind !== "heartbeat" && message.kind !== "heartbeat_reply") {
-      return encodeMessage(message, version);
-    }
-    if (this.#last?.version !== version || !haveSameFields(this.#last.message, message)) {
-      this.#last = { message, version, frame: encodeMessage(message, version) };
-    }
-    return this.#last.frame;
-  }
-}
-
-function haveSameFields(a: Message, b: Message): boolean {
-  const keys = Object.keys(a) as (keyof Message)[];
-  return keys.length === Object.keys(b).length && keys.every((key) => a[key] === b[key]);
-}
-
 interface EncodedFields {
   readonly fields: readonly ControlValue[];
   readonly bodies?: readonly Uint8Array[];

@@ -5,7 +5,7 @@ import type { Entry, EntryType, Message } from "../../../core/raft/message.ts";
 import { encodeControl } from "./control.ts";
 import { type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { readFrames } from "./frame_reader.ts";
-import { decodeMessage, encodeMessage, messageBytes, MessageEncoder } from "./message_codec.ts";
+import { decodeMessage, encodeMessage, messageBytes } from "./message_codec.ts";
 import { WireError } from "./wire_error.ts";
 
 const unsigned = fc.oneof(fc.nat(300), fc.maxSafeNat());
@@ -146,22 +146,4 @@ Deno.test("decodeMessage() turns any fields into a message or a WireError", () =
     }),
     { numRuns: 500 },
   );
-});
-
-Deno.test("MessageEncoder reuses a frame only for an identical heartbeat or reply", () => {
-  // With two values per field, consecutive messages often differ in only one field.
-  const bit = fc.nat(1);
-  const shared = { from: fc.constant(1), to: fc.constant(2), term: bit, readRound: bit, leaseMs: bit };
-  const message: fc.Arbitrary<Message> = fc.oneof(
-    fc.record({ ...shared, kind: fc.constant("heartbeat" as const), commitIndex: bit }),
-    fc.record({ ...shared, kind: fc.constant("heartbeat_reply" as const) }),
-  );
-  const encoder = new MessageEncoder();
-  for (
-    const [each, version] of fc.sample(fc.tuple(message, fc.constantFrom(1, 2)), { seed: 1, numRuns: 1_000 })
-  ) {
-    const frame = encoder.encode(each, version);
-    deepEqual(frame, encodeMessage(each, version));
-    equal(encoder.encode({ ...each }, version), frame);
-  }
 });

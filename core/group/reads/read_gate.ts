@@ -41,6 +41,8 @@ export class ReadGate {
   /** The reads waiting for the next round. */
   #gathering: Waiter[] = [];
   #scheduled = false;
+  /** Whether the latest round was the only one and served one read, so that waiting would gather no others. */
+  #isQuiet = false;
   #retryAtMs: Milliseconds | undefined;
   #closed: NodeError | undefined;
   readonly #rounds = new Map<number, { waiters: Waiter[]; startedMs: Milliseconds }>();
@@ -82,6 +84,7 @@ export class ReadGate {
     return new Promise((resolve, reject) => {
       this.#gathering.push({ deadlineMs, resolve, reject });
       if (this.#scheduled || this.#retryAtMs !== undefined) return;
+      if (this.#isQuiet && this.#rounds.size === 0) return this.#ask();
       this.#scheduled = true;
       this.#deps.endOfTurn(() => {
         this.#scheduled = false;
@@ -144,6 +147,7 @@ export class ReadGate {
     const waiters = this.#gathering;
     this.#gathering = [];
     const { clock, raft, driver } = this.#deps;
+    this.#isQuiet = waiters.length === 1 && this.#rounds.size === 0;
     this.#rounds.set(context, { waiters, startedMs: clock.nowMs() });
     raft.readIndex(context);
     driver.schedule();

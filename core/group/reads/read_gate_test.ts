@@ -40,6 +40,19 @@ Deno.test("ReadGate shares a round among reads of the same turn but not with lat
   strictEqual(await later, 9);
 });
 
+Deno.test("ReadGate starts a round immediately only while reads arrive one at a time", async () => {
+  const { gate, asked } = new Bench();
+  const immediate = [];
+  for (const count of [1, 1, 3, 1, 1]) {
+    const reads = Array.from({ length: count }, () => gate.confirm(1_000));
+    immediate.push(asked.length);
+    await turn();
+    for (const context of asked.splice(0)) gate.onReadState({ context, index: 7, rejected: false });
+    await Promise.all(reads);
+  }
+  deepStrictEqual(immediate, [0, 1, 1, 0, 1]);
+});
+
 Deno.test("ReadGate serves a read under a lease without a round", async () => {
   const bench = new Bench();
   bench.leasedIndex = 12;

@@ -24,3 +24,18 @@ export function catching<T>(
     return Promise.reject(error).catch(onError);
   }
 }
+
+/** Like `andThen`, but also handles a failure of `work`. A failure of `next` is not handled. */
+export function attempt<T, R>(
+  work: () => MaybePromise<T>,
+  next: (value: T) => MaybePromise<R>,
+  onError: (error: unknown) => MaybePromise<R>,
+): MaybePromise<R> {
+  let value: MaybePromise<T>;
+  try {
+    value = work();
+  } catch (error) {
+    return onError(error);
+  }
+  return value instanceof Promise ? value.then(next, onError) : next(value);
+}

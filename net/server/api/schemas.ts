@@ -90,10 +90,7 @@ export const QueryRequestBody = StatementRequest.extend({
   rows: Rows,
   timeout_ms: StatementTimeoutMs,
 })
-  .superRefine(checkLevel).transform(({ level, as_of, ...rest }) => ({
-    ...rest,
-    ...toLevel({ level, as_of }),
-  }));
+  .superRefine(checkLevel);
 
 function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
   const level = body.level ?? impliedLevel(body.as_of);

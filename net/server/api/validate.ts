@@ -1,4 +1,4 @@
-import type { z } from "zod";
+import { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
 import { RealLiteral } from "./json_body.ts";
 
@@ -18,6 +18,9 @@ const WHOLE_BODY = "body";
  */
 const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
 
+/** Each schema is compiled to one function on its first use. Zod reruns the original to explain a failure. */
+const compiled = new WeakMap<Schema, Schema>();
+
 /**
  * Validates a decoded body. Throws NodeError bad_request if it is invalid. The error message gives the
  * expected and actual values, and `field` gives the path of the first invalid part, such as
@@ -26,7 +29,7 @@ const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
  */
 export function validate<S extends Schema>(schema: S, body: unknown, at: Path = []): Output<S> {
   const input = plainNumbers(body);
-  const result = schema.safeParse(input, TO_FIRST_ISSUE);
+  const result = (compiled.getOrInsertComputed(schema, z.compile) as S).safeParse(input, TO_FIRST_ISSUE);
   if (result.success) return result.data;
   throw toBadRequest(result.error.issues[0], input, at);
 }
@@ -39,7 +42,8 @@ export function validate<S extends Schema>(schema: S, body: unknown, at: Path = 
 function plainNumbers(body: unknown): unknown {
   if (typeof body !== "object" || body === null || Array.isArray(body)) return body;
   let plain = body as Record<string, unknown>;
-  for (const [key, value] of Object.entries(body)) {
+  for (const key in plain) {
+    const value = plain[key];
     if (value instanceof RealLiteral) plain = { ...plain, [key]: value.value };
   }
   return plain;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { decodeJsonBody } from "./json_body.ts";
-import { REQUEST_SCHEMAS } from "./schemas.ts";
+import { REQUEST_SCHEMAS, toLevel } from "./schemas.ts";
 import { formatPath, type Schema, validate } from "./validate.ts";
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
@@ -249,7 +249,7 @@ Deno.test("index and max_age_ms require their matching levels", () => {
 Deno.test("as_of accepts an index or a timestamp and implies its level", () => {
   const query = REQUEST_SCHEMAS.QueryRequest;
   const asOf = (body: object) => {
-    const { level, asOf } = validate(query, { sql: "x", ...body });
+    const { level, asOf } = toLevel(validate(query, { sql: "x", ...body }));
     return [level, asOf];
   };
   const wallMs = Date.UTC(2026, 10, 21, 10);

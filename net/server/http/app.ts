@@ -54,6 +54,7 @@ import type { HttpExtension, HttpHandler, HttpRequest, HttpResponse } from "./ht
 import { HttpMetrics, type RouteLabel } from "./metrics.ts";
 import { BodySpace } from "./read_body.ts";
 import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
+import { andThen, attempt, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 
 export interface AppOptions {
   readonly clock: Clock;
@@ -99,7 +100,7 @@ const SERVER_OPTIONS: HttpResponse = {
   body: [],
 };
 
-type Handler = (exchange: Exchange) => HttpResponse | Promise<HttpResponse>;
+type Handler = (exchange: Exchange) => MaybePromise<HttpResponse>;
 
 const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   root,
@@ -152,7 +153,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   set_compatibility: setCompatibility,
 };
 
-/** Creates the handler for API version 1. The promise that the handler returns never rejects. */
+/** Creates the handler for API version 1. The handler never throws or rejects. */
 export function createApp(options: AppOptions): HttpHandler {
   const app = new App(options);
   return (request) => app.handle(request);
@@ -200,32 +201,27 @@ class App {
     );
   }
 
-  async handle(request: HttpRequest): Promise<HttpResponse> {
-    const { metrics, clock, space } = this.#deps;
+  handle(request: HttpRequest): MaybePromise<HttpResponse> {
+    const { metrics, clock } = this.#deps;
     const startMs = request.arrivedMs ?? clock.nowMs();
     let label: RouteLabel = "unmatched";
-    let response: HttpResponse;
+    const serve = (match: Admitted): MaybePromise<HttpResponse> => {
+      label = "extension" in match ? match.extension.name : match.route.id;
+      return "extension" in match ? match.response : this.#serve(request, match, startMs);
+    };
+    const route = (): MaybePromise<HttpResponse> =>
+      (request.path === "*" ? SERVER_OPTIONS : this.#crossOrigin.preflight(request)) ??
+        andThen(this.#admit(request), serve);
     metrics.inFlight++;
-    try {
-      const preparing = this.#crossOrigin.prepare(request);
-      if (preparing !== undefined) await preparing;
-      const preflight = request.path === "*" ? SERVER_OPTIONS : this.#crossOrigin.preflight(request);
-      if (preflight !== undefined) {
-        response = preflight;
-      } else {
-        const admitted = this.#admit(request);
-        const match = admitted instanceof Promise ? await admitted : admitted;
-        if ("extension" in match) {
-          label = match.extension.name;
-          response = await match.response;
-        } else {
-          label = match.route.id;
-          response = await this.#serve(request, match, startMs);
-        }
-      }
-    } catch (error) {
-      response = this.#reject(request, label, error);
-    }
+    return attempt(
+      () => andThen(this.#crossOrigin.prepare(request), route),
+      (response) => this.#finish(request, label, startMs, response),
+      (error) => this.#finish(request, label, startMs, this.#reject(request, label, error)),
+    );
+  }
+
+  #finish(request: HttpRequest, label: RouteLabel, startMs: number, response: HttpResponse): HttpResponse {
+    const { metrics, clock, space } = this.#deps;
     space.release(request);
     metrics.inFlight--;
     metrics.countRequest(label, response.status, clock.nowMs() - startMs);
@@ -235,7 +231,7 @@ class App {
   }
 
   /** Authenticates and routes a request. An unauthenticated client cannot even learn which paths exist. */
-  #admit(request: HttpRequest): Admitted | Promise<Admitted> {
+  #admit(request: HttpRequest): MaybePromise<Admitted> {
     let match: RouteMatch | undefined;
     let rejection: unknown;
     try {
@@ -259,7 +255,7 @@ class App {
       if (match === undefined) throw rejection;
       return { ...match, principal };
     };
-    return principal instanceof Promise ? principal.then(serve) : serve(principal);
+    return andThen(principal, serve);
   }
 
   #serveExtension(request: HttpRequest, principal: Principal, isPublic: boolean): ExtensionMatch | undefined {
@@ -288,7 +284,7 @@ class App {
     return undefined;
   }
 
-  #serve(request: HttpRequest, match: ClientMatch, startMs: number): HttpResponse | Promise<HttpResponse> {
+  #serve(request: HttpRequest, match: ClientMatch, startMs: number): MaybePromise<HttpResponse> {
     const { route } = match;
     const format = acceptedFormat(request.headers.get("accept"));
     const exchange = new Exchange(this.#deps, match, request, format, startMs);

@@ -7,7 +7,14 @@ import type { ServedConnection } from "../../common/tcp/acceptor.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
 import { UpgradedIo } from "./upgraded_io.ts";
 import { errorResponse } from "./error_response.ts";
-import { findHeadEnd, HeadRejected, type HttpVersion, parseHead, type RequestHead } from "./head_parser.ts";
+import {
+  findHeadEnd,
+  HeadRejected,
+  type HttpVersion,
+  parseHead,
+  repeatsHead,
+  type RequestHead,
+} from "./head_parser.ts";
 import {
   bodyLength,
   type BodyReader,
@@ -20,6 +27,7 @@ import {
 import type { HttpMetrics } from "./metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
 import { type ResponseFacts, writeResponse } from "./response_writer.ts";
+import { attempt, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 
 /** The limits for one connection. The defaults are in core/base/limits/requests.ts. */
 export interface ConnectionLimits {
@@ -61,6 +69,9 @@ const LINGER_BYTES = 256 * 1024;
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;
 
+/** An idle connection keeps its last head only up to this size. */
+const KEPT_HEAD_BYTES_MAX = 2 * 1024;
+
 const NO_BODY = new Uint8Array(0);
 
 /** Serves the requests of one connection in order, one at a time. */
@@ -71,8 +82,8 @@ export class HttpConnection implements ServedConnection {
   #isDraining = false;
   #isUpgraded = false;
   #isAdmitted = false;
-  /** When the latest request head was fully received. */
-  #arrivedMs: Milliseconds = 0;
+  /** A client that repeats a request with other values often sends the same head, which is parsed only once. */
+  #lastHead: RequestHead | undefined;
   readonly #admit = (): void => {
     this.#isAdmitted = true;
   };
@@ -117,15 +128,26 @@ export class HttpConnection implements ServedConnection {
 
   /** Serves one request and returns whether to keep the connection open. */
   async #serveOne(): Promise<boolean> {
+    const { io } = this;
+    if (io.start === io.end) {
+      io.enter("idle", this.#deps.limits.idleMsMax);
+      await io.fill();
+      if (io.start === io.end) return false;
+    }
     let head: RequestHead | undefined;
     try {
-      head = await this.#readHead();
+      head = this.#takeHead() ?? await this.#readHead();
     } catch (error) {
       return await this.#reject(error);
     }
     if (head === undefined) return false;
     const request = this.#openRequest(head);
-    const response = await this.#handle(request);
+    let response = this.#handle(request);
+    if (response instanceof Promise) {
+      // Start reading the next request now, in order to detect a client disconnect.
+      if (request.isBodyRead) io.readAhead();
+      response = await response;
+    } else if (request.isBodyRead && isStream(response.body)) io.readAhead();
     if (response.upgrade !== undefined) {
       this.#isUpgraded = true;
       await response.upgrade(new UpgradedIo(this.io));
@@ -135,47 +157,67 @@ export class HttpConnection implements ServedConnection {
       response.body.length === undefined;
     const isShed = this.#openedMs < (this.#deps.shedsBeforeMs ?? -Infinity);
     const closes = head.wantsClose || endsStream || isShed || this.#isDraining || !request.isBodyRead;
-    await this.#send(response, { version: head.version, isHead: head.method === "HEAD", closes });
+    await this.#send(response, {
+      version: head.version,
+      isHead: head.method === "HEAD",
+      closes,
+      date: this.#deps.date,
+    });
     this.io.onEnded = undefined;
     if (!closes) return true;
     if (!request.isBodyRead) await this.io.linger(UNWANTED_BODY_MS, UNWANTED_BODY_BYTES);
     return false;
   }
 
-  /** Returns undefined if the client disconnects before sending a complete head. */
-  async #readHead(): Promise<RequestHead | undefined> {
+  /** Consumes the next head if all of it has arrived. */
+  #takeHead(): RequestHead | undefined {
     const { io } = this;
-    const { headBytesMax, headMsMax, idleMsMax } = this.#deps.limits;
-    if (io.start === io.end) {
-      io.enter("idle", idleMsMax);
-      await io.fill();
-      if (io.start === io.end) return undefined;
-    }
-    io.enter("head", headMsMax);
     if (io.end - io.start >= 2 && io.bytes[io.start] === 0x0d && io.bytes[io.start + 1] === 0x0a) {
       io.start += 2;
     }
-    let scanned = 0;
-    for (;;) {
-      const { end, resume } = findHeadEnd(io.bytes, io.start + scanned, io.end);
-      if (end >= 0) {
-        if (end - io.start > headBytesMax) throw headTooLarge(headBytesMax);
-        this.#arrivedMs = this.#deps.clock.nowMs();
-        const head = parseHead(io.bytes, io.start, end);
-        io.start = end;
-        return head;
-      }
-      if (io.end - io.start >= headBytesMax) throw headTooLarge(headBytesMax);
-      scanned = resume - io.start;
+    const last = this.#lastHead;
+    if (last === undefined || !repeatsHead(last, io.bytes, io.start, io.end)) {
+      return this.#parseHead(findHeadEnd(io.bytes, io.start, io.end).end);
+    }
+    io.start += last.text.length;
+    return last;
+  }
+
+  /** Waits for the rest of a head. Returns undefined if the client disconnects first. */
+  async #readHead(): Promise<RequestHead | undefined> {
+    const { io } = this;
+    io.enter("head", this.#deps.limits.headMsMax);
+    for (let scanned = 0;;) {
       const before = io.end - io.start;
       await io.fill();
       if (io.end - io.start === before) return undefined;
+      const { end, resume } = findHeadEnd(io.bytes, io.start + scanned, io.end);
+      scanned = resume - io.start;
+      const head = this.#parseHead(end);
+      if (head !== undefined) return head;
     }
+  }
+
+  /** @param end see `findHeadEnd` */
+  #parseHead(end: number): RequestHead | undefined {
+    const { io } = this;
+    const { headBytesMax } = this.#deps.limits;
+    if ((end < 0 ? io.end + 1 : end) - io.start > headBytesMax) throw headTooLarge(headBytesMax);
+    if (end < 0) return undefined;
+    const head = parseHead(io.bytes, io.start, end);
+    io.start = end;
+    this.#lastHead = head.text.length <= KEPT_HEAD_BYTES_MAX ? head : undefined;
+    return head;
   }
 
   #openRequest(head: RequestHead): ConnectionRequest {
     const { io } = this;
-    const request = new ConnectionRequest(head, this.#arrivedMs, this.#admit, io.isClosed ? undefined : io);
+    const request = new ConnectionRequest(
+      head,
+      this.#deps.clock.nowMs(),
+      this.#admit,
+      io.isClosed ? undefined : io,
+    );
     io.onEnded = () => request.abort();
     if (head.framing !== "chunked" && head.framing <= io.end - io.start) {
       const end = io.start + head.framing;
@@ -195,31 +237,26 @@ export class HttpConnection implements ServedConnection {
     return request;
   }
 
-  async #handle(request: ConnectionRequest): Promise<HttpResponse> {
+  #handle(request: ConnectionRequest): MaybePromise<HttpResponse> {
     const { metrics, handler } = this.#deps;
     this.io.enter("handling", Infinity);
     const rejection = metrics.responses.refusal();
     if (rejection !== undefined) return errorResponse(rejection, "json");
-    const result = handler(request);
-    // Start reading the next request now, in order to detect a client disconnect.
-    if (request.isBodyRead) this.io.readAhead();
-    try {
-      return await result;
-    } catch (error) {
+    return attempt(() => handler(request), (response) => response, (error) => {
       this.#deps.onFailure(error);
       return errorResponse(
         new NodeError("internal", "Cannot serve the request: internal error; see the server log"),
         "json",
       );
-    }
+    });
   }
 
-  async #send(response: HttpResponse, facts: Omit<ResponseFacts, "date">): Promise<void> {
+  async #send(response: HttpResponse, facts: ResponseFacts): Promise<void> {
     const { metrics, clock } = this.#deps;
     const bytes = isStream(response.body) ? 0 : bodyLength(response.body);
     metrics.responses.bytes += bytes;
     try {
-      const written = writeResponse(this.io, response, { ...facts, date: this.#deps.date });
+      const written = writeResponse(this.io, response, facts);
       // Record the response time before awaiting the write. Any further delay depends on how fast the client
       // reads.
       if (response.committedMs !== undefined) metrics.writeResponseMs += clock.nowMs() - response.committedMs;
@@ -251,7 +288,7 @@ export class HttpConnection implements ServedConnection {
 
   async #sendRejection(response: HttpResponse): Promise<void> {
     this.#deps.metrics.countRejection(response.status);
-    await this.#send(response, { version: "1.1", isHead: false, closes: true });
+    await this.#send(response, { version: "1.1", isHead: false, closes: true, date: this.#deps.date });
     await this.io.linger(LINGER_MS, LINGER_BYTES);
   }
 }

@@ -36,6 +36,7 @@ import type { HttpRequest, HttpResponse } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { type BodyDecoders, type BodySpace, readAll, readValue, VALUES } from "./read_body.ts";
 import type { RouteMatch } from "./router.ts";
+import { andThen, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 
 /** One of `QUERY_SCHEMAS`. */
 type QuerySchema = Schema & { readonly shape: object };
@@ -145,9 +146,12 @@ export class Exchange {
   }
 
   /** Reads, parses and validates the body. */
-  async body<S extends Schema>(schema: S): Promise<Output<S>> {
+  body<S extends Schema>(schema: S): MaybePromise<Output<S>> {
     const { requestBodyBytesMax, space } = this.deps;
-    return validate(schema, await readValue(this.request, requestBodyBytesMax, space, VALUES));
+    return andThen(
+      readValue(this.request, requestBodyBytesMax, space, VALUES),
+      (body) => validate(schema, body),
+    );
   }
 
   /**
@@ -160,7 +164,7 @@ export class Exchange {
   }
 
   /** Reads a batch body, yielding to the event loop if it is large. */
-  batch(): Promise<Output<typeof BatchRequestBody>> {
+  batch(): MaybePromise<Output<typeof BatchRequestBody>> {
     const { request, deps: { requestBodyBytesMax, space, clock } } = this;
     const { body, headers } = request;
     const isPlainJson = mediaType(headers.get("content-type")) === "application/json" &&

@@ -14,6 +14,8 @@ type BodyFraming = number | "chunked";
 export type HttpVersion = "1.0" | "1.1";
 
 export interface RequestHead {
+  /** The whole head, with one character per byte. */
+  readonly text: string;
   readonly version: HttpVersion;
   readonly method: string;
   readonly path: string;
@@ -112,6 +114,7 @@ export function parseHead(bytes: Uint8Array, start: number, end: number): Reques
   const mark = target.indexOf("?");
   const connection = headers.get("connection");
   return {
+    text,
     version,
     method,
     path: mark < 0 ? target : target.slice(0, mark),
@@ -121,6 +124,15 @@ export function parseHead(bytes: Uint8Array, start: number, end: number): Reques
     wantsClose: version === "1.0" ? !hasToken(connection, "keep-alive") : hasToken(connection, "close"),
     expectsContinue: expect !== undefined,
   };
+}
+
+/** Whether the bytes from `start` to `limit` begin with this head. */
+export function repeatsHead({ text }: RequestHead, bytes: Uint8Array, start: number, limit: number): boolean {
+  if (limit - start < text.length) return false;
+  // Every byte is compared, because the head may hold the token of another client of the same proxy.
+  let difference = 0;
+  for (let at = 0; at < text.length; at++) difference |= bytes[start + at]! ^ text.charCodeAt(at);
+  return difference === 0;
 }
 
 function parseRequestLine(

@@ -4,6 +4,7 @@ import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { HttpVersion } from "./head_parser.ts";
 import type { BodySpace } from "./read_body.ts";
+import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 
 /** A request body that is not in memory yet. */
 export interface BodyReader {
@@ -122,7 +123,7 @@ export interface HttpExtension {
 
 export type AdmitClient = (token: string | undefined) => Promise<Principal>;
 
-export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
+export type HttpHandler = (request: HttpRequest) => MaybePromise<HttpResponse>;
 
 export function isStream(body: ResponseBody): body is StreamBody {
   return "chunks" in body;

@@ -1,6 +1,7 @@
 import type { ConnectionIo } from "./connection_io.ts";
 import type { HttpVersion } from "./head_parser.ts";
 import { bodyLength, type HttpResponse, isStream, type StreamBody } from "./http_message.ts";
+import { pooledBytes } from "../../../core/base/byte_pool.ts";
 
 const STATUS_TEXT: Readonly<Record<number, string>> = {
   200: "OK",
@@ -122,7 +123,7 @@ async function writeEach(
 
 /** Adjacent strings are encoded together, because most of the encoder's cost is per-call overhead. */
 function join(head: string, parts: readonly (Uint8Array | string)[], length: number): Uint8Array {
-  const bytes = new Uint8Array(head.length + length);
+  const bytes = pooledBytes(head.length + length);
   let text = head;
   let at = 0;
   const flush = (): void => {

@@ -1,41 +1,55 @@
 import type { QueryRequest, QueryResponse } from "../../../../core/service/sql.ts";
-import { QueryRequestBody } from "../../api/schemas.ts";
+import { QueryRequestBody, toLevel } from "../../api/schemas.ts";
 import { acceptsCsv, acceptsEvents } from "../response_encoding.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { withPlace } from "../../../common/error_position.ts";
 import { streamQuery } from "./live.ts";
+import { andThen, attempt, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import type { Output } from "../../api/validate.ts";
 
 const CSV_HEADER = "content-type: text/csv; charset=utf-8; header=present";
 
 /** `POST /v1/databases/{database}/query`. The query stops when the client disconnects. */
-export async function query(exchange: Exchange): Promise<HttpResponse> {
-  const database = exchange.database;
-  const body = await exchange.body(QueryRequestBody);
+export function query(exchange: Exchange): MaybePromise<HttpResponse> {
+  const { database } = exchange;
+  return andThen(exchange.body(QueryRequestBody), (body) => queryWith(exchange, database, body));
+}
+
+function queryWith(
+  exchange: Exchange,
+  database: string,
+  body: Output<typeof QueryRequestBody>,
+): MaybePromise<HttpResponse> {
   const accept = exchange.request.headers.get("accept");
+  const { level, asOf } = toLevel(body);
   const request: QueryRequest = {
     database,
     sql: body.sql,
     parameters: body.params,
-    level: body.level,
+    level,
     index: body.index,
     maxAgeMs: body.max_age_ms,
-    asOf: body.asOf,
+    asOf,
     timeoutMs: body.timeout_ms,
     format: acceptsCsv(accept) ? "csv" : exchange.format,
     rowShape: body.rows,
   };
-  if (acceptsEvents(accept)) return await streamQuery(exchange, { ...request, format: "json" });
-  return await handleQuery(exchange, request);
+  if (acceptsEvents(accept)) return streamQuery(exchange, { ...request, format: "json" });
+  return handleQuery(exchange, request);
 }
 
-export async function handleQuery(exchange: Exchange, request: QueryRequest): Promise<HttpResponse> {
-  let response: QueryResponse;
-  try {
-    response = await exchange.node.query({ ...request, signal: exchange.request.signal });
-  } catch (error) {
-    throw withPlace(error, [request]);
-  }
+export function handleQuery(exchange: Exchange, request: QueryRequest): MaybePromise<HttpResponse> {
+  return attempt(
+    () => exchange.node.query({ ...request, signal: exchange.request.signal }),
+    (response) => respond(exchange, request, response),
+    (error) => {
+      throw withPlace(error, [request]);
+    },
+  );
+}
+
+function respond(exchange: Exchange, request: QueryRequest, response: QueryResponse): HttpResponse {
   const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
   if (rejection !== undefined) throw rejection;
   if (request.format === "csv") {

@@ -1,5 +1,5 @@
 import { fromErrorRecord, NodeError } from "../../../../core/base/errors.ts";
-import type { WriteRequest } from "../../../../core/service/sql.ts";
+import type { WriteRequest, WriteResponse } from "../../../../core/service/sql.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
 import { ExecuteRequestBody } from "../../api/schemas.ts";
@@ -8,20 +8,22 @@ import type { HttpResponse } from "../http_message.ts";
 import { requireWhere } from "../../../common/change_guard.ts";
 import { requireOutcomes } from "../../../common/principal.ts";
 import { withPlace } from "../../../common/error_position.ts";
+import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
 
 /** `POST /v1/databases/{database}/execute` */
-export async function execute(exchange: Exchange): Promise<HttpResponse> {
+export function execute(exchange: Exchange): MaybePromise<HttpResponse> {
   const database = exchange.database;
-  const body = await exchange.body(ExecuteRequestBody);
-  if (body.guard) requireWhere([body]);
-  return await write(exchange, {
-    database,
-    kind: "execute",
-    statements: [{ sql: body.sql, parameters: body.params }],
-    ...optionsOf(exchange, body),
-    timeoutMs: body.timeout_ms,
-    format: exchange.format,
-    rowShape: body.rows,
+  return andThen(exchange.body(ExecuteRequestBody), (body) => {
+    if (body.guard) requireWhere([body]);
+    return write(exchange, {
+      database,
+      kind: "execute",
+      statements: [{ sql: body.sql, parameters: body.params }],
+      ...optionsOf(exchange, body),
+      timeoutMs: body.timeout_ms,
+      format: exchange.format,
+      rowShape: body.rows,
+    });
   });
 }
 
@@ -74,11 +76,14 @@ function optionsOf(
 export async function write(exchange: Exchange, request: WriteRequest): Promise<HttpResponse> {
   const idempotencyKey = exchange.idempotencyKey;
   const parseMs = exchange.elapsedMs;
-  const response = await exchange.node.write(
-    idempotencyKey === undefined ? request : { ...request, idempotencyKey },
-  ).catch((error) => {
+  let response: WriteResponse;
+  try {
+    response = await exchange.node.write(
+      idempotencyKey === undefined ? request : { ...request, idempotencyKey },
+    );
+  } catch (error) {
     throw withPlace(error, request.statements);
-  });
+  }
   if (request.isQueued && idempotencyKey !== undefined) {
     const body: ResponseBody<"QueuedAnswer"> = {
       queued: true,

@@ -196,7 +196,9 @@ Deno.test("with a time zone, a write fails if its trigger would use a time in UT
     ];
     for (const [body, ...expected] of bodies) {
       await client.run(`CREATE TRIGGER g AFTER DELETE ON t FOR EACH ROW ${body}`);
-      await runProgram(client, [["REPLACE INTO t (n) VALUES (1)", ...expected], ["DROP TRIGGER g"]]);
+      await runProgram(client, [["REPLACE INTO t (n) VALUES (1)", ...expected]]);
+      await client.run("SET walraft_release = '0.4'", "REPLACE INTO t (n) VALUES (1)");
+      await client.run("SET walraft_release = DEFAULT", "DROP TRIGGER g");
     }
   });
 });

@@ -29,6 +29,75 @@ SELECT n FROM k WHERE id < 4 ORDER BY id -- 3 3 1
 REPLACE INTO k (value) VALUES ('иван') -- 1235
 INSERT INTO k (value) VALUES ('müller') ON DUPLICATE KEY UPDATE n = 1 -- 1235
 
+-- Keys that are added or computed
+CREATE TABLE person (id INT PRIMARY KEY, team INT, name VARCHAR(9), exact VARCHAR(9) COLLATE utf8mb4_bin UNIQUE, n INT)
+INSERT INTO person VALUES (1, 1, 'éa', 'é', NULL), (2, 2, 'Éa', 'É', NULL), (3, 1, 'Éb', NULL, NULL), (4, 1, 'x', 'x', NULL)
+ALTER TABLE person ADD UNIQUE (name) -- 1062
+CREATE UNIQUE INDEX initial ON person (team, name(1) DESC) -- 1062
+ALTER TABLE person ADD UNIQUE ((TRIM(name)) DESC) -- 1062
+ALTER TABLE person DROP PRIMARY KEY, ADD PRIMARY KEY (name) -- 1062
+ALTER TABLE person MODIFY exact VARCHAR(9) COLLATE utf8mb4_general_ci -- 1062
+ALTER TABLE person ADD UNIQUE (team, name), ADD UNIQUE nulls (n, name)
+ALTER TABLE person DROP team -- 1062
+ALTER TABLE person DROP KEY nulls
+CREATE TABLE login (name VARCHAR(9), state VARCHAR(9), live INT AS (IF(state = 'on', 1, NULL)), mail VARCHAR(9), UNIQUE (name, live), UNIQUE ((TRIM(mail))))
+INSERT INTO login (name, state, mail) VALUES ('é', 'on', 'ü'), ('É', 'off', 'ö')
+INSERT INTO login (name, state) VALUES ('É', 'ON') -- 1062
+UPDATE login SET state = 'on' -- 1062
+INSERT INTO login (mail) VALUES (' Ü') -- 1062
+INSERT INTO login (mail) VALUES ('ä'), (' Ä') -- 1062
+UPDATE login SET mail = 'Ü' WHERE state = 'off' -- 1062
+UPDATE login SET mail = UPPER(mail), name = UPPER(name)
+REPLACE INTO login (name, state, mail) VALUES ('É', 'on', 'ü')
+INSERT IGNORE INTO login (mail) VALUES ('ö')
+SELECT mail FROM login ORDER BY mail -- Ö ü
+
+-- Rows, lists and later index columns
+CREATE TABLE import (team INT, name VARCHAR(9))
+INSERT INTO import VALUES (1, 'ÉA'), (1, 'X'), (1, 'ñ'), (2, NULL)
+UPDATE person p JOIN import i ON p.team = i.team AND p.name = i.name SET n = 1
+UPDATE person p JOIN import i ON (p.team, p.name) = (i.team, i.name) SET n = CONCAT_WS('', n, 2)
+UPDATE person p JOIN import i ON p.team = i.team AND p.name IN (i.name, 'y') SET n = CONCAT_WS('', n, 3)
+UPDATE person p JOIN import i ON (p.team, p.name) IN ((i.team, i.name), (9, 'y')) SET n = CONCAT_WS('', n, 4)
+UPDATE person SET n = CONCAT_WS('', n, 5) WHERE (team, name) IN (SELECT team, name FROM import)
+UPDATE person SET n = CONCAT_WS('', n, 6) WHERE (team, name) IN ((1, 'ÉA'), (1, 'X'))
+UPDATE person SET n = CONCAT_WS('', n, 7) WHERE team = 1 AND name IN (SELECT name FROM import)
+UPDATE person p JOIN import i ON p.team = i.team AND p.name <=> i.name SET n = 0 -- 1235
+UPDATE person SET n = 8 WHERE name <=> (SELECT CONCAT(LOWER(LEFT(name, 1)), 'b') FROM import WHERE name LIKE '_a')
+UPDATE person JOIN import USING (team, name) SET n = CONCAT_WS('', n, 9)
+SELECT n FROM person ORDER BY id -- 12345679  8 12345679
+DELETE FROM person WHERE (team, name) <> (team, UPPER(name)) OR NULLIF(name, UPPER(name)) IS NOT NULL OR FIELD(name, UPPER(name)) = 0
+DELETE FROM person WHERE (team, name) NOT IN (SELECT team, name FROM import)
+DELETE FROM import WHERE NOT EXISTS (SELECT 1 FROM person p WHERE p.team = import.team AND p.name = import.name)
+SELECT id FROM person ORDER BY id -- 1 2 4
+SELECT name FROM import ORDER BY name -- ÉA X
+INSERT INTO import SELECT team, name FROM person NATURAL LEFT JOIN import i WHERE i.team IS NULL
+INSERT INTO import SELECT * FROM import a JOIN import b USING (team, name) WHERE team = 2
+DELETE import FROM import JOIN person USING (name) WHERE id = 1 AND name <> 'x' AND import.team = 2
+SELECT ROW_COUNT() -- 2
+
+-- UPDATE IGNORE with ORDER BY
+CREATE TABLE slot (id INT PRIMARY KEY, place INT UNIQUE)
+INSERT INTO slot VALUES (1, 1), (2, 2), (3, 4), (4, 5)
+UPDATE IGNORE slot SET place = place + 1 WHERE id < 4 ORDER BY place DESC
+SELECT place FROM slot ORDER BY id -- 2 3 4 5
+UPDATE IGNORE slot s SET place = 9 ORDER BY id DESC LIMIT 3
+SELECT ROW_COUNT() -- 1
+UPDATE IGNORE slot SET id = id + 1 ORDER BY id DESC
+SELECT * FROM slot ORDER BY id -- 2,2 3,3 4,4 5,9
+
+-- IGNORE does not apply to the statements in a trigger
+CREATE TABLE guest (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(9) UNIQUE, n INT NOT NULL)
+CREATE TRIGGER seated AFTER INSERT ON guest FOR EACH ROW REPLACE INTO slot VALUES (2, NEW.n)
+CREATE TRIGGER moved AFTER UPDATE ON guest FOR EACH ROW REPLACE INTO slot VALUES (3, NEW.n)
+INSERT IGNORE INTO guest (name, n) VALUES ('x', 20), ('X', 21)
+UPDATE IGNORE guest SET n = 30
+SELECT place FROM slot WHERE id < 4 ORDER BY id -- 20 30
+INSERT IGNORE INTO guest (name) SELECT name FROM import
+SELECT place FROM slot WHERE id = 2 -- 0
+CREATE TRIGGER booked AFTER INSERT ON guest FOR EACH ROW INSERT INTO slot (id) VALUES (NEW.n)
+INSERT IGNORE INTO guest (n) VALUES (3) -- 1062
+
 -- Punctuation
 CREATE TABLE p (s VARCHAR(9), KEY (s))
 INSERT INTO p VALUES ('a_'), ('a-'), ('a@'), ('a~'), ('a1'), ('ab'), ('á.')
@@ -100,6 +169,9 @@ SET sql_mode = 'TRADITIONAL'
 -- An upgraded cluster
 SET walraft_release = '0.4'
 INSERT INTO k (value) VALUES ('Ñ')
+ALTER TABLE person ADD UNIQUE (name)
+INSERT INTO p VALUES ('a1')
+SELECT s FROM p ORDER BY s -- a- á. a1 a@
 UPDATE t SET r = LOG(0)
 CREATE TABLE z (d DATE DEFAULT '0000-00-00')
 SELECT 'a1' < 'a_' -- 1

@@ -16,6 +16,8 @@ export interface Column {
   readonly isGenerated: boolean;
   /** The MySQL expression of a generated column. */
   readonly expression?: string | undefined;
+  /** The SQLite expression of a generated column, in parentheses. */
+  readonly generatedSql?: string | undefined;
   readonly isNullable: boolean;
   /** The default as a SQLite expression, if the column has one. */
   readonly defaultSql: string | undefined;
@@ -53,6 +55,8 @@ export interface TableFacts {
   readonly schema: readonly { readonly type: string; readonly name: string; readonly sql: string }[];
   /** The primary and unique keys in MySQL's order, except for those on expressions. */
   readonly keys: readonly UniqueKey[];
+  /** The unique keys on expressions. Each expression is a generated column with an empty name. */
+  readonly functionalKeys?: readonly UniqueKey[];
   readonly references: readonly ForeignKey[];
   /** The foreign keys of other tables that prevent deleting a referenced row. */
   readonly restrictions?: readonly {

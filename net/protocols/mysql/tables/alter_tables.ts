@@ -18,6 +18,7 @@ import { quotedName } from "../sql/literals.ts";
 import { noteOf } from "../sql/definition/notes.ts";
 import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
+import { duplicateSearches, requireUniqueKeys } from "./added_keys.ts";
 
 type Value = string | number | null;
 type Run = (sql: string, parameters?: readonly string[]) => Promise<readonly Value[][]>;
@@ -74,7 +75,7 @@ export async function alterTables(
 
 async function alterTable(
   run: Run,
-  { table: named, changes }: TableAlteration,
+  { table: named, changes, foldsKeys }: TableAlteration,
   database: string,
   needsTables: boolean,
 ): Promise<void> {
@@ -87,9 +88,11 @@ async function alterTable(
   for (const change of changes) {
     if (change.kind === "add constraint" && needsTables) await requireReferencedTable(run, change.text);
   }
+  const searches = foldsKeys ? await duplicateSearches(run, present) : undefined;
   for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
   const name = changes.findLast((change) => change.kind === "rename table")?.to ?? table;
   for (const change of changes) if (change.kind === "convert values") await convertValues(run, name, change);
+  if (searches !== undefined) await requireUniqueKeys(run, await stateOf(run, name, database), searches);
   if (state.triggers.length > 0) await restoreGuards(run, name);
 }
 

@@ -9,7 +9,7 @@ import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
 import { keyNoteOf, noteOf, textAfter, type ViewColumn } from "../sql/definition/notes.ts";
 import { keyExpressionsOf } from "../sql/definition/key_expressions.ts";
-import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
+import { indexedExpressions, keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
 import { plainName, toBinary } from "../sql/literals.ts";
 import {
@@ -72,7 +72,7 @@ export async function factsOf(
         type: columnType(declared, own, isMarked),
         isId: hasRowid && place === 1 && keyLength === 1 && sqliteType === "integer",
         isGenerated: hidden !== 0,
-        expression: own && expressionOf(own),
+        ...own && expressionsOf(own),
         isNullable: isRequired === 0,
         defaultSql: fallback === null ? undefined : String(fallback),
         parser: parsers.get(String(name).toLowerCase()),
@@ -98,11 +98,11 @@ export async function factsOf(
       keepsName: first.type === "view",
     }];
   }));
-  const keys = isTable ? await keysOf(node, database, columns, schema) : [];
+  const keys = isTable ? await keysOf(node, database, columns, schema) : { keys: [] };
   const references = isTable && /REFERENCES/i.test(first.sql)
     ? await foreignKeysOf(node, database, columns)
     : [];
-  return { columns, source, hasRowid, schema, keys, references };
+  return { columns, source, hasRowid, schema, ...keys, references };
 }
 
 /** Updates the restrictions, which depend on other tables. Returns the same object if they are unchanged. */
@@ -118,10 +118,11 @@ export async function withRestrictions(node: Sql, database: string, facts: Table
     : { ...facts, restrictions, keyRestrictions };
 }
 
-/** Returns the MySQL expression of a generated column. */
-function expressionOf({ parts }: ColumnText): string | undefined {
+function expressionsOf({ parts }: ColumnText): Pick<Column, "expression" | "generatedSql"> {
   const text = parts.find(({ kind }) => kind === "GENERATED")?.text.replace(/\s*(?:STORED|VIRTUAL)$/i, "");
-  return text && (noteOf(text)?.source ?? inMysql(textAfter(text, "AS")));
+  if (text === undefined) return {};
+  const generatedSql = textAfter(text, "AS");
+  return { expression: noteOf(text)?.source ?? inMysql(generatedSql), generatedSql };
 }
 
 /** Returns the parser of each column in a FULLTEXT key, by lowercase name. */
@@ -147,38 +148,53 @@ function beforeTriggersOf(
     }));
 }
 
-const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno), i.origin
-  FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k WHERE i."unique" = 1 GROUP BY i.seq ORDER BY i.origin <> 'pk', i.seq DESC`;
+const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno), i.origin,
+    json_group_array(k.coll ORDER BY k.seqno)
+  FROM pragma_index_list(?1) i JOIN pragma_index_xinfo(i.name) k WHERE i."unique" = 1 AND k.key
+  GROUP BY i.seq ORDER BY i.origin <> 'pk', i.seq DESC`;
 /** Matches a part of the hidden index in `prefix_keys.ts`. */
 const PREFIX_PART = /^substr\((`(?:[^`]|``)+`), 1, (\d+)\)/;
 
-/** Returns the unique keys, except for those on expressions. */
 async function keysOf(
   node: Sql,
   database: string,
   columns: readonly Column[],
   schema: TableFacts["schema"],
-): Promise<readonly UniqueKey[]> {
+): Promise<Pick<TableFacts, "keys" | "functionalKeys">> {
   const hasIndex = columns.some(({ isIndexed, isId }) => isIndexed && !isId) || schema.length > 1;
   const rows = hasIndex ? await rowsOf(node, database, KEYS, [columns[0]!.table], "linearizable") : [];
-  const keys = rows.flatMap(([index, isPartial, names, origin]): UniqueKey[] => {
-    const texts = keyPartsOf(schema.find(({ name }) => name === index)?.sql ?? "");
+  const all = rows.map(([index, isPartial, names, origin, collations]): UniqueKey => {
+    const sql = schema.find(({ name }) => name === index)?.sql ?? "";
+    const texts = keyPartsOf(sql);
     const parts = (JSON.parse(String(names)) as (string | null)[]).map((name, at) => {
       const [, prefixed = "", length] = name === null ? PREFIX_PART.exec(texts[at]?.text ?? "") ?? [] : [];
       const column = columns.find((each) => each.name === (name ?? plainName(prefixed)));
-      return column && { column, length: length === undefined ? undefined : Number(length) };
+      if (column !== undefined) return { column, length: length === undefined ? undefined : Number(length) };
+      const type = JSON.parse(String(collations))[at] === "NOCASE"
+        ? typeOfDeclared("text", "insensitive")
+        : UNKNOWN;
+      const generatedSql = indexedExpressions(sql)[at];
+      return {
+        column: { ...columns[0]!, name: "", type, isGenerated: true, generatedSql },
+        length: undefined,
+      };
     });
-    return parts.every((part) => part !== undefined)
-      ? [{ index: String(index), isPrimary: origin === "pk", isPartial: isPartial === 1, parts }]
-      : [];
+    return { index: String(index), isPrimary: origin === "pk", isPartial: isPartial === 1, parts };
   });
+  const functionalKeys = all.filter(({ parts }) => parts.some(({ column }) => !columns.includes(column)));
+  const keys = all.filter((key) => !functionalKeys.includes(key));
   const isNullable = ({ parts }: UniqueKey): number => Number(parts.some(({ column }) => column.isNullable));
   keys.sort((a, b) => isNullable(a) - isNullable(b));
   const column = columns.find(({ isId }) => isId);
-  return column === undefined ? keys : [
-    { index: "PRIMARY", isPrimary: true, isPartial: false, parts: [{ column, length: undefined }] },
-    ...keys,
-  ];
+  if (column !== undefined) {
+    keys.unshift({
+      index: "PRIMARY",
+      isPrimary: true,
+      isPartial: false,
+      parts: [{ column, length: undefined }],
+    });
+  }
+  return { keys, functionalKeys };
 }
 
 const FOREIGN_KEYS = `SELECT id, "table", json_group_array("from" ORDER BY seq), json_group_array(

@@ -65,7 +65,7 @@ function unwrapped(tokens: Tokens): Tokens {
 }
 
 /** Replaces the column names in an expression. The map's keys are lowercase names. */
-export function withColumns(sql: string, columns: ReadonlyMap<string, string>): string {
+export function withColumns(sql: string, columns: Pick<ReadonlyMap<string, string>, "get">): string {
   const names = (tokens: Tokens): Tokens =>
     tokens.flatMap((token, at) =>
       token.inner !== undefined

@@ -27,6 +27,11 @@ export function keyPartsOf(
   });
 }
 
+/** Returns the parts of a CREATE INDEX statement as expressions in parentheses. */
+export function indexedExpressions(sql: string): readonly string[] {
+  return keyPartsOf(sql).map(({ text }) => `(${text.replace(/\b(?:ASC|DESC)$/i, "")})`);
+}
+
 /**
  * Returns the parenthesized expressions of the hidden index, or undefined if the key covers whole values.
  * @param sql the CREATE INDEX statement or constraint of a unique key

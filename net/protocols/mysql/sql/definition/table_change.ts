@@ -66,4 +66,6 @@ export interface TableAlteration {
   /** Undefined for DROP INDEX without ON, which applies to the table that has the key. */
   readonly table: string | undefined;
   readonly changes: readonly TableChange[];
+  /** Whether new unique keys ignore the case of non-ASCII letters. */
+  readonly foldsKeys?: boolean;
 }

@@ -48,12 +48,12 @@ import {
   precomputed,
   type Value,
 } from "./value.ts";
-import { spellingsIn } from "./spellings.ts";
+import { onlySpelling, spellingsIn } from "./spellings.ts";
 
 /** The kind of values that MySQL compares after it has converted the operands. */
 type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
 
-/** The maximum length of an IN list that can use a JSON index. SQLite limits the depth of an expression. */
+/** The maximum length of an IN list whose items are looked up separately. SQLite limits the depth of an expression. */
 const LOOKUPS_MAX = 100;
 
 /** Translates `=`, `<=>`, `<>`, `<`, `<=`, `>` or `>=`. */
@@ -102,15 +102,30 @@ export function needsSpellings(context: Context, values: readonly Value[]): bool
     textTypeOf(values.map(({ type }) => type)).collation === "insensitive";
 }
 
+/** Like `needsSpellings`, for two values or two rows. */
+function hasSpellings(context: Context, left: Value, right: Value): boolean {
+  if (left.items?.length !== right.items?.length) return false;
+  return left.items?.some((item, at) => hasSpellings(context, item, right.items![at]!)) ??
+    needsSpellings(context, [left, right]);
+}
+
+function anyOf(tests: readonly Value[]): Value {
+  return tests.reduce((a, b) => infix(BOOLEAN, a, "OR", b, Level.or));
+}
+
 /** Compares an indexed column with a computed string, so that a write finds the same rows as in MySQL. */
 function foldedInWrite(context: Context, left: Value, sign: string, right: Value): Value | undefined {
-  if (!needsSpellings(context, [left, right])) return undefined;
+  if (!hasSpellings(context, left, right)) return undefined;
+  if (left.items !== undefined) {
+    const tests = left.items.map((item, at) => compare(context, item, sign, right.items![at]!));
+    return sign === "<>" ? anyOf(tests) : tests.reduce((a, b) => infix(BOOLEAN, a, "AND", b, Level.and));
+  }
   const exact = condition(collate(left, COLLATION), sign === "<=>" ? "IS" : sign, right);
   if (sign === "<>" || UNREPEATABLE.test(`${left.sql} ${right.sql}`)) return exact;
-  // A later column of an index cannot be searched on its own.
-  if ([left, right].some(({ column }) => column?.isIndexed && !column.leadsIndex)) return undefined;
   const lookups = ([[left, right], [right, left]] as const).flatMap(([{ sql, column }, other]) => {
-    if (column?.leadsIndex !== true) return [];
+    if (column?.isIndexed !== true) return [];
+    // SQLite would not search a later column of an index for the two sides of an OR.
+    if (sign === "<=>" && !column.leadsIndex) return `${sql} IS ${onlySpelling(column, other.sql)}`;
     const lookup = `${sql} IN (${spellingsIn(column, `SELECT ${other.sql}`)})`;
     return sign === "=" ? lookup : `(${lookup} OR ${sql} IS ${operand(other)})`;
   });
@@ -132,11 +147,22 @@ export function between(context: Context, value: Value, low: Value, high: Value)
   return withRange(context, bounded, value, bounds[0], bounds[1]);
 }
 
-/**
- * Translates IN with a list. MySQL chooses a comparison for each item, so each kind of item is tested
- * separately.
- */
+/** Translates IN with a list. */
 export function among(context: Context, value: Value, given: readonly Value[]): Value {
+  const isSearched = given.length <= LOOKUPS_MAX &&
+    given.some((item) => hasSpellings(context, value, item)) &&
+    !UNREPEATABLE.test([value, ...given].map(({ sql }) => sql).join(" "));
+  if (!isSearched) return inList(context, value, given);
+  if (value.column?.isIndexed !== true || domainOf([value, ...given]) !== "text") {
+    return anyOf(given.map((item) => compare(context, value, "=", item)));
+  }
+  const strings = spellingsIn(value.column, given.map(({ sql }) => `SELECT ${sql}`).join(" UNION ALL "));
+  const lookup = { sql: `(${value.sql} IN (${strings}))`, type: BOOLEAN };
+  return infix(BOOLEAN, inList(context, value, given), "AND", lookup, Level.and);
+}
+
+/** MySQL chooses a comparison for each item, so each kind of item is tested separately. */
+function inList(context: Context, value: Value, given: readonly Value[]): Value {
   const list = given.map((item) => comparedDate(context, item, "IN", value));
   const groups = Map.groupBy(list, (item) => isString(value) ? domainOf([value, item]) : "unknown");
   if (list.length === 0) groups.set("unknown", []);
@@ -147,7 +173,6 @@ export function among(context: Context, value: Value, given: readonly Value[]): 
     const sql = `${operand(subject!, Level.bitwise)} IN (${others.map((each) => each.sql).join(", ")})`;
     return withDateIndex(context, { sql, type: BOOLEAN, level: Level.comparison }, value, "=", items);
   });
-  const anyOf = (all: readonly Value[]): Value => all.reduce((a, b) => infix(BOOLEAN, a, "OR", b, Level.or));
   const lookups = list.slice(0, LOOKUPS_MAX).flatMap((item) => jsonLookup(context, value, item) ?? []);
   if (list.length === 0 || lookups.length < list.length) return anyOf(tests);
   return infix(BOOLEAN, anyOf(lookups), "AND", anyOf(tests), Level.and);
@@ -300,7 +325,9 @@ function comparedBytes(context: Context, value: Value, all: readonly Value[]): V
 
 function comparableTexts(context: Context, values: readonly Value[], isOrdered: boolean): readonly Value[] {
   const type = textTypeOf(values.map((value) => value.type));
-  const name = collationName(context, type, isOrdered || needsUnicode(values));
+  const foldsUnicode = isOrdered || needsUnicode(values) ||
+    values.slice(1).some((other) => needsSpellings(context, [values[0]!, other]));
+  const name = collationName(context, type, foldsUnicode);
   // SQLite uses a column's own collation unless the comparison names another.
   const isImplied = values.some(({ column }) => column !== undefined) &&
     values.every((value) => isGiven(value) || (value.column !== undefined && ownCollation(value) === name));

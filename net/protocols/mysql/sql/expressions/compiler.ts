@@ -37,7 +37,7 @@ import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./lite
 import { like, regexp } from "./patterns.ts";
 import { asRead, inCommonZone } from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
-import { spellingsIn } from "./spellings.ts";
+import { rowSpellings } from "./spellings.ts";
 
 type Tokens = readonly Token[];
 
@@ -289,10 +289,11 @@ function inQuery(writer: SqlWriter, value: Value, tokens: Tokens): Value {
     items[at] = left!;
     return right!.sql === operand(result) ? result : right!;
   });
-  const isFolded = value.column?.leadsIndex === true && query.columns?.length === 1 &&
-    needsSpellings(writer, [value, { sql: text, type: query.columns[0]!.type }]);
-  const sql = `${operand(row(items), Level.bitwise)} IN (${
-    isFolded ? spellingsIn(value.column!, text) : text
-  })`;
+  const searched = original.map((item, at) => {
+    const type = query.columns?.length === items.length ? query.columns[at]!.type : UNKNOWN;
+    return needsSpellings(writer, [item, { sql: text, type }]) ? item.column : undefined;
+  });
+  const subject = row(items.map((item, at) => searched[at] === undefined ? item : original[at]!));
+  const sql = `${operand(subject, Level.bitwise)} IN (${rowSpellings(searched, text)})`;
   return withQueryDateIndex(writer, { sql, type: BOOLEAN, level: Level.comparison }, value, query);
 }

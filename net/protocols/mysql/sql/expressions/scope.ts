@@ -49,6 +49,8 @@ export class Scope {
   hasAggregate = false;
   hasGroupBy = false;
   hasLateral = false;
+  /** Whether USING was translated to ON, so that SQLite does not merge the columns. */
+  hasExpandedUsing = false;
   /** The score of the first MATCH … AGAINST in WHERE. */
   relevance: Value | undefined;
 

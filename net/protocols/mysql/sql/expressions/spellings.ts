@@ -1,9 +1,6 @@
-/**
- * Finds strings in a NOCASE index regardless of the case of their non-ASCII letters. The query changes one letter
- * at a time and drops each spelling whose prefix is not in the index, so it never scans the table.
- */
+/** Finds strings in a NOCASE index regardless of the case of their non-ASCII letters. */
 import { PREFIX } from "../../functions/mysql_functions.ts";
-import { inBackticks, toBinary } from "../literals.ts";
+import { inBackticks, quoted, toBinary } from "../literals.ts";
 import type { Column } from "../table_facts.ts";
 
 export function hasUnicode(sql: string): string {
@@ -11,7 +8,8 @@ export function hasUnicode(sql: string): string {
 }
 
 /**
- * Returns a query for some spellings of the given strings, including all those that are stored.
+ * Returns a query for some spellings of the given strings, including all those that are stored. It changes one
+ * letter at a time and drops each spelling whose prefix is not in the index, so it never scans the table.
  * @param strings a query with one column
  * @param rows the FROM and WHERE clauses for the stored rows
  * @param stored the indexed expression in those rows
@@ -25,8 +23,44 @@ export function spellings(strings: string, rows: string, stored: string): string
     `${stored} BETWEEN ${prefix} AND ${prefix} || char(0x10ffff))) SELECT walraft_text FROM walraft_spellings`;
 }
 
-/** Like `spellings`, for the first column of an index. */
-export function spellingsIn({ table, name }: Column, strings: string): string {
-  const rows = `FROM ${inBackticks(toBinary(table))} WHERE true`;
-  return spellings(strings, rows, inBackticks(toBinary(name)));
+/**
+ * Like `spellings`, for an indexed column. A later column of an index cannot be searched on its own, so the first
+ * non-ASCII string makes SQLite scan the column and build an automatic index for the rest of the statement.
+ */
+export function spellingsIn({ table, name, leadsIndex }: Column, strings: string): string {
+  const [rows, stored] = [`FROM ${inBackticks(toBinary(table))} WHERE true`, inBackticks(toBinary(name))];
+  if (leadsIndex) return spellings(strings, rows, stored);
+  const all = `SELECT DISTINCT ${stored} AS spelling, ${PREFIX}fold_case(${stored}) AS folded ${rows} AND ${
+    hasUnicode(stored)
+  }`;
+  // SQLite builds an automatic index only for the inner table of a join.
+  const found =
+    `SELECT json_group_array(spelling) FROM json_each(json_array(${PREFIX}fold_case(walraft_text))) ` +
+    `CROSS JOIN (${all}) ON folded = value`;
+  return `WITH walraft_strings (walraft_text) AS (${strings}) SELECT coalesce(value, walraft_text) AS walraft_text ` +
+    `FROM walraft_strings LEFT JOIN json_each(iif(${hasUnicode("walraft_text")}, (${found}), NULL))`;
+}
+
+/** Returns a string as a later column of an index spells it. The expression fails if there are several spellings. */
+export function onlySpelling(column: Column, sql: string): string {
+  const reject = `${PREFIX}reject_duplicate(walraft_text, ${
+    quoted(toBinary(`${column.table}.${column.name}`))
+  }, 0)`;
+  return `(SELECT iif(count(*) > 1, ${reject}, walraft_text) FROM (${spellingsIn(column, `SELECT ${sql}`)}))`;
+}
+
+/**
+ * Repeats each row of a query for the spellings of its strings.
+ * @param columns for each result, the column to search, or undefined to keep the value
+ */
+export function rowSpellings(columns: readonly (Column | undefined)[], query: string): string {
+  if (columns.every((column) => column === undefined)) return query;
+  if (columns.length === 1) return spellingsIn(columns[0]!, query);
+  const names = columns.map((_, at) => `walraft_item${at}`);
+  const joins = columns.map((column, at) =>
+    column === undefined ? "" : `, json_each((SELECT json_group_array(walraft_text) ` +
+      `FROM (${spellingsIn(column, `SELECT ${names[at]}`)}))) AS ${names[at]}`
+  );
+  const results = names.map((name, at) => columns[at] === undefined ? name : `${name}.value`);
+  return `WITH walraft_items (${names}) AS (${query}) SELECT ${results} FROM walraft_items${joins.join("")}`;
 }

@@ -25,6 +25,7 @@ import { cast } from "../expressions/conversions.ts";
 import { asRead } from "../expressions/session_zone.ts";
 import { ColumnValues } from "./stored_values.ts";
 import { constraintText, keyColumnText, keyNote } from "./keys.ts";
+import { hasRowChecks } from "./row_checks.ts";
 import { commentOf } from "./definitions.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
@@ -38,6 +39,7 @@ export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
   );
   writer.alterations.push({
     table: nameText(name.table),
+    foldsKeys: hasRowChecks(writer, writer.tableFacts(name)),
     changes: actions.flatMap((action) => changeOf(writer, action, table, writer.tableFacts(name).source)),
   });
 }

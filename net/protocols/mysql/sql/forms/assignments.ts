@@ -20,7 +20,7 @@ import type { Column, TableFacts } from "../table_facts.ts";
 import { inStoredForm, keysWithDates, type RowValues, sqlName } from "./key_lookups.ts";
 import { restrictedValue } from "./self_references.ts";
 import { ColumnValues, type StoredValue } from "./stored_values.ts";
-import { checkedChange } from "./row_checks.ts";
+import { checkedChange, hasRowChecks } from "./row_checks.ts";
 
 type Tokens = readonly Token[];
 
@@ -312,6 +312,22 @@ export function hasTrigger({ schema }: TableFacts, event: string, timing = /./):
     each.type === "trigger" && !isTimestampTrigger(each) && eventOf(each.sql) === event &&
     timing.test(each.sql)
   );
+}
+
+/**
+ * Whether a write must do without SQLite's OR IGNORE, which would also make its triggers skip rows. If only OR IGNORE
+ * can skip the write's own invalid rows, it is kept unless a trigger uses REPLACE.
+ * @param mayDuplicate whether the write has no other way to skip duplicates
+ */
+export function avoidsIgnore(
+  writer: SqlWriter,
+  facts: TableFacts,
+  event: string,
+  mayDuplicate: boolean,
+): boolean {
+  if (writer.failsOnWarnings || writer.isDefinition || !hasRowChecks(writer, facts)) return false;
+  const needsIgnore = mayDuplicate || /\bCHECK\b/.test(facts.schema[0]!.sql);
+  return hasTrigger(facts, event, needsIgnore ? /\bREPLACE INTO\b/ : /\b(?:INTO|SET)\b/);
 }
 
 /**

@@ -2,15 +2,18 @@
 import { MysqlFailure, unsupported } from "../../failure.ts";
 import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import { forSqlite } from "../expressions/conversions.ts";
+import { compare } from "../expressions/comparisons.ts";
 import { compile } from "../expressions/compiler.ts";
 import type { Source } from "../expressions/scope.ts";
 import { holdsUtc } from "../expressions/session_zone.ts";
+import { hasRules05, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { ignoresCase } from "./key_lookups.ts";
 import { checkMergedColumns, lateralTable } from "./lateral.ts";
 import { queryOf, sourceColumns } from "./query.ts";
 import { conditionOf } from "./select.ts";
@@ -29,7 +32,12 @@ export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false):
   return joinedText(writer, tablesOf(tokens), isResponse);
 }
 
-export function joinedText(writer: SqlWriter, items: readonly TableItem[], isResponse = false): string {
+export function joinedText(
+  writer: SqlWriter,
+  items: readonly TableItem[],
+  isResponse = false,
+  isNested = false,
+): string {
   // Add all tables to the scope first, because SQLite lets a join condition refer to a later table.
   const { sources } = writer.scope;
   const starts = items.flatMap(({ join }, at) => at === 0 || join[0]?.word === "," ? [at] : []);
@@ -38,13 +46,43 @@ export function joinedText(writer: SqlWriter, items: readonly TableItem[], isRes
     const tables = own.map((item) => tableText(writer, item, isResponse, first));
     return { own, tables, isEnclosed: at > 0 && !writer.isSqliteDialect && reachesBack(own, sources, first) };
   });
+  const conditions = isNested ? undefined : expandedUsing(writer, items);
   return groups.map(({ own, tables, isEnclosed }) => {
-    const text = own.map(({ join, rest }, at) => {
-      const words = join.map(({ word }) => word === "STRAIGHT_JOIN" ? "JOIN" : word).join(" ");
-      return `${at === 0 ? "" : ` ${words} `}${tables[at]}${joinCondition(writer, rest)}`;
+    const text = own.map((item, at) => {
+      const on = conditions?.get(item);
+      const words = item.join.filter(({ word }) => on === undefined || word !== "NATURAL")
+        .map(({ word }) => word === "STRAIGHT_JOIN" ? "JOIN" : word).join(" ");
+      return `${at === 0 ? "" : ` ${words} `}${tables[at]}${on ?? joinCondition(writer, item.rest)}`;
     }).join("");
     return isEnclosed ? `(${text})` : text;
   }).join(", ");
+}
+
+/** Returns ON clauses for a write's USING and NATURAL joins on text, in which SQLite ignores case only for A to Z. */
+function expandedUsing(writer: SqlWriter, items: readonly TableItem[]): ReadonlyMap<TableItem, string> {
+  const { sources } = writer.scope;
+  const conditions = new Map<TableItem, string>();
+  const isPossible = writer.isWrite && hasRules05(writer) && !writer.isSqliteDialect &&
+    sources.length === items.length && sources.every(({ alias, columns }) => alias && columns) &&
+    !items.some(({ join }) => join.some(({ word }) => word === "RIGHT" || word === "FULL"));
+  if (!isPossible) return conditions;
+  const valueOf = ({ alias, columns }: Source, key: string): Value[] => {
+    const { name = "", type, column } = columns!.get(key) ?? {};
+    return type === undefined
+      ? []
+      : [{ sql: `${alias}.${inBackticks(name)}`, type, ...column && { column } }];
+  };
+  for (const [at, right] of sources.entries()) {
+    const pairs = [...right.merged ?? []].map((key) => [
+      ...sources.slice(right.first, at).flatMap((left) => valueOf(left, key)).slice(0, 1),
+      ...valueOf(right, key),
+    ]);
+    if (pairs.some(({ length }) => length < 2) || !pairs.flat().some(ignoresCase)) continue;
+    const tests = pairs.map(([a, b]) => operand(compare(writer, a!, "=", b!)));
+    conditions.set(items[at]!, ` ON ${tests.join(" AND ")}`);
+    writer.scope.hasExpandedUsing = true;
+  }
+  return conditions;
 }
 
 /**
@@ -143,7 +181,7 @@ function nested(writer: SqlWriter, tokens: Tokens): string {
   const { scope } = writer;
   return writer.inScope(() => {
     writer.scope = scope;
-    return fromText(writer, tokens);
+    return joinedText(writer, tablesOf(tokens), false, true);
   });
 }
 

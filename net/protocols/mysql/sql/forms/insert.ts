@@ -7,6 +7,7 @@ import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import {
   assignmentsOf,
+  avoidsIgnore,
   changesOf,
   columnOf,
   hasTrigger,
@@ -73,9 +74,13 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
   const rows = parsed.columns === undefined ? withoutGenerated(writer, parsed) : parsed.rows;
   writer.insertsOneRow = rows?.length === 1;
   const [end, upsert] = restOf(writer, parsed, target);
+  const isPlain = (end === DO_NOTHING || upsert !== undefined) &&
+    avoidsIgnore(writer, facts, "INSERT", false);
   const insertion: Insertion = {
     facts,
-    start: `${verb} INTO ${table}${alias === undefined ? "" : ` AS ${nameToken(alias).text}`}`,
+    start: `${isPlain ? "INSERT" : verb} INTO ${table}${
+      alias === undefined ? "" : ` AS ${nameToken(alias).text}`
+    }`,
     end,
     rowCount: rows?.length,
     replaces: verb.endsWith("REPLACE"),
@@ -236,8 +241,10 @@ function restOf(
   target: Target,
 ): readonly [text: string, upsert: Upsert | undefined] {
   // In a trigger, SQLite replaces OR IGNORE with the conflict handling of the statement that fired the trigger.
-  const mustIgnore = writer.isDefinition && verb === "INSERT OR IGNORE" && rest.length === 0 &&
-    rows?.some((values) => values.every(isDefault)) !== true && target.facts.keys.length > 0;
+  const isOverridden = writer.isDefinition && verb === "INSERT OR IGNORE" && target.facts.keys.length > 0;
+  const mustIgnore = (isOverridden || avoidsIgnore(writer, target.facts, "INSERT", false)) &&
+    rest.length === 0 &&
+    rows?.some((values) => values.every(isDefault)) !== true;
   if (mustIgnore) return [DO_NOTHING, undefined];
   let text = "";
   let upsert: Upsert | undefined;

@@ -1,5 +1,8 @@
 /** Builds the subqueries that look up a new row's values in unique keys and in the parents of foreign keys. */
+import { LIMITS } from "../../../../../core/base/limits.ts";
+import { tooLong } from "../../failure.ts";
 import { UNKNOWN } from "../../values/types.ts";
+import { withColumns } from "../definition/key_expressions.ts";
 import { compare } from "../expressions/comparisons.ts";
 import { hasAnyForm } from "../expressions/date_forms.ts";
 import { added, type Context, isGiven, operand, type Value } from "../expressions/value.ts";
@@ -16,6 +19,40 @@ export const sqlName = (name: string): string => inBackticks(toBinary(name));
 /** Returns the value of a column that an INSERT omits. */
 export function omittedValue({ defaultSql, type }: Column): Value {
   return { sql: `(${toBinary(defaultSql ?? "NULL")})`, type };
+}
+
+/** Computes generated columns from the row's other values. */
+export function withGenerated({ source }: TableFacts, given: RowValues): RowValues {
+  let length = 0;
+  const get = (name: string): string | undefined => {
+    const column = source.get(name)?.column;
+    if (column === undefined) return undefined;
+    const sql = operand(valueOf(column));
+    // Each generated column that uses another one can double the length.
+    if ((length += sql.length) > LIMITS.statementBytesMax) throw tooLong();
+    return ignoresCase(column) ? `(${sql} COLLATE NOCASE)` : sql;
+  };
+  const valueOf: RowValues = (column) => {
+    const { generatedSql, type } = column;
+    if (generatedSql === undefined) return given(column);
+    // The subquery keeps the collations of the operands from applying to the result.
+    return { sql: `(SELECT ${withColumns(toBinary(generatedSql), { get })})`, type };
+  };
+  return valueOf;
+}
+
+export function ignoresCase({ type }: Column | Value): boolean {
+  return type.kind === "text" && type.collation === "insensitive";
+}
+
+/** Returns the column or expression that a key part indexes. */
+export function storedText({ column: { name, generatedSql } }: KeyPart): string {
+  return name === "" && generatedSql !== undefined ? toBinary(generatedSql) : sqlName(name);
+}
+
+/** Returns all unique keys, including those on expressions. */
+export function allKeys({ keys, functionalKeys = [] }: TableFacts): readonly UniqueKey[] {
+  return [...keys, ...functionalKeys];
 }
 
 /** Returns a FROM clause that renames the columns, so that they cannot hide a name in the new row's expressions. */
@@ -37,7 +74,7 @@ function sameKey(context: Context | undefined, stored: string, part: KeyPart, va
     const own = isGiven(value) && value.type.kind === "text" ? value : { sql: operand(value), type, column };
     return operand(compare(context, { sql: stored, type, column }, "=", own));
   }
-  const isFolded = length !== undefined && type.kind === "text" && type.collation === "insensitive";
+  const isFolded = length !== undefined && ignoresCase(column);
   return `${prefixText(stored, part)}${isFolded ? " COLLATE NOCASE" : ""} = ${
     prefixText(operand(value), part)
   }`;
@@ -54,7 +91,7 @@ export function rowWithKey(
   valueOf: RowValues,
   context?: Context,
 ): string {
-  const from = renamed(parts[0]!.column.table, [result, ...parts.map(({ column }) => sqlName(column.name))]);
+  const from = renamed(parts[0]!.column.table, [result, ...parts.map(storedText)]);
   const tests = parts.map((part, at) => sameKey(context, `walraft_${at + 1}`, part, valueOf(part.column)));
   return `SELECT walraft_0 ${from} WHERE ${tests.join(" AND ")}`;
 }
@@ -117,11 +154,9 @@ export function inStoredForm(
 
 /** Returns the condition that an earlier new row, in the given order, has the same key. */
 export function repeatsKey({ parts }: UniqueKey, valueOf: RowValues, order: string): string {
-  const values = parts.map((part) => {
-    const { type } = part.column;
-    const isFolded = type.kind === "text" && type.collation === "insensitive";
-    return prefixText(valueOf(part.column).sql, part) + (isFolded ? " COLLATE NOCASE" : "");
-  });
+  const values = parts.map((part) =>
+    prefixText(valueOf(part.column).sql, part) + (ignoresCase(part.column) ? " COLLATE NOCASE" : "")
+  );
   const known = values.map((sql) => `${sql} IS NOT NULL`).join(" AND ");
   return `(${known} AND row_number() OVER (PARTITION BY ${values.join(", ")} ORDER BY ${order}) > 1)`;
 }

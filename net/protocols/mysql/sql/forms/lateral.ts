@@ -70,18 +70,20 @@ export function isLateralSource({ columns }: Source): boolean {
   return columns?.values().next().value?.sql !== undefined;
 }
 
-/** If a LATERAL subquery prevents SQLite from resolving a column name, returns SQL that reads the column. */
+/** If LATERAL or an expanded USING prevents SQLite from resolving a name, returns SQL that reads the column. */
 export function columnNearLateral(start: Scope, table: string | undefined, name: string): string | undefined {
   let isHidden = false;
   for (let scope: Scope | undefined = start; scope !== undefined; scope = scope.outer) {
     isHidden ||= scope.hasLateral && table === undefined && HIDING.test(name);
+    isHidden ||= scope.hasExpandedUsing && table === undefined &&
+      scope.sources.some(({ merged }) => merged?.has(name));
     const sources = scope.sources.filter((source) =>
       table === undefined ? !source.isQualified : source.name === table
     );
     const [owner, other] = sources.filter(({ columns, merged }) =>
       columns?.has(name) && (table !== undefined || !merged?.has(name))
     );
-    if (scope.hasLateral && other !== undefined) {
+    if ((scope.hasLateral || scope.hasExpandedUsing) && other !== undefined) {
       throw new MysqlFailure(1052, "23000", `Column '${name}' is ambiguous`);
     }
     const column = owner?.columns?.get(name);

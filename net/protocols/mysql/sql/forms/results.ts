@@ -2,7 +2,7 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import { warn } from "../../values/assignment.ts";
 import { columnName, compile } from "../expressions/compiler.ts";
-import type { Source, SourceColumn } from "../expressions/scope.ts";
+import type { Scope, Source, SourceColumn } from "../expressions/scope.ts";
 import { asRead, holdsUtc } from "../expressions/session_zone.ts";
 import type { Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
@@ -110,7 +110,7 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
     return { text, results: undefined, isStar: true };
   }
   if (isLateral) {
-    const results = table === undefined ? mergedResults(sources) : sources.flatMap(resultsOfSource);
+    const results = table === undefined ? mergedResults(writer.scope) : sources.flatMap(resultsOfSource);
     return {
       text: results.map(({ name, value }) => aliased(value.sql, name)).join(", "),
       results,
@@ -120,7 +120,7 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
   if (table !== undefined || sources.every(({ merged }) => merged === undefined)) {
     return { text, results: sources.flatMap(resultsOfSource), isStar: true };
   }
-  const results = mergedResults(sources);
+  const results = mergedResults(writer.scope);
   return {
     text: results.map(({ name, value }) => aliased(value.sql, name)).join(", "),
     results,
@@ -143,7 +143,7 @@ function resultsOfSource({ alias, columns }: Source): readonly Result[] {
 }
 
 /** Lists the columns of joined sources. Unlike SQLite, MySQL moves the columns of USING or NATURAL to the front of their join. */
-function mergedResults(sources: readonly Source[]): readonly Result[] {
+function mergedResults({ sources, hasExpandedUsing }: Scope): readonly Result[] {
   const results: Result[] = [];
   const starts: number[] = [];
   for (const source of sources) {
@@ -151,6 +151,7 @@ function mergedResults(sources: readonly Source[]): readonly Result[] {
     const [left, right] = [results.splice(starts[source.first ?? 0]!), resultsOfSource(source)];
     const isMerged = ({ name }: Result): boolean => source.merged?.has(name.toLowerCase()) === true;
     const merged = left.filter(isMerged).map(({ name, value }) => {
+      if (hasExpandedUsing) return { name, value };
       const key = name.toLowerCase();
       const isAmbiguous = sources.filter(({ columns, merged }) =>
         columns?.has(key) && !merged?.has(key)

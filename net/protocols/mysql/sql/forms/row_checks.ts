@@ -6,7 +6,7 @@ import { COLLATION, PREFIX } from "../../functions/mysql_functions.ts";
 import { UNKNOWN } from "../../values/types.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
 import { hasUnicode, spellings } from "../expressions/spellings.ts";
-import { added, hasRules05, operand } from "../expressions/value.ts";
+import { added, operand } from "../expressions/value.ts";
 import { readStatement } from "../grammar/statement.ts";
 import { keyOf, quoted, toBinary } from "../literals.ts";
 import { MysqlTokens } from "../mysql_tokens.ts";
@@ -15,6 +15,7 @@ import type { Column, KeyPart, TableFacts, UniqueKey } from "../table_facts.ts";
 import { type Change, changedRow, hasTrigger, type Target } from "./assignments.ts";
 import type { Insertion, Rows } from "./inserted_rows.ts";
 import {
+  allKeys,
   checksEachRow,
   hasParent,
   keyName,
@@ -25,6 +26,8 @@ import {
   type RowValues,
   rowWithKey,
   sqlName,
+  storedText,
+  withGenerated,
 } from "./key_lookups.ts";
 import { convert } from "../expressions/conversions.ts";
 
@@ -35,22 +38,23 @@ const SEARCHED_PARTS_MAX = 3;
 
 /** Adds the checks to the rows of an INSERT or REPLACE. */
 export function checkedRows(writer: SqlWriter, { facts, upsert, replaces }: Insertion, rows: Rows): Rows {
-  if (!isChecked(writer, facts) || rows.slots.length === 0) return rows;
-  const valueOf: RowValues = (column) => {
+  if (writer.isPortable || !hasRowChecks(writer, facts) || rows.slots.length === 0) return rows;
+  const given: RowValues = (column) => {
     const at = rows.slots.findIndex((slot) => slot.column === column);
     return at < 0 ? omittedValue(column) : { sql: `${ROWS}.column${at + 1}`, type: column.type };
   };
+  const valueOf = withGenerated(facts, given);
   const isPlain = upsert === undefined && !replaces;
   const isError = isPlain && writer.failsOnWarnings;
   const skips = isPlain && !isError && !hasTrigger(facts, "INSERT", / BEFORE \w+ ON /);
   const tests = foldedKeys(facts, (column) => rows.unicode?.has(column) ?? true).flatMap((key) => {
     // SQLite replaces or updates a row that it finds through any key.
-    const known = isPlain ? [] : facts.keys.map((each) => rowWithKey(each, "_rowid_", valueOf));
+    const known = isPlain ? [] : allKeys(facts).map((each) => rowWithKey(each, "_rowid_", valueOf));
     const isNew = isUnique(key, valueOf, known.join(" UNION ALL "));
     const reject = duplicateError(key, valueOf, isError);
     const test = skips ? isNew : `iif(${isNew}, 1, ${reject})`;
     return rows.count === 1 ? [test] : [test, `(SELECT ${reject} ${repeated(key, valueOf)}) IS NULL`];
-  }).concat(generatedTests(writer, facts, valueOf));
+  }).concat(generatedTests(writer, facts, given));
   if (tests.length === 0) return rows;
   // The LIMIT keeps SQLite from copying the tests into the subquery.
   const sql = `WITH ${ROWS} AS MATERIALIZED (SELECT * FROM (${rows.numbered}) LIMIT -1) ` +
@@ -66,26 +70,36 @@ export function checkedChange(
   sql: string,
 ): string {
   const { facts, name } = target;
-  if (!isChecked(writer, facts)) return sql;
-  const valueOf = changedRow(target, changes);
+  if (writer.isPortable || !hasRowChecks(writer, facts)) return sql;
+  const given = changedRow(target, changes);
+  const valueOf = withGenerated(facts, given);
   const changeOf = (column: Column): Change | undefined =>
     changes.find((change) => change.column === column && !change.isSame);
-  const isAssigned = ({ parts }: UniqueKey): boolean => parts.some(({ column }) => changeOf(column));
+  const isAssigned = (key: UniqueKey): boolean => changesKey(target, changes, key);
   const tests = [
     ...foldedKeys(facts, (column) => changeOf(column)?.value.isAscii !== true).filter(isAssigned).map((key) =>
       `iif(${isUnique(key, valueOf, `${name}._rowid_`)}, 1, ${
         duplicateError(key, valueOf, writer.failsOnWarnings)
       })`
     ),
-    ...facts.keys.slice(0, 1).filter(isAssigned).flatMap((key) => orphanTests(writer, target, key, valueOf)),
+    ...facts.keys.slice(0, 1).filter(isAssigned).flatMap((key) => orphanTests(writer, target, key, given)),
     ...childTests(writer, target, changes),
-    ...generatedTests(writer, facts, valueOf),
+    ...generatedTests(writer, facts, given),
   ];
   return tests.length === 0 ? sql : `iif(${tests.join(" AND ")}, ${sql}, NULL)`;
 }
 
-function isChecked(writer: SqlWriter, { columns, hasRowid }: TableFacts): boolean {
-  return hasRowid && columns[0]!.isMarked && !writer.isSqliteDialect && hasRules05(writer);
+/** Whether the assignments may change a key, either directly or through a generated column. */
+export function changesKey(target: Target, changes: readonly Change[], { parts }: UniqueKey): boolean {
+  const [before, after] = [[], changes.filter(({ isSame }) => !isSame)]
+    .map((each) => withGenerated(target.facts, changedRow(target, each)));
+  return parts.some(({ column }) => before!(column).sql !== after!(column).sql);
+}
+
+/** Whether the checks apply to a table. An upgraded cluster keeps its earlier behavior. */
+export function hasRowChecks(writer: SqlWriter, { columns, hasRowid }: TableFacts): boolean {
+  return hasRowid && columns[0]!.isMarked && !writer.isSqliteDialect && writer.facts.hasVersion8 === true &&
+    writer.isAtLeast("0.5");
 }
 
 function isFolded({ column: { type } }: KeyPart): boolean {
@@ -93,10 +107,10 @@ function isFolded({ column: { type } }: KeyPart): boolean {
 }
 
 /** Returns the keys in which SQLite could miss a duplicate, because it ignores case only for A to Z. */
-function foldedKeys({ keys }: TableFacts, mayBeUnicode: (column: Column) => boolean): readonly UniqueKey[] {
-  return keys.filter(({ isPartial, parts }) =>
-    !isPartial && parts.some((part) => isFolded(part) && mayBeUnicode(part.column)) &&
-    !parts.some(({ column }) => column.isGenerated)
+function foldedKeys(facts: TableFacts, mayBeUnicode: (column: Column) => boolean): readonly UniqueKey[] {
+  return allKeys(facts).filter(({ isPartial, parts }) =>
+    !isPartial &&
+    parts.some((part) => isFolded(part) && (part.column.isGenerated || mayBeUnicode(part.column)))
   );
 }
 
@@ -116,7 +130,7 @@ function isUnique(key: UniqueKey, valueOf: RowValues, exempt: string): string {
   const { parts } = key;
   // The values get names of their own, because the columns of `json_each` could hide the table's.
   const values = keyValues(key, valueOf).map((sql, at) => `${sql} AS walraft_value${at}`);
-  const columns = ["_rowid_", ...parts.map(({ column }) => sqlName(column.name))];
+  const columns = ["_rowid_", ...parts.map(storedText)];
   let rows = `${renamed(parts[0]!.column.table, columns)} WHERE true`;
   let searched = 0;
   for (const [at, part] of parts.entries()) {

@@ -17,6 +17,7 @@ import { enterTable, nameText, newKey } from "./alter_table.ts";
 import { createTable } from "./create_table.ts";
 import { deallocate } from "./prepared.ts";
 import { queryOf, rawText, sourceColumns } from "./query.ts";
+import { hasRowChecks } from "./row_checks.ts";
 
 type Tokens = readonly Token[];
 
@@ -110,7 +111,11 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   const kind = word === "UNIQUE" || word === "FULLTEXT" ? word : "INDEX";
   const definition = { kind, name: name.table, columns: keyColumnsOf(columns), rest: NO_TOKENS } as const;
   const key = newKey(writer, { ...definition, options: tokens.slice(end + 1) }, condition);
-  writer.alterations.push({ table: nameText(table), changes: [{ kind: "add key", key, isConditional }] });
+  writer.alterations.push({
+    table: nameText(table),
+    foldsKeys: hasRowChecks(writer, writer.tableFacts({ database: database ?? name.database, table })),
+    changes: [{ kind: "add key", key, isConditional }],
+  });
 }
 
 /** Translates DROP. SQLite needs a separate statement for each table. */

@@ -9,6 +9,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import {
   type Assignment,
   assignmentsOf,
+  avoidsIgnore,
   type Change,
   changedRow,
   changesOf,
@@ -31,7 +32,8 @@ import {
   writeClauses,
 } from "./joined_rows.ts";
 import { fromText, joinedText } from "./from.ts";
-import { hasParent, sqlName } from "./key_lookups.ts";
+import { allKeys, hasParent, rowWithKey, sqlName, withGenerated } from "./key_lookups.ts";
+import { changesKey, hasRowChecks } from "./row_checks.ts";
 
 type Tokens = readonly Token[];
 
@@ -76,8 +78,8 @@ function single(
   const isCounted = !writer.facts.countsFound && !has("RETURNING") && from === undefined &&
     !(firesAlways && hasTrigger(target.facts, "UPDATE"));
   const set = setText(writer, target, changes, isCounted);
-  const isOrdered = has("ORDER") && verb === "UPDATE" && from === undefined &&
-    needsOrder(writer, target, changes, clauses);
+  const isOrdered = has("ORDER") && from === undefined &&
+    needsOrder(writer, verb, target, changes, clauses);
   const tables = others === undefined ? table : `${table}, ${others}`;
   const where = isOrdered || has("LIMIT") ? undefined : unorderedWhereText(writer, tables, clauses);
   const found = where === undefined ? foundText(writer, tables, clauses) : ` FROM ${tables}${where}`;
@@ -96,9 +98,10 @@ function single(
     // row, so that the conflict updates the original.
     const columns = target.facts.columns.filter(({ isGenerated, isId }) => !isGenerated && !isId);
     const names = ["_rowid_", ...columns.map(({ name }) => sqlName(name))].join(", ");
+    const tests = [set.differs, ...parents, ...duplicateTests(writer, target, changes)];
     return writer.add(
       `INSERT INTO ${aloneText(writer, item)} (${names}) SELECT ${names}${found} ` +
-        `ON CONFLICT DO UPDATE SET ${set.list}${filtered("", [set.differs, ...parents])}${end}`,
+        `ON CONFLICT DO UPDATE SET ${set.list}${filtered("", tests)}${end}`,
       write,
     );
   }
@@ -106,10 +109,18 @@ function single(
   const rows = where ?? ` WHERE _rowid_ IN (SELECT ${target.name}._rowid_${found})`;
   const source = others === undefined ? "" : ` FROM ${others}`;
   const text = ({ list, differs }: typeof set): string =>
-    `${verb} ${table} SET ${list}${source}${filtered(rows, [differs, ...parents])}${end}`;
+    `${verbFor(writer, verb, target, changes)} ${table} SET ${list}${source}${
+      filtered(rows, [differs, ...parents])
+    }${end}`;
   const quick = writer.prefix === "" ? quickChanges(changes) : undefined;
   if (quick === undefined) return writer.add(text(set), write);
   writer.add(text(setText(writer, target, quick, isCounted)), { ...write, fallback: text(set) });
+}
+
+function verbFor(writer: SqlWriter, verb: string, target: Target, changes: readonly Change[]): string {
+  if (writer.failsOnWarnings) return verb;
+  const mayDuplicate = allKeys(target.facts).some((key) => changesKey(target, changes, key));
+  return avoidsIgnore(writer, target.facts, "UPDATE", mayDuplicate) ? "UPDATE" : verb;
 }
 
 /**
@@ -129,20 +140,39 @@ function quickChanges(changes: readonly Change[]): readonly Change[] | undefined
 /** Whether the update order can cause a unique key violation, and an upsert can be used to enforce the order. */
 function needsOrder(
   writer: SqlWriter,
-  { facts }: Target,
+  verb: string,
+  target: Target,
   changes: readonly Change[],
   clauses: readonly Clause[],
 ): boolean {
-  const changesKey = !writer.isDefinition && facts.hasRowid &&
-    facts.keys.some(({ parts }) =>
-      parts.some((part) => changes.some(({ column }) => column === part.column))
-    );
-  if (!changesKey || !hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i)) return changesKey;
+  const { facts } = target;
   const isOneRow = clauses.some(({ name, body }) => name === "LIMIT" && body[0]?.text === "1");
-  if (isOneRow || !writer.isAtLeast("0.5") || changes.every(({ value }) => isGiven(value))) return false;
+  const skips = verb === "UPDATE OR IGNORE" && hasRowChecks(writer, facts) && !isOneRow &&
+    !changes.some(({ isVolatile }) => isVolatile);
+  const isNeeded = (verb === "UPDATE" || skips) && !writer.isDefinition && facts.hasRowid &&
+    (skips
+      ? allKeys(facts).some((key) => changesKey(target, changes, key))
+      : facts.keys.some(({ parts }) =>
+        parts.some((part) => changes.some(({ column }) => column === part.column))
+      ));
+  if (!isNeeded || !hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i)) return isNeeded;
+  if (isOneRow || !writer.isAtLeast("0.5")) return false;
+  if (!skips && changes.every(({ value }) => isGiven(value))) return false;
   throw unsupported(
     "UPDATE … ORDER BY of a unique key in a table with a BEFORE INSERT trigger (update one row at a time)",
   );
+}
+
+/**
+ * Returns the conditions that an ordered UPDATE IGNORE uses to skip duplicates, which an upsert cannot ignore.
+ * MySQL fires BEFORE triggers for those rows, so with such a trigger, a duplicate fails the statement instead.
+ */
+function duplicateTests(writer: SqlWriter, target: Target, changes: readonly Change[]): readonly string[] {
+  const { facts, name } = target;
+  if (writer.failsOnWarnings || hasTrigger(facts, "UPDATE", / BEFORE \w+ ON /)) return [];
+  const valueOf = withGenerated(facts, changedRow(target, changes));
+  return allKeys(facts).filter((key) => !key.isPartial && changesKey(target, changes, key))
+    .map((key) => `NOT EXISTS (${rowWithKey(key, "_rowid_", valueOf)} AND walraft_0 <> ${name}._rowid_)`);
 }
 
 /** Returns the conditions that UPDATE IGNORE uses to skip rows that violate a foreign key. */
@@ -196,8 +226,8 @@ function joined(
     const tests = [`${target.name}._rowid_ = f.r${place}`, ...parentTests(writer, target, computed)];
     const where = filtered("", [...tests, differs]);
     const write = description(writer, target, changes, from);
-    return (rows: string): void =>
-      writer.add(`${verb} ${aloneText(writer, item)} SET ${list} FROM ${rows} AS f${where}`, write);
+    const start = `${verbFor(writer, verb, target, changes)} ${aloneText(writer, item)}`;
+    return (rows: string): void => writer.add(`${start} SET ${list} FROM ${rows} AS f${where}`, write);
   });
   const rows = `SELECT ${found.join(", ")}${from}`;
   if (writes.length === 1) return writes[0]!(`(${rows})`);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { memoryFile } from "../../../tests/support/memory_file.ts";
+import { failure } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect } from "../mod.ts";
 import { importRows } from "./import_rows.ts";
@@ -145,4 +146,18 @@ Deno.test("a long decimal is reported as rounded, not as text", async () => {
   const values = ["1.5", "12345678901234.123456"];
   assert.match((await cells("DECIMAL", values)).notes, /^.*converts to a number.* and may round$/);
   assert.match((await cells("DECIMAL", [...values, "1'000"])).notes, /"1'000", which is stored as text/);
+});
+
+Deno.test("an import that is too large reports the node's own limit", async () => {
+  await using node = new SqliteNode();
+  const database = connect(node.url).database("main");
+  await database.execute("CREATE TABLE t (v)");
+  const file = memoryFile("v\n1\n", "t.csv");
+  const plan = await inspectFile(file, { target: await readTable(database, "t", {}) });
+  const { script } = node;
+  node.script = (request) =>
+    request.path.includes("/batch")
+      ? failure("transaction_too_large", { message: "more than 4096 bytes" }, 400)
+      : script(request, node);
+  await assert.rejects(importRows(database, "t", file, plan), /more than 4096 bytes.*split the file/);
 });

@@ -1,6 +1,7 @@
 /**
  * Runs unmodified sysbench with 16 threads against three walraft nodes and, if it is installed, a three-node
- * Galera cluster. All threads connect to one node, which for walraft is the leader.
+ * Galera cluster. All threads connect to one node, which for walraft is the leader. A full run takes about
+ * three minutes.
  *
  *     deno run -A bench/sysbench_bench.ts [--seconds 10] [--test oltp_read_only|oltp_read_write]
  *         [--walraft-only] [--first-port PORT] [--smoke]
@@ -16,14 +17,38 @@ import { cpuMs } from "./usage.ts";
 
 const THREADS = 16;
 const ROWS = 100_000;
-/** Transactions to run before each measurement. V8 optimizes code by call count, not by elapsed time. */
-const WARMUP_TRANSACTIONS = { oltp_read_only: 3_000, oltp_read_write: 1_000 };
-/** Ends a warmup early on a slow system, so that a full run stays within two minutes. */
-const WARMUP_SECONDS_MAX = 20;
 const SMOKE_DIVISOR = 100;
+const UNVALIDATED_SCRIPT = `${import.meta.dirname}/sysbench_unvalidated.lua`;
+const TESTS = ["oltp_read_only", "oltp_read_write"] as const;
 
-type Test = keyof typeof WARMUP_TRANSACTIONS;
-const TESTS = Object.keys(WARMUP_TRANSACTIONS) as Test[];
+type Test = typeof TESTS[number];
+
+interface Load {
+  readonly test: Test;
+  /** Sets `innodb_snapshot_isolation = 0`, so that reads are not validated. This is MariaDB 10.11's default. */
+  readonly isUnvalidated?: boolean;
+  /** The warmup ends at either limit. V8 optimizes code by call count, not by elapsed time. */
+  readonly warmup: { readonly transactions: number; readonly seconds: number };
+}
+
+/** A load with its targets, which are relative to Galera. */
+interface Workload extends Load {
+  readonly cpuMax?: number;
+  readonly rateMin?: number;
+}
+
+const WORKLOADS: readonly Workload[] = [
+  { test: "oltp_read_only", warmup: { transactions: 12_000, seconds: 25 }, cpuMax: 1.3 },
+  { test: "oltp_read_write", warmup: { transactions: 10_000, seconds: 45 }, cpuMax: 2.5, rateMin: 0.3 },
+  {
+    test: "oltp_read_write",
+    isUnvalidated: true,
+    warmup: { transactions: 4_000, seconds: 15 },
+    rateMin: 0.5,
+  },
+];
+/** Galera only needs to fill its caches. */
+const GALERA_WARMUP = { transactions: 3_000, seconds: 5 };
 
 interface SysbenchOptions extends ScenarioOptions {
   readonly tests: readonly Test[];
@@ -44,30 +69,45 @@ export function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
 }
 
 async function compare(options: SysbenchOptions): Promise<ScenarioRow[]> {
+  const workloads = WORKLOADS.filter(({ test }) => options.tests.includes(test));
   if (!await isOnPath("sysbench")) {
     const measured = "not measured; install sysbench";
-    return options.tests.map((test) => ({ ...headOf(test), measured, isMet: null }));
+    return workloads.map((workload) => ({ ...headOf(workload), measured, isMet: null }));
   }
-  const ours = await measureWalraft(options);
+  const ours = await measureWalraft(workloads, options);
   const hasPeer = !options.isWalraftOnly && await isGaleraInstalled();
   const theirs = hasPeer ? await measureGalera(options) : [];
   const notice = options.isWalraftOnly ? "" : "; to compare, install mariadb-server-core and galera-4";
-  return options.tests.map((test, at) => {
-    const [own, peer] = [ours[at]!, theirs[at]];
-    const measured = textOf(test, own) + (peer === undefined ? notice : `; Galera: ${textOf(test, peer)}`);
-    const ratio = peer === undefined ? NaN : ratioOf(test, own, peer);
-    const verdict = Number.isFinite(ratio) ? { ratio, isMet: ratio >= 1 } : { isMet: null };
-    return { ...headOf(test), measured, ...verdict };
+  return workloads.map((workload, at) => {
+    const [own, peer] = [ours[at]!, theirs[options.tests.indexOf(workload.test)]];
+    if (peer !== undefined) return comparedRow(workload, own, peer);
+    return { ...headOf(workload), measured: textOf(workload.test, own) + notice, isMet: null };
   });
 }
 
-function headOf(test: Test): Pick<ScenarioRow, "workload" | "target"> {
-  const target = test === "oltp_read_only" ? "at most twice Galera's CPU time" : "a third of Galera's rate";
-  return { workload: `sysbench ${test}, ${THREADS} threads`, target };
+function headOf(
+  { test, isUnvalidated, cpuMax, rateMin }: Workload,
+): Pick<ScenarioRow, "workload" | "target"> {
+  const mode = isUnvalidated ? "innodb_snapshot_isolation = 0" : "serializable";
+  const targets = [
+    rateMin && `at least ${rateMin}× Galera's rate`,
+    cpuMax && `at most ${cpuMax}× Galera's CPU time`,
+  ];
+  return {
+    workload: `sysbench ${test}, ${mode}, ${THREADS} threads`,
+    target: targets.filter(Boolean).join(", "),
+  };
 }
 
-function ratioOf(test: Test, own: Measurement, peer: Measurement): number {
-  return test === "oltp_read_only" ? 2 * peer.cpuUs / own.cpuUs : 3 * own.perSecond / peer.perSecond;
+function comparedRow(workload: Workload, own: Measurement, peer: Measurement): ScenarioRow {
+  const { test, cpuMax, rateMin = 0 } = workload;
+  const [rate, cpu] = [own.perSecond / peer.perSecond, own.cpuUs / peer.cpuUs];
+  const relative = `${rate.toFixed(2)}× the rate` +
+    (Number.isNaN(cpu) ? "" : `, ${cpu.toFixed(2)}× the CPU time`);
+  const measured = `${relative} (${textOf(test, own)}; Galera: ${textOf(test, peer)})`;
+  const ratio = Math.min(rate / rateMin, cpuMax === undefined ? Infinity : cpuMax / cpu);
+  const verdict = Number.isFinite(ratio) ? { ratio, isMet: ratio >= 1 } : { isMet: null };
+  return { ...headOf(workload), measured, ...verdict };
 }
 
 function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement): string {
@@ -78,7 +118,7 @@ function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement)
     : `${rate}, ${retriesPerCommit.toFixed(2)} retries per commit, ${cpu}`;
 }
 
-async function measureWalraft(options: SysbenchOptions): Promise<Measurement[]> {
+async function measureWalraft(loads: readonly Load[], options: SysbenchOptions): Promise<Measurement[]> {
   // On a busy machine, the default timeout can cause an election that leaves sysbench connected to a follower.
   await using cluster = await BenchCluster.empty(["--exit-with-parent", "--election-timeout", "5s"]);
   for (let i = 0; i < 3; i++) {
@@ -90,18 +130,20 @@ async function measureWalraft(options: SysbenchOptions): Promise<Measurement[]> 
   }
   await cluster.ready();
   const { httpPort } = await cluster.leader();
-  return await measure(httpPort + 2, cluster.nodes.map((node) => node.processId), options);
+  return await measure(httpPort + 2, cluster.nodes.map((node) => node.processId), loads, options);
 }
 
 async function measureGalera(options: SysbenchOptions): Promise<Measurement[]> {
   await using servers = await ServerProcesses.open("galera");
-  return await measure(await startGalera(servers, options.takePorts), servers.processIds, options);
+  const loads = options.tests.map((test) => ({ test, warmup: GALERA_WARMUP }));
+  return await measure(await startGalera(servers, options.takePorts), servers.processIds, loads, options);
 }
 
 async function measure(
   port: number,
   processIds: readonly number[],
-  { tests, seconds, smoke }: SysbenchOptions,
+  loads: readonly Load[],
+  { seconds, smoke }: SysbenchOptions,
 ): Promise<Measurement[]> {
   const client = await PacketClient.connect(port);
   await client.logIn("root", "", "mysql_native_password");
@@ -112,13 +154,9 @@ async function measure(
   const common = [...server, `--table-size=${ROWS / divisor}`];
   await sysbench([...common, "oltp_read_write", "prepare"]);
   const measurements: Measurement[] = [];
-  for (const test of tests) {
-    const load = [...common, `--threads=${THREADS}`, test, "run"];
-    await sysbench([
-      `--events=${WARMUP_TRANSACTIONS[test] / divisor}`,
-      `--time=${WARMUP_SECONDS_MAX}`,
-      ...load,
-    ]);
+  for (const { test, isUnvalidated, warmup } of loads) {
+    const load = [...common, `--threads=${THREADS}`, isUnvalidated ? UNVALIDATED_SCRIPT : test, "run"];
+    await sysbench([`--events=${warmup.transactions / divisor}`, `--time=${warmup.seconds}`, ...load]);
     const beforeMs = cpuMs(processIds) ?? NaN;
     const report = await sysbench([`--time=${Math.ceil(seconds)}`, ...load]);
     const usedMs = (cpuMs(processIds) ?? NaN) - beforeMs;

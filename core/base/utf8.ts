@@ -17,9 +17,11 @@ export function wellFormed(text: Uint8Array): Uint8Array {
 }
 
 function isAscii(bytes: Uint8Array): boolean {
-  if (bytes.length > SCANNED_BYTES_MAX) return false;
-  for (let index = 0; index < bytes.length; index += 1) {
-    if (bytes[index]! >= FIRST_NOT_ASCII) return false;
-  }
-  return true;
+  const { length } = bytes;
+  if (length > SCANNED_BYTES_MAX) return false;
+  let bits = 0;
+  let at = 0;
+  for (; at + 4 <= length; at += 4) bits |= bytes[at]! | bytes[at + 1]! | bytes[at + 2]! | bytes[at + 3]!;
+  for (; at < length; at += 1) bits |= bytes[at]!;
+  return bits < FIRST_NOT_ASCII;
 }

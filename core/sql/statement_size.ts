@@ -7,7 +7,7 @@ export function statementsSize(statements: readonly Statement[]): number {
 
 export function statementSize({ sql, parameters, caller }: Statement): number {
   let bytes = sql.length + (typeof caller?.user === "object" ? caller.user.claims.length : 0);
-  for (const value of Object.values(parameters)) {
+  for (const value of Array.isArray(parameters) ? parameters : Object.values(parameters)) {
     if (typeof value === "string" || value instanceof Uint8Array) bytes += value.length;
     bytes += 16;
   }

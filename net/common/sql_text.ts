@@ -299,17 +299,20 @@ export function keywordOf(sql: string): string {
   return "";
 }
 
-/** Whether `sql` calls any of `functions`, whose names must be lowercase. Strings and comments are ignored. */
-export function callsOneOf(functions: ReadonlySet<string>, sql: string): boolean {
-  if (!sql.includes("(")) return false;
-  const lowercase = sql.toLowerCase();
-  if (![...functions].some((each) => lowercase.includes(each))) return false;
-  let name = "";
-  return someToken(sql, (token, kind) => {
-    if (token === "(" && functions.has(name.toLowerCase())) return true;
-    name = kind === "word" || kind === "name" ? token : "";
-    return false;
-  });
+/**
+ * Returns a test of whether SQL calls any of `functions`, whose names must be lowercase words. Strings and comments
+ * are ignored.
+ */
+export function callsOneOf(...functions: readonly string[]): (sql: string) => boolean {
+  const mention = new RegExp(functions.join("|"), "i");
+  return (sql) => {
+    let name = "";
+    return mention.test(sql) && someToken(sql, (token, kind) => {
+      if (token === "(" && functions.includes(name.toLowerCase())) return true;
+      name = kind === "word" || kind === "name" ? token : "";
+      return false;
+    });
+  };
 }
 
 /**

@@ -91,13 +91,13 @@ const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
  * A query that calls these functions runs on the writer. The functions return per-client state, and only the
  * writer's connection can load that state.
  */
-const STATE_FUNCTIONS: ReadonlySet<string> = new Set(["last_insert_rowid", "changes"]);
+const callsStateFunction = callsOneOf("last_insert_rowid", "changes");
 const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\W+(?:main\W+)?foreign_keys\b/i;
 /**
  * Nondeterministic functions. A query that calls them needs the writer, because a deferred transaction could
  * not revalidate the query's result.
  */
-const RANDOM_FUNCTIONS: ReadonlySet<string> = new Set(["random", "randomblob"]);
+const callsRandomFunction = callsOneOf("random", "randomblob");
 /** The counters of a new connection. Reader connections always have these values. */
 const FRESH: Pick<ClientState, "lastInsertRowid" | "changes"> = { lastInsertRowid: 0, changes: 0 };
 
@@ -211,7 +211,7 @@ export class Session {
     signal?: CancelSignal,
   ): MaybePromise<EncodedFields | undefined> {
     const { kind, keyword, text } = statement;
-    if (this.#hasLostCounters && callsOneOf(STATE_FUNCTIONS, text)) return Promise.reject(countersLost());
+    if (this.#hasLostCounters && callsStateFunction(text)) return Promise.reject(countersLost());
     const { foreignKeys, hasTransaction } = this;
     if (!hasTransaction && (keyword === "PRAGMA" || foreignKeys.defersNext)) {
       foreignKeys.defersNext = defersAfter(statement, foreignKeys.defersNext);
@@ -351,7 +351,7 @@ export class Session {
     const { changes, lastInsertRowid } = this.#counters;
     if (this.foreignKeys.mode === "off" && ASKS_FOR_FOREIGN_KEYS.test(text)) return true;
     const hasWritten = changes !== FRESH.changes || lastInsertRowid !== FRESH.lastInsertRowid;
-    return hasWritten && callsOneOf(STATE_FUNCTIONS, text);
+    return hasWritten && callsStateFunction(text);
   }
 
   /** Whether a read-only transaction is open. */
@@ -457,7 +457,7 @@ export class Session {
     const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
-      (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsOneOf(RANDOM_FUNCTIONS, text))));
+      (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
     const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? this.timeout.ms;
     const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.format, needsWriter, signal };
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {

@@ -16,6 +16,9 @@ const UNSENT_BYTES_MAX = 64 * 1024;
 export class PacketReader implements MessageReader<Packet> {
   #payloadBytesMax: number;
   #chunk: Uint8Array = NOTHING;
+  /** The unread range of `#chunk`. */
+  #position = 0;
+  #end = 0;
   readonly #head = new Uint8Array(HEAD_BYTES);
   #headFilled = 0;
   #isInPacket = false;
@@ -40,16 +43,18 @@ export class PacketReader implements MessageReader<Packet> {
   }
 
   push(chunk: Uint8Array, end: number): void {
-    this.#chunk = chunk.subarray(0, end);
+    this.#chunk = chunk;
+    this.#position = 0;
+    this.#end = end;
   }
 
   /** @throws MessageError */
   next(): Packet | undefined {
     for (;;) {
       if (!this.#isInPacket && !this.#beginPacket()) return undefined;
-      while (this.#filled < this.#announced && this.#chunk.length > 0) {
+      while (this.#filled < this.#announced && this.#position < this.#end) {
         if (this.#filled === this.#payload.length) this.#grow();
-        this.#filled += this.#move(this.#payload, this.#filled);
+        this.#fill();
       }
       if (this.#filled < this.#announced) return undefined;
       this.#isInPacket = false;
@@ -66,14 +71,16 @@ export class PacketReader implements MessageReader<Packet> {
    * stream.
    */
   takeRest(): Uint8Array {
-    const rest = this.#chunk.slice();
-    this.#chunk = NOTHING;
+    const rest = this.#chunk.slice(this.#position, this.#end);
+    this.#position = this.#end;
     return rest;
   }
 
   /** @returns false if the header is still incomplete */
   #beginPacket(): boolean {
-    this.#headFilled += this.#move(this.#head, this.#headFilled);
+    while (this.#headFilled < HEAD_BYTES && this.#position < this.#end) {
+      this.#head[this.#headFilled++] = this.#chunk[this.#position++]!;
+    }
     if (this.#headFilled < HEAD_BYTES) return false;
     this.#headFilled = 0;
     this.#isInPacket = true;
@@ -92,10 +99,10 @@ export class PacketReader implements MessageReader<Packet> {
     this.#payload = grown;
   }
 
-  #move(target: Uint8Array, offset: number): number {
-    const count = Math.min(target.length - offset, this.#chunk.length);
-    target.set(this.#chunk.subarray(0, count), offset);
-    this.#chunk = this.#chunk.subarray(count);
-    return count;
+  #fill(): void {
+    const count = Math.min(this.#payload.length - this.#filled, this.#end - this.#position);
+    this.#payload.set(this.#chunk.subarray(this.#position, this.#position + count), this.#filled);
+    this.#position += count;
+    this.#filled += count;
   }
 }

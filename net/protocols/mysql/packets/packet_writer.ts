@@ -31,12 +31,18 @@ export class PacketWriter extends OutputBuffer {
       const from = start + HEAD_BYTES + part * PACKET_BYTES_MAX;
       const head = start + part * (PACKET_BYTES_MAX + HEAD_BYTES);
       if (part > 0) this.bytes.copyWithin(head + HEAD_BYTES, from, from + bytes);
-      this.bytes[head] = bytes;
-      this.bytes[head + 1] = bytes >> 8;
-      this.bytes[head + 2] = bytes >> 16;
-      this.bytes[head + 3] = number + part;
+      this.setHead(head, bytes, number + part);
     }
     return number + further + 1;
+  }
+
+  /** Fills in the header at `start`. The payload must fit in one packet. */
+  setHead(start: number, payloadBytes: number, number: number): void {
+    const { bytes } = this;
+    bytes[start] = payloadBytes;
+    bytes[start + 1] = payloadBytes >> 8;
+    bytes[start + 2] = payloadBytes >> 16;
+    bytes[start + 3] = number;
   }
 
   u16(value: number): void {

@@ -49,13 +49,15 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
     case 9:
       return isSigned ? reader.u32() | 0 : reader.u32();
     case 8: {
-      const view = reader.view(8);
-      const value = isSigned ? view.getBigInt64(0, true) : view.getBigUint64(0, true);
+      const low = reader.u32();
+      const high = isSigned ? reader.u32() | 0 : reader.u32();
+      const number = high * 2 ** 32 + low;
+      if (Number.isSafeInteger(number)) return number;
+      const value = (BigInt(high) << 32n) + BigInt(low);
       if (value >= 2n ** 63n) {
         throw new MysqlFailure(1264, "22003", `${value} is out of range for a signed 64-bit integer`);
       }
-      const number = Number(value);
-      return Number.isSafeInteger(number) ? number : value;
+      return value;
     }
     // JavaScript clients send all numbers as floats, so a float without a fraction is bound as an integer.
     case 4:

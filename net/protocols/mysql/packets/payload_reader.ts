@@ -65,6 +65,10 @@ export class PayloadReader {
     return UTF8.decode(bytes);
   }
 
+  skip(count: number): void {
+    this.#advance(count);
+  }
+
   back(count: number): void {
     this.#position -= count;
   }

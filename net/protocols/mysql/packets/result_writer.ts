@@ -14,7 +14,7 @@ import {
 } from "./column_types.ts";
 import { decimalOf, doubleText } from "../values/decimals.ts";
 import { printedTemporal } from "../values/temporals.ts";
-import { PacketWriter } from "./packet_writer.ts";
+import { HEAD_BYTES, PACKET_BYTES_MAX, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
 import { ColumnFlag, ColumnType, Status } from "./protocol.ts";
 
@@ -30,6 +30,14 @@ const DECIMALS_MAX = 30;
 const FIXED_DECIMALS_MAX = 6;
 /** MySQL prints a FLOAT with this many significant digits. */
 const FLOAT_DIGITS = 6;
+/** Types whose values are the same in text rows and binary rows. */
+const SENT_AS_STRINGS: ReadonlySet<number> = new Set([
+  ColumnType.json,
+  ColumnType.decimal,
+  ColumnType.blob,
+  ColumnType.text,
+  ColumnType.fixedText,
+]);
 /** Caches the parsed types. A cached statement passes the same column array on every run. */
 const DECLARED = new WeakMap<readonly ResultColumn[], readonly (Declared | undefined)[]>();
 
@@ -51,7 +59,7 @@ function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | u
  */
 export class MysqlResultWriter implements ResultWriter {
   readonly #isPrepared: boolean;
-  /** The row values as length-encoded strings. */
+  /** For each row, space for a packet header and a prefix, and then the values as length-encoded strings. */
   readonly #rows = new PacketWriter();
   readonly #result = new PacketWriter();
   #columns: readonly ResultColumn[] = [];
@@ -60,6 +68,8 @@ export class MysqlResultWriter implements ResultWriter {
   /** Whether each column contained a NULL. An outer join can produce NULL in a NOT NULL column. */
   #hasNull: boolean[] = [];
   #column = 0;
+  /** The size of the marker and NULL bitmap that start a binary row. */
+  #prefixBytes = 0;
   /** The offset of each row in `#rows`. */
   #starts: number[] = [];
 
@@ -69,7 +79,7 @@ export class MysqlResultWriter implements ResultWriter {
   }
 
   get length(): number {
-    return this.#rows.length + this.#result.length;
+    return this.#rows.length - this.#starts.length * (HEAD_BYTES + this.#prefixBytes) + this.#result.length;
   }
 
   beginBatch(): void {
@@ -83,11 +93,13 @@ export class MysqlResultWriter implements ResultWriter {
     this.#declared = declaredTypes(columns);
     this.#seen = columns.map(() => 0);
     this.#hasNull = [];
+    this.#prefixBytes = this.#isPrepared ? 1 + ((columns.length + 9) >> 3) : 0;
     this.#starts = [];
   }
 
   startRow(): void {
-    this.#starts.push(this.#rows.length);
+    this.#starts.push(this.#rows.begin());
+    for (let left = this.#prefixBytes; left > 0; left -= 1) this.#rows.byte(0);
     this.#column = 0;
   }
 
@@ -104,18 +116,41 @@ export class MysqlResultWriter implements ResultWriter {
       number = writeColumn(result, name, { ...type, flags }, number, undefined, shown);
     });
     number = writeEof(result, number, Status.autocommit);
-    const { bytes, length } = this.#rows;
-    const values = new PayloadReader(bytes);
+    const isFinal = this.#isPrepared
+      ? this.#hasNull.length === 0 && types.every(({ type }) => SENT_AS_STRINGS.has(type))
+      : !types.some(hasOwnFormat);
+    const isCopied = isFinal && this.#rows.length < PACKET_BYTES_MAX;
+    writeEof(result, isCopied ? this.#copyRows(number) : this.#convertRows(types, number), Status.autocommit);
+    this.#rows.length = 0;
+    this.#starts = [];
+  }
+
+  /** Writes rows that lack only their packet headers, and returns the next sequence number. */
+  #copyRows(first: number): number {
+    const rows = this.#rows;
+    let end = rows.length;
+    for (let row = this.#starts.length - 1; row >= 0; row -= 1) {
+      const start = this.#starts[row]!;
+      rows.setHead(start, end - start - HEAD_BYTES, first + row);
+      end = start;
+    }
+    this.#result.append(rows.bytes.subarray(0, rows.length));
+    return first + this.#starts.length;
+  }
+
+  /** Writes the rows value by value, and returns the next sequence number. */
+  #convertRows(types: readonly TypeOfColumn[], first: number): number {
+    const result = this.#result;
+    const values = new PayloadReader(this.#rows.bytes);
     const isReformatted = types.some(hasOwnFormat);
-    this.#starts.forEach((from, row) => {
+    return this.#starts.reduce((number, start, row) => {
       const packet = result.begin();
+      values.skip(HEAD_BYTES + this.#prefixBytes);
       if (this.#isPrepared) writeBinaryRow(result, values, types);
       else if (isReformatted) writeTextRow(result, values, types);
-      else result.append(values.bytes((this.#starts[row + 1] ?? length) - from));
-      number = result.end(packet, number);
-    });
-    writeEof(result, number, Status.autocommit);
-    this.#rows.length = 0;
+      else result.append(values.bytes((this.#starts[row + 1] ?? this.#rows.length) - start - HEAD_BYTES));
+      return result.end(packet, number);
+    }, first);
   }
 
   /** Does nothing, because `Reply` reports the outcome of statements that return no rows. */

@@ -44,7 +44,7 @@ export function withTableNames(
 
 function endOfColumns(bytes: Uint8Array): number {
   const reader = new PayloadReader(bytes);
-  reader.bytes(HEAD_BYTES);
+  reader.skip(HEAD_BYTES);
   const count = reader.count();
   let end = bytes.length - reader.left;
   for (let column = 0; column < count; column += 1) {

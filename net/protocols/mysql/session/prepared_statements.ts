@@ -53,7 +53,7 @@ export class PreparedStatements {
   ): { readonly statement: PreparedStatement; readonly values: readonly SqlParameter[] } {
     const prepared = this.#get(reader.u32());
     // Skip the cursor flags, which are unsupported, and the iteration count, which is always 1.
-    reader.bytes(1 + 4);
+    reader.skip(1 + 4);
     const { parameterCount, chunkError } = prepared;
     if (chunkError !== undefined) {
       this.#drop(prepared);

@@ -19,12 +19,20 @@ export const UNDO = only("ROLLBACK TO several_statements");
 export const RELEASE = only("RELEASE several_statements");
 const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: "" };
 
+/** A prepared statement gets the same string on every run. The statement caches would have to hash a new one. */
+const TYPED = new WeakMap<ClientStatement["tables"], { readonly text: string; readonly typed: string }>();
+
 /** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
-export function withTypes({ text, tables: { types } }: ClientStatement): string {
+export function withTypes({ text, tables }: ClientStatement): string {
+  const known = TYPED.get(tables);
+  if (known?.text === text) return known.typed;
+  const { types } = tables;
   if (types === "") return text;
-  return text.startsWith("SELECT ")
+  const typed = text.startsWith("SELECT ")
     ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
     : text.replace(/^WITH /, `WITH /*${types}*/ `);
+  TYPED.set(tables, { text, typed });
+  return typed;
 }
 
 /** Requests result columns whose types depend only on their values. Older nodes ignore the comment. */

@@ -1,4 +1,5 @@
-import { notStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
+import { replacing } from "../../core/base/replacing.ts";
 import { AS_ROWS } from "../../core/base/settings.ts";
 import { TableNeeded } from "../../net/protocols/mysql/sql/table_facts.ts";
 import { KnownTables } from "../../net/protocols/mysql/tables/known_tables.ts";
@@ -12,8 +13,14 @@ Deno.test("a schema change through another protocol invalidates a cached table, 
     const statements = texts.map((sql) => ({ sql, parameters: [] }));
     return node.write({ database: "shop", kind: "batch", statements, timeoutMs: 10_000, ...AS_ROWS });
   };
-  const tables = new KnownTables(node);
-  const declared = async (): Promise<string> =>
+  let queryCount = 0;
+  const counting = replacing(node, {
+    query(request) {
+      queryCount++;
+      return node.query(request);
+    },
+  });
+  const declared = async (tables = new KnownTables(counting)): Promise<string> =>
     await tables.withTables(() => {
       const facts = tables.get("shop", "t");
       if (facts === undefined) throw new TableNeeded("shop", "t");
@@ -28,5 +35,11 @@ Deno.test("a schema change through another protocol invalidates a cached table, 
   strictEqual(node.schemaIndex("shop"), index);
   strictEqual(await declared(), "decimal(5,1)");
   await write("DROP TABLE t", "CREATE TABLE t (a decimal(9,4))");
+  queryCount = 0;
   strictEqual(await declared(), "decimal(9,4)");
+
+  const perReload = queryCount;
+  await write("DROP TABLE t", "CREATE TABLE t (a decimal(7,2))");
+  deepStrictEqual(await Promise.all([declared(), declared()]), ["decimal(7,2)", "decimal(7,2)"]);
+  strictEqual(queryCount, 2 * perReload, "concurrent connections share one reload");
 });

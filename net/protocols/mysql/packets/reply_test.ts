@@ -53,3 +53,26 @@ Deno.test("a DECIMAL of more than 250 digits has a valid length prefix in a bina
   deepStrictEqual(large, [0, 0, 0xfc, 301 - 256, 1, ...Buffer.from("1".padEnd(301, "0"))]);
   deepStrictEqual(small, [0, 0, 1, ...Buffer.from("7")]);
 });
+
+Deno.test("a binary row of strings is the same whether or not another row has a NULL", () => {
+  const writer = new MysqlResultWriter(true);
+  const firstRow = (columns: number, hasNull: boolean) => {
+    writer.beginRows(Array.from({ length: columns }, () => ({ name: "c", declaredType: undefined })));
+    for (const isNull of [false, hasNull]) {
+      writer.startRow();
+      for (let column = 0; column < columns; column += 1) {
+        if (isNull) writer.null();
+        else writer.text(Buffer.from("é".repeat(column)));
+      }
+    }
+    writer.endRows();
+    const { bytes } = writer.take();
+    const reader = new PacketReader(1 << 20);
+    reader.push(bytes, bytes.length);
+    return Array.from({ length: columns + 3 }, () => reader.next()!).at(-1);
+  };
+  // The NULL bitmap grows at 7 and at 15 columns.
+  for (const columns of [1, 6, 7, 14, 15, 300]) {
+    deepStrictEqual(firstRow(columns, false), firstRow(columns, true));
+  }
+});

@@ -13,7 +13,7 @@ const PREEMPT_MS = 1_000;
 const PROTECTED_MS = 3 * PREEMPT_MS;
 /** How long a database stays restricted after it cost an executor, so that it cannot cost one after another. */
 const RESTRICTED_MS = 60_000;
-/** How long the executor beyond the budget is kept after it was last needed. */
+/** How long an executor beyond the budget is kept after it was last needed. */
 const SURPLUS_MS = 5_000;
 
 /** Work that needs an executor. */
@@ -62,11 +62,15 @@ export class Isolation {
     const isRunning = own.some(({ jobs }) => jobs[0]?.kind === kind);
     const isRestricted = this.#clock.nowMs() < (this.#restrictedUntilMs.get(database) ?? -Infinity);
     const taken = all.filter((slot) => (slot.isBusy && slot.lane !== "short") || this.#isOccupied(slot));
-    if (taken.length >= slots.countMax) {
-      // Only the surplus executor is left.
-      return isRestricted || isSlow(claim) || (isRunning && lane !== "short") ? [] : idle;
+    const needsSurplus = taken.length >= slots.countMax;
+    if (needsSurplus && (isRestricted || isSlow(claim) || (isRunning && lane !== "short"))) return [];
+    if (beginsTransaction) {
+      // A transaction's statements cannot be preempted, so it never gets the second surplus executor.
+      const held = all.filter((slot) => slot.isInTransaction || taken.includes(slot));
+      const mustShare = held.length > slots.countMax || (!needsSurplus && slots.isFullOfTransactions);
+      if (mustShare) return idle.filter((slot) => slot.isInTransaction);
     }
-    if (beginsTransaction && slots.isFullOfTransactions) return idle.filter((slot) => slot.isInTransaction);
+    if (needsSurplus) return idle;
     if (isRestricted && own.length > 0 && taken.length + 1 >= slots.countMax) return [];
 
     const isSafe = ({ transactions }: ExecutorSlot): boolean =>
@@ -78,7 +82,7 @@ export class Isolation {
     // The database has no executor for this kind of work, so it may take one that is reserved for another lane.
     const isBlocked = all.some((slot) => !isSafe(slot) || this.#isOccupied(slot));
     if (isBlocked && idle.some(isSafe)) return idle.filter(isSafe);
-    if (!all.some(isSafe)) slots.startSurplus();
+    if (!all.some(isSafe)) slots.startSurplus(1);
     const mayWait = isRestricted || slots.isAnotherComing() ||
       slots.all.some((slot) => isSafe(slot) && slot.isReady && !this.#isOccupied(slot));
     return mayWait ? [] : idle.toSorted((a, b) => a.transactions.size - b.transactions.size);
@@ -139,14 +143,20 @@ export class Isolation {
   }
 
   /**
-   * Starts the surplus executor once all others are occupied. Call it on every tick.
+   * Starts the surplus executor once all others are occupied. Starts a second one if the first is occupied too
+   * and nothing can be preempted. Call it on every tick.
    * @returns an executor that should exit to bring the pool back within its budget
    */
   resize(): ExecutorSlot | undefined {
     const [slots, nowMs] = [this.#slots, this.#clock.nowMs()];
-    const isSaturated = this.#occupiedCount() >= slots.countMax;
-    if (isSaturated) slots.startSurplus();
-    if (isSaturated || !slots.hasSurplus || slots.isFullOfTransactions) this.#surplusNeededMs = nowMs;
+    const preemptible = this.#preemptible();
+    const stuck = slots.all.filter((slot) =>
+      this.#isOccupied(slot, PREEMPT_MS) && !preemptible.includes(slot)
+    );
+    const wantedCount = stuck.length > slots.countMax ? 2 : this.#occupiedCount() >= slots.countMax ? 1 : 0;
+    if (wantedCount > 0) slots.startSurplus(wantedCount);
+    const keptCount = Math.max(wantedCount, slots.isFullOfTransactions ? 1 : 0);
+    if (slots.surplusCount <= keptCount) this.#surplusNeededMs = nowMs;
     if (nowMs - this.#surplusNeededMs < SURPLUS_MS) return undefined;
     return slots.idle.findLast((slot) => !slot.isInTransaction);
   }

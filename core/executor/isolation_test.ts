@@ -127,6 +127,28 @@ Deno.test("a third slow write gives way early, and starts over with its remainin
   deepStrictEqual([databaseId, requests[0]!.runMsMax], [12, 590_000]);
 });
 
+Deno.test("a transaction's long statement on the surplus executor leaves one more for queries and batches", () => {
+  const bench = new Tenants();
+  for (const id of [1, 11]) bench.writeSlowly(id);
+  const surplus = bench.begin(12);
+  const statement = { sql: "huge", parameters: [] };
+  bench.step(12, { kind: "run", statement, format: "json", rowShape: "arrays", runMsMax: 600_000 });
+  bench.step(13, { kind: "begin" });
+  for (const passedMs of [1_100, 10_000]) {
+    bench.pass(passedMs);
+    bench.send("lookup", "other");
+    bench.running("lookup")[0]!.finish();
+    bench.write(14);
+    bench.writerOf(14)!.finishWrite();
+  }
+  // A transaction could hold the last executor indefinitely, so it waits.
+  deepStrictEqual([bench.writerOf(13), surplus.stoppedJobId, bench.executors.length], [undefined, 0, 4]);
+  surplus.finishStep({ isOpen: false });
+  bench.writerOf(13)!.finishStep();
+  bench.pass(5_100);
+  strictEqual(bench.alive.length, 3);
+});
+
 for (const stops of [true, false]) {
   Deno.test(`a database's second executor goes to another database's slow query, by ${stops ? "request" : "force"}`, () => {
     const bench = new Tenants();

@@ -418,9 +418,9 @@ export class ExecutorSlots {
     return this.#slots.filter((slot) => slot.isInTransaction).length >= this.countMax;
   }
 
-  /** See `startSurplus`. */
-  get hasSurplus(): boolean {
-    return this.#slots.length > this.countMax;
+  /** The number of executors beyond the memory budget. */
+  get surplusCount(): number {
+    return Math.max(0, this.#slots.length - this.countMax);
   }
 
   get isShortSliceRunning(): boolean {
@@ -491,9 +491,9 @@ export class ExecutorSlots {
     void slot?.executor;
   }
 
-  /** Starts one executor beyond the memory budget, when all others have open transactions or slow statements. */
-  startSurplus(): void {
-    if (this.#slots.length === this.countMax && !this.isStartPaused) this.#slots.push(this.#make());
+  /** Starts another executor, even if that puts up to `count` executors beyond the memory budget. */
+  startSurplus(count: number): void {
+    if (this.isFull && this.surplusCount < count && !this.isStartPaused) this.#slots.push(this.#make());
     this.startAnother();
   }
 

@@ -3,10 +3,12 @@ import type { Database } from "./database.ts";
 import {
   findInRuns,
   forEachVersion,
+  isAscending,
   pack,
   type PackedVersions,
   type PageRun,
   type PageVersions,
+  regroup,
 } from "./page_run.ts";
 
 /**
@@ -71,16 +73,29 @@ export class Feed {
   ): void {
     const add = (pageNumber: PageNumber, position: LogPosition, checksum: number): void => {
       const offset = this.#end++ - this.#first;
-      const at = offset % CHUNK_VERSIONS_MAX;
-      const chunk = this.#chunkFor(offset);
-      setVersion(chunk, at, index, pageCount, pageNumber, position, checksum);
-      if (at < CHUNK_VERSIONS_MAX - 1 || chunk[Field.index] !== index) return;
-      const run = toRun(chunk, this.#pageSize);
-      // The flat array becomes the next chunk.
-      if (run !== undefined) this.#chunks.splice(-1, 0, run);
+      setVersion(
+        this.#chunkFor(offset),
+        offset % CHUNK_VERSIONS_MAX,
+        index,
+        pageCount,
+        pageNumber,
+        position,
+        checksum,
+      );
     };
-    for (const part of earlier) forEachVersion(part, add);
-    last.pageNumbers.forEach((pageNumber, i) => add(pageNumber, last.positions[i]!, last.checksums[i]!));
+    if (earlier.length === 0 && last.pageNumbers.length < CHUNK_VERSIONS_MAX) {
+      return last.pageNumbers.forEach((pageNumber, i) =>
+        add(pageNumber, last.positions[i]!, last.checksums[i]!)
+      );
+    }
+    const freeCount = CHUNK_VERSIONS_MAX - (this.#end - this.#first) % CHUNK_VERSIONS_MAX;
+    for (const chunk of regroup([...earlier, pack(last, this.#pageSize)], freeCount, CHUNK_VERSIONS_MAX)) {
+      // A mount may send its pages in any order.
+      if (chunk.checksums.length === CHUNK_VERSIONS_MAX && isAscending(chunk)) {
+        this.#chunks.push({ index, pageCount, ...chunk });
+        this.#end += CHUNK_VERSIONS_MAX;
+      } else forEachVersion(chunk, add);
+    }
   }
 
   /** Returns the chunk for `offset`. Chunks grow on demand, so small databases use little memory. */
@@ -246,21 +261,6 @@ function toFlat(run: PageRun, from: number, count: number): Float64Array {
     setVersion(chunk, at++, run.index, run.pageCount, pageNumber, position, checksum);
   forEachVersion(run, set, from, from + count);
   return chunk;
-}
-
-/** Returns undefined unless the pages are in ascending order. A mount may send them in any order. */
-function toRun(chunk: Float64Array, pageSize: number): PageRun | undefined {
-  const count = versionCount(chunk);
-  const [pageNumbers, checksums] = [new Uint32Array(count), new Uint32Array(count)];
-  const positions = new Float64Array(count);
-  for (let at = 0; at < count; at++) {
-    pageNumbers[at] = chunk[at * FIELDS + Field.pageNumber]!;
-    if (at > 0 && pageNumbers[at]! <= pageNumbers[at - 1]!) return undefined;
-    positions[at] = chunk[at * FIELDS + Field.position]!;
-    checksums[at] = chunk[at * FIELDS + Field.checksum]!;
-  }
-  const packed = pack({ pageNumbers, positions, checksums }, pageSize);
-  return { index: chunk[Field.index]!, pageCount: chunk[Field.pageCount]!, ...packed };
 }
 
 /** Describes a database's `.db` file to its readers. */

@@ -71,6 +71,57 @@ export function forEachExtent(
   }
 }
 
+export function isAscending(versions: PackedVersions): boolean {
+  let [previous, isSorted] = [0, true];
+  forEachExtent(versions, (first, last) => {
+    isSorted &&= first > previous;
+    previous = last;
+  });
+  return isSorted;
+}
+
+/**
+ * Divides the parts' versions into groups of `count`, without visiting each version. The first group has
+ * `firstCount` versions, and the last has the remainder, which may be none.
+ */
+export function regroup(
+  parts: readonly PackedVersions[],
+  firstCount: number,
+  count: number,
+): PackedVersions[] {
+  const { pageSize } = parts[0]!;
+  const groups: PackedVersions[] = [];
+  const [extents, checksums] = [new Float64Array(count * EXTENT_FIELDS), new Uint32Array(count)];
+  let [fieldCount, filled, wanted] = [0, 0, firstCount];
+  const endGroup = (): void => {
+    groups.push({ pageSize, extents: extents.slice(0, fieldCount), checksums: checksums.slice(0, filled) });
+    [fieldCount, filled, wanted] = [0, 0, count];
+  };
+  for (const part of parts) {
+    for (let from = 0, end; from < part.checksums.length; from = end) {
+      end = Math.min(part.checksums.length, from + wanted - filled);
+      let extent = findExtent(part.extents, Extent.at, from);
+      for (
+        ;
+        extent < part.extents.length && part.extents[extent + Extent.at]! < end;
+        extent += EXTENT_FIELDS
+      ) {
+        const at = part.extents[extent + Extent.at]!;
+        const skipped = Math.max(0, from - at);
+        extents[fieldCount + Extent.at] = filled + at + skipped - from;
+        extents[fieldCount + Extent.pageNumber] = part.extents[extent + Extent.pageNumber]! + skipped;
+        extents[fieldCount + Extent.position] = part.extents[extent + Extent.position]! + skipped * pageSize;
+        fieldCount += EXTENT_FIELDS;
+      }
+      checksums.set(part.checksums.subarray(from, end), filled);
+      filled += end - from;
+      if (filled === wanted) endGroup();
+    }
+  }
+  endGroup();
+  return groups;
+}
+
 export function firstPosition({ extents }: PackedVersions): LogPosition | undefined {
   return extents[Extent.position];
 }

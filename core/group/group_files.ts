@@ -94,7 +94,7 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
   if (disk.exists(MANIFEST_PATH)) await removeManifest(disk);
   checkLogCoversCheckpoints(log.lastIndex(), commitIndex);
   store.publish(commitIndex);
-  removeOrphans(disk, checkpoints.filter(({ databaseId }) => store.get(databaseId) !== undefined));
+  await removeOrphans(disk, checkpoints.filter(({ databaseId }) => store.get(databaseId) !== undefined));
   await settleFileNames(disk, store);
   const mayHavePromised = await noteLeases(disk, leaseMs > 0);
   const lease = { ms: leaseMs, mayHavePromised, nowMs: () => options.clock.nowMs() };

@@ -98,7 +98,7 @@ export class SnapshotFetch {
       hasForgotten,
     });
     const wanted = new Set(databases.map(({ id }) => stagedFile(id)));
-    removeStaged(disk, (path) => wanted.has(path));
+    await removeStaged(disk, (path) => wanted.has(path));
     const staged: StagedDatabase[] = [];
     const ambiguous = ambiguousNames(databases);
     const bring = async (database: SnapshotDatabase): Promise<void> => {

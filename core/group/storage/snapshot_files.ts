@@ -95,11 +95,11 @@ export async function placeSnapshot(
   const { catalog, staged, metadata } = manifest;
   await forEachConcurrently(staged, LIMITS.snapshotDatabasesAtOnceMax, (each) => placeFiles(disk, each));
   const checkpoints = [...readUnchanged(disk, manifest), ...staged];
-  removeOrphans(disk, checkpoints);
+  await removeOrphans(disk, checkpoints);
   await writeCatalog(disk, catalog);
   await hardState.saveBase(metadata);
   if (manifest.discardLog) {
-    for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
+    for (const name of disk.list(LOG_DIRECTORY)) await disk.removeLarge(`${LOG_DIRECTORY}/${name}`);
     await disk.syncDirectory(LOG_DIRECTORY);
   }
   return checkpoints;
@@ -146,9 +146,9 @@ export async function finishSnapshot(disk: Disk, hardState: HardStateFile): Prom
 }
 
 /** Removes the staged files of databases that are no longer wanted. */
-export function removeStaged(disk: Disk, isWanted: (file: string) => boolean): void {
+export async function removeStaged(disk: Disk, isWanted: (file: string) => boolean): Promise<void> {
   for (const name of disk.list(SNAPSHOT_DIRECTORY)) {
     const path = `${SNAPSHOT_DIRECTORY}/${name}`;
-    if (path !== MANIFEST_PATH && !isWanted(path)) disk.remove(path);
+    if (path !== MANIFEST_PATH && !isWanted(path)) await disk.removeLarge(path);
   }
 }

@@ -336,3 +336,15 @@ for (const seed of [1, 2]) {
     }
   });
 }
+
+Deno.test("a deletion whose row IDs outgrow the heap suggests key ranges, which succeed", async () => {
+  const db = await withTable({ limits: { heapBytesMax: 2 * MIB, cacheKib: 64 } });
+  db.execute("CREATE TABLE p (id INTEGER PRIMARY KEY)");
+  db.execute("CREATE TABLE c (id REFERENCES p)");
+  db.execute("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3e5) INSERT INTO p SELECT i FROM n");
+  db.execute("UPDATE p SET id = id WHERE id > (SELECT count(*) FROM c)");
+  assert.match(errorOf(() => db.execute("DELETE FROM p")).message, /WHERE rowid BETWEEN/);
+  assert.match(errorOf(() => db.execute("DROP TABLE p")).message, /WHERE rowid BETWEEN/);
+  db.execute("DELETE FROM p WHERE rowid BETWEEN 1 AND 30000");
+  assert.doesNotMatch(errorOf(() => db.execute("SELECT randomblob(9e6)")).message, /rowid/);
+});

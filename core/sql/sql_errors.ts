@@ -21,16 +21,12 @@ interface FailureContext {
   /** The reason why the statement policy denied an access, if it did. */
   readonly rejection: string | undefined;
   readonly stopped: "timeout" | "cancelled" | undefined;
+  /** The first table from which the statement deletes rows, if any. */
+  readonly deletesFrom: string | undefined;
   /** The limit that caused SQLite to report "full" or "out of memory", if any. */
   readonly exceeded: ExceededLimit | undefined;
 }
 
-/**
- * Whether SQLite failed because it mistook a double-quoted string in a trigger or view for a column name.
- * Such errors have no SQL offset, unlike most errors in the statement itself. An error in a RETURNING clause
- * also lacks an offset, because SQLite implements that clause as a trigger. To exclude that case, this
- * function also checks that the name does not occur in `sql`.
- */
 export function toSqlError(error: SqliteError, context: FailureContext): NodeError {
   const details: ErrorDetails = {
     sqlite_code: error.resultCode,
@@ -42,7 +38,7 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
   if (context.stopped !== undefined || error.primaryCode === ResultCode.interrupt) {
     return interrupted(context);
   }
-  if (context.exceeded !== undefined) return exceeded(context.exceeded, details);
+  if (context.exceeded !== undefined) return exceeded(context.exceeded, details, context.deletesFrom);
   switch (error.primaryCode) {
     case ResultCode.constraint:
       return new NodeError("constraint_failed", `Cannot run the statement: ${error.message}`, details);
@@ -124,7 +120,11 @@ function interrupted(context: FailureContext): NodeError {
   );
 }
 
-function exceeded({ reason, ...limit }: ExceededLimit, details: ErrorDetails): NodeError {
+function exceeded(
+  { reason, ...limit }: ExceededLimit,
+  details: ErrorDetails,
+  deletesFrom?: string,
+): NodeError {
   const isBudget = isLoweredByBudget(limit);
   if (limit.name === "transaction_bytes") {
     const message =
@@ -140,6 +140,11 @@ function exceeded({ reason, ...limit }: ExceededLimit, details: ErrorDetails): N
   const message = `Cannot run the statement: it needs more than ${limit.value} bytes (limit ${limit.name})` +
     (reason !== undefined
       ? ` of memory, and ${reason}`
+      : limit.name === "engine_heap_bytes" && deletesFrom !== undefined
+      ? `; SQLite may keep the ID of every deleted row in memory, so delete the rows of ${deletesFrom} in key ranges ` +
+        `(WHERE rowid BETWEEN ? AND ?), which can share one transaction${
+          isBudget ? ", or raise the node's --memory" : ""
+        }`
       : isBudget
       ? "; process fewer rows at a time, add an index that avoids the sort, or raise the node's --memory"
       : "; process fewer rows at a time");

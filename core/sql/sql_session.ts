@@ -32,7 +32,7 @@ import {
   toSqlError,
 } from "./sql_errors.ts";
 import { StatementCache } from "./statement_cache.ts";
-import { StatementPolicy } from "./policy/statement_policy.ts";
+import { type RowAccess, StatementPolicy } from "./policy/statement_policy.ts";
 import { isSamePlan, type TriggerPlan, TriggerRules } from "./policy/trigger_rules.ts";
 import type { TemporarySpace } from "./temporary_file.ts";
 import type { SqlParameters } from "./values.ts";
@@ -85,6 +85,8 @@ export class SqlSession {
   readonly #addedNames = new Set<string>();
   #deadlineMs: Milliseconds = Infinity;
   #stopped: "timeout" | "cancelled" | undefined;
+  /** The row changes of the request's latest statement. */
+  #writes: readonly RowAccess[] | undefined;
   #triggerRules: TriggerRules | undefined;
   #hasForeignKeys = true;
   #isDead = false;
@@ -167,7 +169,7 @@ export class SqlSession {
    */
   guard<T>(work: () => T): T {
     assert(!this.#isDead, "The session is dead");
-    this.#stopped = undefined;
+    this.#stopped = this.#writes = undefined;
     this.#options.fileSystem.temporarySpace.wasExceeded = false;
     try {
       const result = work();
@@ -188,6 +190,7 @@ export class SqlSession {
     return toSqlError(error, {
       rejection: this.policy.rejection,
       stopped: this.#stopped,
+      deletesFrom: this.#writes?.find(({ event }) => event === "DELETE")?.table,
       exceeded: this.#exceededLimit(error),
     });
   }
@@ -215,7 +218,8 @@ export class SqlSession {
    */
   use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     const compiled = this.#compile(sql);
-    const { volatileFunction, readsRawPages } = compiled.facts;
+    const { volatileFunction, readsRawPages, writes } = compiled.facts;
+    this.#writes = writes;
     if (volatileFunction !== undefined) this.volatileInput = `${volatileFunction}()`;
     this.hasReadRawPages ||= readsRawPages;
     if (compiled.needsQuotedTexts) this.#acceptQuotedTexts(true);

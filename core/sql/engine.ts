@@ -222,6 +222,12 @@ export interface AddedFunction {
   run(values: readonly SqlValue[], shouldStop: () => boolean): SqlValue;
 }
 
+/** An aggregate function of one argument. It skips NULL, and cannot be used as a window function. */
+export interface AddedAggregate {
+  /** Returns the state for one group. An exception from either method becomes the statement's error. */
+  start(): { add(value: NonNullable<SqlValue>): void; result(): SqlValue };
+}
+
 /** A distance function for vectors. The engine computes it in SQLite's memory, without copying the vectors. */
 export interface DistanceFunction {
   readonly metric: VectorMetric;
@@ -240,7 +246,7 @@ export interface AddedCollation {
  * Added functions and collations by lowercase name. All names start with `walraft_`, except `regexp`, which
  * implements the REGEXP operator.
  */
-export type AddedFunctions = ReadonlyMap<string, AddedFunction | AddedCollation>;
+export type AddedFunctions = ReadonlyMap<string, AddedFunction | AddedAggregate | AddedCollation>;
 
 /** The kind of change made to a row. */
 export type RowChange = "added" | "changed" | "removed";
@@ -283,7 +289,11 @@ export interface EngineConnection {
    * Adds a function. Statements may call it, but views, triggers, indexes, generated columns and CHECK
    * constraints may not.
    */
-  addFunction(name: string, added: AddedFunction | DistanceFunction, shouldStop: () => boolean): void;
+  addFunction(
+    name: string,
+    added: AddedFunction | AddedAggregate | DistanceFunction,
+    shouldStop: () => boolean,
+  ): void;
   addCollation(name: string, added: AddedCollation): void;
   /** Equivalent to `sqlite3_wal_checkpoint_v2` in TRUNCATE mode. */
   checkpointTruncate(): void;

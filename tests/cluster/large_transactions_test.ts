@@ -94,6 +94,12 @@ Deno.test("every write path commits a transaction larger than memory and the Raf
     await mysql.run("ALTER TABLE t DROP COLUMN old, MODIFY n BIGINT AFTER body");
     await assertUpdated();
   });
+  await test.step("MySQL's aggregates over more values than fit in memory", async () => {
+    const from = "FROM t a JOIN (SELECT id FROM t LIMIT 400) b";
+    const large = "1000000000000000000 + b.id * 0";
+    await mysql.run(`CREATE TABLE totals AS SELECT STD(${large}) s, BIT_XOR(${large}) x ${from}`);
+    deepStrictEqual(await mysql.rows("SELECT * FROM totals"), [["0", "0"]]);
+  });
   await test.step("a database from a template", async () => {
     await client.createDatabase("copy", { from: "main" });
     await assertUpdated("copy");

@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/thrown.ts";
-import { type AddedFunction, ResultCode, StorageClass } from "../engine.ts";
+import { type AddedAggregate, type AddedFunction, ResultCode, StorageClass } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
 import { toHalves, toInteger } from "./wasm_connection.ts";
@@ -35,6 +35,39 @@ export function addedFunction(
         if (shouldStop()) module._sqlite3_result_error_code(context, ResultCode.interrupt);
         else giveError(module, context, messageOf(error));
       }
+    },
+  };
+}
+
+export function addedAggregate(instance: ModuleSource, name: string, { start }: AddedAggregate): SqlFunction {
+  // The key is SQLite's aggregate context. SQLite finishes every group that it started, even after an error.
+  const groups = new Map<number, ReturnType<typeof start>>();
+  return {
+    name,
+    argumentCount: 1,
+    isDeterministic: true,
+    isDirectOnly: true,
+    run: (context, _, pointers) => {
+      const { module } = instance;
+      const key = module._sqlite3_aggregate_context(context, 1);
+      if (key === 0) return module._sqlite3_result_error_nomem(context);
+      if (!groups.has(key)) groups.set(key, start());
+      try {
+        const value = valueAt(module, module.HEAP32[pointers / WORD_BYTES]!);
+        if (value !== null) groups.get(key)!.add(value);
+      } catch (error) {
+        giveError(module, context, messageOf(error));
+      }
+    },
+    finish: (context) => {
+      const { module } = instance;
+      const key = module._sqlite3_aggregate_context(context, 0);
+      try {
+        giveResult(module, context, (groups.get(key) ?? start()).result());
+      } catch (error) {
+        giveError(module, context, messageOf(error));
+      }
+      groups.delete(key);
     },
   };
 }

@@ -107,6 +107,7 @@ export interface SqliteModule {
   _sqlite3_value_bytes(value: number): number;
   _sqlite3_value_dup(value: number): number;
   _sqlite3_value_free(value: number): void;
+  _sqlite3_aggregate_context(context: number, bytes: number): number;
   _sqlite3_get_auxdata(context: number, argument: number): number;
   _sqlite3_set_auxdata(context: number, argument: number, data: number, destructor: number): void;
   _sqlite3_result_int(context: number, value: number): void;
@@ -175,6 +176,8 @@ export interface SqlFunction {
   readonly isDirectOnly?: boolean;
   /** `values` points to an array of argument pointers. The function must not throw. */
   run(context: number, count: number, values: number): void;
+  /** Makes the function an aggregate: `run` adds one row, and this sets the group's result. */
+  readonly finish?: (context: number) => void;
 }
 
 /** Combines SQLITE_UTF8, either SQLITE_DIRECTONLY or SQLITE_INNOCUOUS, and optionally SQLITE_DETERMINISTIC. */

@@ -37,6 +37,7 @@ export const CALLBACKS = {
   progress: "i:i",
   preupdate: "iiiiiII:",
   runFunction: "iii:",
+  finishAggregate: "i:",
   collate: "iiiii:i",
   truncateCache: "ii:",
   resizeCache: "ii:",
@@ -176,6 +177,8 @@ export class SqliteWasmCallbacks {
       this.current.rowHook(operation, table, schema);
     const runFunction = (context: number, count: number, values: number): void =>
       this.current.sqlFunctions[placeOf(context)]!.run(context, count, values);
+    const finishAggregate = (context: number): void =>
+      this.current.sqlFunctions[placeOf(context)]!.finish!(context);
     const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>
       this.current.collations[place]!(aLength, a, bLength, b);
     const truncateCache = (cache: number, first: number): void =>
@@ -188,6 +191,7 @@ export class SqliteWasmCallbacks {
       progress,
       preupdate,
       runFunction,
+      finishAggregate,
       collate,
       truncateCache,
       resizeCache,

@@ -152,9 +152,12 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
     const flags = functionFlags(replacement);
     const place = this.callbacks.sqlFunctions.push(replacement) - 1;
     const run = this.#entered.address("runFunction");
+    const callbacks: [scalar: number, step: number, final: number] = replacement.finish === undefined
+      ? [run, 0, 0]
+      : [0, run, this.#entered.address("finishAggregate")];
     return this.#withText(
       name,
-      (pointer) => this.#c.sqlite3_create_function(db, pointer, argumentCount, flags, place, run, 0, 0),
+      (pointer) => this.#c.sqlite3_create_function(db, pointer, argumentCount, flags, place, ...callbacks),
     );
   }
 

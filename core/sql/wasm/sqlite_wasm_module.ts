@@ -139,7 +139,7 @@ function functionParts(
   adapted: AdaptedCalls,
 ): Pick<
   SqliteModule,
-  Extract<keyof SqliteModule, `_sqlite3_${"value" | "result" | "get_aux" | "set_aux"}${string}`>
+  Extract<keyof SqliteModule, `_sqlite3_${"value" | "result" | "get_aux" | "set_aux" | "aggregate"}${string}`>
 > {
   return {
     _sqlite3_value_type: c.sqlite3_value_type,
@@ -150,6 +150,7 @@ function functionParts(
     _sqlite3_value_bytes: c.sqlite3_value_bytes,
     _sqlite3_value_dup: c.sqlite3_value_dup,
     _sqlite3_value_free: c.sqlite3_value_free,
+    _sqlite3_aggregate_context: c.sqlite3_aggregate_context,
     _sqlite3_get_auxdata: c.sqlite3_get_auxdata,
     _sqlite3_set_auxdata: c.sqlite3_set_auxdata,
     _sqlite3_result_int: c.sqlite3_result_int,

@@ -29,7 +29,9 @@ export interface WaSqliteModule extends SqliteModule {
     argumentCount: number,
     flags: number,
     application: number,
-    run: SqlFunction["run"],
+    scalar?: SqlFunction["run"],
+    step?: SqlFunction["run"],
+    final?: SqlFunction["finish"],
   ): number;
   /** Returns the object or function registered under a key. Used by callback_relays.ts. */
   getCallback(key: number): unknown;
@@ -159,9 +161,19 @@ class WaSqliteInstance implements SqliteInstance {
   }
 
   replaceFunction(db: number, replacement: SqlFunction): number {
-    const { name, argumentCount } = replacement;
+    const { name, argumentCount, finish } = replacement;
     const run = replacement.run.bind(replacement);
-    return this.module.create_function(db, name, argumentCount, functionFlags(replacement), 0, run);
+    const [scalar, step] = finish === undefined ? [run] : [undefined, run];
+    return this.module.create_function(
+      db,
+      name,
+      argumentCount,
+      functionFlags(replacement),
+      0,
+      scalar,
+      step,
+      finish,
+    );
   }
 
   addCollation(db: number, name: string, compare: CompareCallback): number {

@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import {
+  type AddedAggregate,
   type AddedCollation,
   type AddedFunction,
   type Authorizer,
@@ -13,7 +14,7 @@ import {
   type RowWatcher,
   SqliteError,
 } from "../engine.ts";
-import { addedFunction } from "./added_function.ts";
+import { addedAggregate, addedFunction } from "./added_function.ts";
 import { BindingArena } from "./binding_arena.ts";
 import { vectorDistance } from "./vector_distance.ts";
 import type { VfsBridge } from "./vfs_bridge.ts";
@@ -212,11 +213,17 @@ export class WasmConnection implements EngineConnection {
     return true;
   }
 
-  addFunction(name: string, added: AddedFunction | DistanceFunction, shouldStop: () => boolean): void {
+  addFunction(
+    name: string,
+    added: AddedFunction | AddedAggregate | DistanceFunction,
+    shouldStop: () => boolean,
+  ): void {
     const code = this.#instance.replaceFunction(
       this.#db,
       "metric" in added
         ? vectorDistance(this.#instance, name, added.metric)
+        : "start" in added
+        ? addedAggregate(this.#instance, name, added)
         : addedFunction(this.#instance, name, added, shouldStop),
     );
     assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);

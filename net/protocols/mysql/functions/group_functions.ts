@@ -1,5 +1,16 @@
+import type { AddedAggregate } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { bitsOf, type Functions, numberOf, strict, textOf, unsigned, wholeOf } from "./arguments.ts";
+import { decimalOf } from "../values/decimals.ts";
+import {
+  bitsOf,
+  type Functions,
+  type Given,
+  numberOf,
+  strict,
+  textOf,
+  unsigned,
+  wholeOf,
+} from "./arguments.ts";
 
 /** Parses a group's values from the output of `json_group_array`. */
 function gathered(value: SqlValue): readonly (string | number | null)[] {
@@ -11,7 +22,45 @@ const numbersIn = (value: SqlValue): readonly number[] =>
 
 const BITS_MAX = 2n ** 64n - 1n;
 
-/** Aggregate functions that SQLite lacks. Each receives the group's values as a JSON array. */
+/** Aggregate functions that SQLite lacks, in constant memory. They were added in release 0.5. */
+export const AGGREGATES: Readonly<Record<string, AddedAggregate>> = {
+  aggregate_and: folding(BITS_MAX, (bits, value) => bits & bitsOf(value), unsigned),
+  aggregate_or: folding<bigint>(0n, (bits, value) => bits | bitsOf(value), unsigned),
+  aggregate_xor: folding<bigint>(0n, (bits, value) => bits ^ bitsOf(value), unsigned),
+  aggregate_sum: folding<ReturnType<typeof decimalOf> | undefined>(
+    undefined,
+    (sum, value) => decimalOf(value).plus(sum ?? 0),
+    (sum) => sum?.toString() ?? null,
+  ),
+  var_pop: runningVariance(0),
+  var_samp: runningVariance(1),
+  stddev_pop: runningVariance(0, Math.sqrt),
+  stddev_samp: runningVariance(1, Math.sqrt),
+};
+
+function folding<T>(
+  initial: T,
+  add: (state: T, value: Given) => T,
+  result: (state: T) => SqlValue,
+): AddedAggregate {
+  return {
+    start() {
+      let state = initial;
+      return { add: (value) => void (state = add(state, value)), result: () => result(state) };
+    },
+  };
+}
+
+/** Uses Welford's algorithm, which stays accurate when the mean is much larger than the deviation. */
+function runningVariance(missing: number, finish = (variance: number): number => variance): AddedAggregate {
+  return folding({ count: 0, mean: 0, squares: 0 }, (old, value) => {
+    const [number, count] = [numberOf(value), old.count + 1];
+    const mean = old.mean + (number - old.mean) / count;
+    return { count, mean, squares: old.squares + (number - old.mean) * (number - mean) };
+  }, ({ count, squares }) => count > missing ? finish(squares / (count - missing)) : null);
+}
+
+/** Functions that receive a whole group as a JSON array. Unlike `AGGREGATES`, they also work on windows. */
 export const GROUP_FUNCTIONS: Functions = {
   group_variance: strict(2, ([all, isSample]) => variance(numbersIn(all!), wholeOf(isSample))),
   group_deviation: strict(2, ([all, isSample]) => {

@@ -1,10 +1,15 @@
 /** MySQL functions that cannot be expressed in SQLite SQL. */
-import type { AddedCollation, AddedFunction, AddedFunctions } from "../../../../core/sql/engine.ts";
+import type {
+  AddedAggregate,
+  AddedCollation,
+  AddedFunction,
+  AddedFunctions,
+} from "../../../../core/sql/engine.ts";
 import { type Functions, lenient, numberOf } from "./arguments.ts";
 import { DATE_CHECKS } from "./date_checks.ts";
 import { DATE_FUNCTIONS } from "./date_functions.ts";
 import { FULL_TEXT_FUNCTIONS } from "./full_text_functions.ts";
-import { GROUP_FUNCTIONS } from "./group_functions.ts";
+import { AGGREGATES, GROUP_FUNCTIONS } from "./group_functions.ts";
 import { JSON_FUNCTIONS } from "./json_functions.ts";
 import { NUMBER_FUNCTIONS } from "./number_functions.ts";
 import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
@@ -66,8 +71,11 @@ const ALL: Functions = {
 
 const MATCHES = PATTERN_FUNCTIONS["regexp_like"]!;
 
-export const MYSQL_FUNCTIONS: AddedFunctions = new Map<string, AddedFunction | AddedCollation>([
-  ...Object.entries(ALL).map(([name, added]) => [PREFIX + name, added] as const),
+export const MYSQL_FUNCTIONS: AddedFunctions = new Map<
+  string,
+  AddedFunction | AddedAggregate | AddedCollation
+>([
+  ...Object.entries({ ...ALL, ...AGGREGATES }).map(([name, added]) => [PREFIX + name, added] as const),
   // SQLite calls this function for `text REGEXP pattern`.
   ["regexp", {
     ...MATCHES,

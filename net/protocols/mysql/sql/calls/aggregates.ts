@@ -1,5 +1,6 @@
 /** Translates aggregate functions and window functions. */
 import { unsupported } from "../../failure.ts";
+import { PREFIX } from "../../functions/mysql_functions.ts";
 import {
   BIGINT,
   digitsType,
@@ -42,6 +43,8 @@ export interface Aggregate {
   readonly isDistinct: boolean;
   /** Whether the call has no GROUP BY, DISTINCT or OVER. MySQL then adds up quotients without rounding them. */
   readonly isTotal: boolean;
+  /** Whether walraft's `AGGREGATES` are available. They need upgraded nodes, and do not support OVER. */
+  readonly mayStream: boolean;
   readonly separator: Value | undefined;
   /** Returns a call to a SQLite aggregate, with the DISTINCT, ORDER BY, FILTER and OVER of the client's call. */
   over(type: MysqlType, name: string, ...values: readonly (Value | string)[]): Value;
@@ -96,7 +99,7 @@ function sum(call: Aggregate): Value {
     return added(
       result,
       "decimal_sum",
-      over(TEXT, "group_concat", convert(context, value, result)),
+      over(TEXT, call.mayStream ? `${PREFIX}aggregate_sum` : "group_concat", convert(context, value, result)),
       type.scale,
     );
   }
@@ -164,14 +167,17 @@ function groupConcat({ context, values, isDistinct, separator, over }: Aggregate
   );
 }
 
-/** Defines an aggregate that SQLite lacks. One of walraft's functions computes it from a JSON array of the values. */
-function gathered(type: MysqlType, name: string, option: string): AggregateForm {
-  return [
-    1,
-    1,
-    ({ context, values, over }) =>
-      added(type, name, over(TEXT, "json_group_array", asSqliteNumber(context, values[0]!)), option),
-  ];
+/**
+ * Defines an aggregate that SQLite lacks.
+ * @param gathered the function that computes it from a JSON array of the values, if the call cannot stream
+ */
+function addedAggregate(type: MysqlType, name: string, gathered: string, option: string): AggregateForm {
+  return [1, 1, ({ context, values, mayStream, over }) => {
+    const value = asSqliteNumber(context, values[0]!);
+    // The two variance algorithms can differ in the last digits.
+    if (mayStream && (type !== DOUBLE || context.isAtLeast("0.5"))) return over(type, PREFIX + name, value);
+    return added(type, gathered, over(TEXT, "json_group_array", value), option);
+  }];
 }
 
 /** Defines LAG or LEAD, whose third argument is the default. */
@@ -190,9 +196,9 @@ function same(name: string, count: number, type?: MysqlType): AggregateForm {
 const FORMS: ReadonlyMap<string, AggregateForm> = new Map<string, AggregateForm>(
   Object.entries<AggregateForm>({
     AVG: [1, 1, average],
-    BIT_AND: gathered(UNSIGNED, "group_bits", "'&'"),
-    BIT_OR: gathered(UNSIGNED, "group_bits", "'|'"),
-    BIT_XOR: gathered(UNSIGNED, "group_bits", "'^'"),
+    BIT_AND: addedAggregate(UNSIGNED, "aggregate_and", "group_bits", "'&'"),
+    BIT_OR: addedAggregate(UNSIGNED, "aggregate_or", "group_bits", "'|'"),
+    BIT_XOR: addedAggregate(UNSIGNED, "aggregate_xor", "group_bits", "'^'"),
     COUNT: [0, Infinity, count],
     CUME_DIST: same("cume_dist", 0, DOUBLE),
     DENSE_RANK: same("dense_rank", 0, INT),
@@ -210,14 +216,14 @@ const FORMS: ReadonlyMap<string, AggregateForm> = new Map<string, AggregateForm>
     PERCENT_RANK: same("percent_rank", 0, DOUBLE),
     RANK: same("rank", 0, INT),
     ROW_NUMBER: same("row_number", 0, INT),
-    STD: gathered(DOUBLE, "group_deviation", "0"),
-    STDDEV: gathered(DOUBLE, "group_deviation", "0"),
-    STDDEV_POP: gathered(DOUBLE, "group_deviation", "0"),
-    STDDEV_SAMP: gathered(DOUBLE, "group_deviation", "1"),
+    STD: addedAggregate(DOUBLE, "stddev_pop", "group_deviation", "0"),
+    STDDEV: addedAggregate(DOUBLE, "stddev_pop", "group_deviation", "0"),
+    STDDEV_POP: addedAggregate(DOUBLE, "stddev_pop", "group_deviation", "0"),
+    STDDEV_SAMP: addedAggregate(DOUBLE, "stddev_samp", "group_deviation", "1"),
     SUM: [1, 1, sum],
-    VARIANCE: gathered(DOUBLE, "group_variance", "0"),
-    VAR_POP: gathered(DOUBLE, "group_variance", "0"),
-    VAR_SAMP: gathered(DOUBLE, "group_variance", "1"),
+    VARIANCE: addedAggregate(DOUBLE, "var_pop", "group_variance", "0"),
+    VAR_POP: addedAggregate(DOUBLE, "var_pop", "group_variance", "0"),
+    VAR_SAMP: addedAggregate(DOUBLE, "var_samp", "group_variance", "1"),
   }),
 );
 
@@ -266,6 +272,7 @@ export function translateAggregate(writer: SqlWriter, call: Call): Value {
     values,
     isDistinct,
     isTotal: !scope.hasGroupBy && !isDistinct && window === undefined,
+    mayStream: window === undefined && writer.facts.hasVersion8 === true,
     separator: separator && compile(writer, separator),
     over,
   });

@@ -1,4 +1,4 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
@@ -31,7 +31,7 @@ Deno.test("a temporary table hides a permanent one only from its own transaction
       "ALTER TABLE t ADD UNIQUE (id)",
     );
     strictEqual(await errorOf(client, "INSERT INTO t (id) VALUES (5)"), 1062);
-    for (const sql of ["ALTER TABLE t DROP a", "RENAME TABLE t TO u", "CREATE TABLE u (a INT)"]) {
+    for (const sql of ["RENAME TABLE t TO u", "CREATE TABLE u (a INT)"]) {
       strictEqual(await errorOf(client, sql), 1235, sql);
     }
     await client.run("COMMIT", "INSERT INTO t (id) VALUES (5)");
@@ -66,5 +66,44 @@ Deno.test("an ORM's bulk update through a temporary table stays in its transacti
       );
       deepStrictEqual(await client.rows("SELECT sum(a) FROM t"), [[sum]]);
     }
+  });
+});
+
+Deno.test("ALTER TABLE and SHOW treat a temporary table like a permanent one, and leave the hidden table alone", async () => {
+  await withClient(async (client) => {
+    const describe = async (table: string) => {
+      const heads = ["DESCRIBE", "SHOW INDEX FROM", "SHOW CREATE TABLE", "SELECT *, LAST_INSERT_ID() FROM"];
+      const results = await Array.fromAsync(heads, (head) => client.rows(`${head} ${table}`));
+      return JSON.stringify(results).replace("TEMPORARY ", "");
+    };
+    const history = async (kind: string) => {
+      await client.run(
+        `CREATE ${kind} t (id INT AUTO_INCREMENT PRIMARY KEY, a DECIMAL(4, 2), b INT, KEY k (a, b))`,
+        "INSERT INTO t (a) VALUES (1.26), (1.31), (3)",
+        "DELETE FROM t WHERE id = 3",
+        "ALTER TABLE t ADD c CHAR(3) NOT NULL FIRST, ADD g INT AS (a * 2), ADD at DATETIME ON UPDATE NOW()",
+      );
+      const states = [
+        await errorOf(client, "ALTER TABLE t MODIFY b INT NOT NULL"),
+        await errorOf(client, "ALTER TABLE t MODIFY a INT UNIQUE"),
+        await describe("t"),
+      ];
+      await client.run(
+        "ALTER TABLE t DROP b, CHANGE a n DECIMAL(3, 1) COMMENT 'x', RENAME KEY k TO by_n, AUTO_INCREMENT = 50",
+        "ALTER TABLE t RENAME TO u",
+      );
+      return [...states, await describe("u")];
+    };
+    const expected = await history("TABLE");
+    await client.run(
+      "CREATE TABLE t (z INT AUTO_INCREMENT, PRIMARY KEY (z), KEY k (z)) AUTO_INCREMENT = 9",
+      "BEGIN",
+    );
+    const hidden = await describe("t");
+    deepStrictEqual(await history("TEMPORARY TABLE"), expected);
+    match(String(await client.rows("SHOW CREATE TABLE main.u")), /CREATE TEMPORARY TABLE `u`/);
+    strictEqual(await errorOf(client, "ALTER TABLE u ADD FOREIGN KEY (id) REFERENCES t (z)"), 1215);
+    await client.run("COMMIT");
+    deepStrictEqual([await describe("t"), await describe("u")], [hidden, expected.at(-1)]);
   });
 });

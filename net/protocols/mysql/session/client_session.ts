@@ -97,9 +97,9 @@ export class ClientSession implements ServerFacts {
     this.#deps = deps;
     this.transactions = new ClientTransactions(deps);
     const nowMs = (): number => deps.clock.nowMs();
-    this.#browser = new SchemaBrowser({ ...deps, variables: this.transactions.variables, nowMs });
+    const temporary = this.temporary = new TemporaryTables(deps.node, this.transactions);
+    this.#browser = new SchemaBrowser({ ...deps, temporary, variables: this.transactions.variables, nowMs });
     this.#locks = new SessionLocks(deps.locks, deps.connectionId);
-    this.temporary = new TemporaryTables(deps.node, this.transactions);
     this.#own = new OwnVariables(deps.memory);
   }
 

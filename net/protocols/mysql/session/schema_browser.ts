@@ -20,6 +20,7 @@ import type { Variables } from "../sql/settings.ts";
 import { shown } from "../sql/show.ts";
 import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import type { Translated } from "../sql/translate.ts";
+import type { TemporaryTables } from "./temporary_tables.ts";
 
 type Asked = Pick<Translated, "text" | "database" | "namesTables">;
 
@@ -27,6 +28,7 @@ type Query = Pick<Translated, "text" | "database"> & { readonly parameters: read
 
 interface SchemaBrowserOptions {
   readonly node: Sql & Databases & Pick<Cluster, "isUpgraded">;
+  readonly temporary: Pick<TemporaryTables, "has" | "node">;
   readonly accounts: Accounts;
   readonly connectionId: number;
   readonly variables: Variables;
@@ -47,7 +49,7 @@ export class SchemaBrowser {
    * @returns the query and the database to run it in, or undefined if the statement does not request metadata
    */
   query(statement: Asked, parameters: readonly SqlParameter[], client: string): Promise<Query> | undefined {
-    const show = shown(statement.text, statement.database ?? client);
+    const show = shown(statement.text, statement.database ?? client, this.#options.temporary.has);
     if (show === undefined && !asksForSchema(statement.text)) return undefined;
     return this.#query(statement, show, parameters, client);
   }
@@ -63,7 +65,9 @@ export class SchemaBrowser {
     if (show !== undefined && isSystemSchema(show.database) && !databases.includes(show.database)) {
       // A system schema has no file and no grants, so the query runs in the client's database.
       const none = new Map(databaseTablesIn(show.text).map((table) => [table, "'[]'"]));
-      const query = await this.#complete(show.text, parameters, show.database, client, databases, none);
+      const query = await this.#complete(show.text, parameters, show.database, client, databases, {
+        gathered: none,
+      });
       return { ...query, database: client };
     }
     if (show !== undefined) {
@@ -76,6 +80,7 @@ export class SchemaBrowser {
         show.database,
         client,
         databases,
+        { schema: show.isTemporary ? "temp" : "main" },
       );
     }
     const schemas = schemasOf(text, parameters, [...databases, ...SYSTEM_SCHEMAS]);
@@ -98,7 +103,7 @@ export class SchemaBrowser {
       const rows = await this.#rowsOfAll(table, only, named ?? databases, databases);
       gathered.set(table, `?${all.push(JSON.stringify(rows))}`);
     }
-    return await this.#complete(query, all, about, client, databases, gathered, lists);
+    return await this.#complete(query, all, about, client, databases, { gathered, lists });
   }
 
   async #complete(
@@ -107,12 +112,13 @@ export class SchemaBrowser {
     database: string,
     client: string,
     databases: readonly string[],
-    gathered?: ReadonlyMap<string, string>,
-    isRequested?: SchemaFacts["lists"],
+    given: Partial<Pick<SchemaFacts, "gathered" | "lists" | "schema">> = {},
   ): Promise<Query> {
+    const { gathered, lists: isRequested, schema = "main" } = given;
+    const { node } = schema === "temp" ? this.#options.temporary : this.#options;
     const counts = !isSystemSchema(database) && gathered?.has("TABLES") !== true &&
       /information_schema\.TABLES/i.test(text) &&
-      await hasCounters(this.#options.node, database);
+      await hasCounters(node, database, schema);
     const server = await this.#facts(text, client, databases);
     const readsNotes = this.#options.node.isUpgraded(8);
     // A real database hides a system schema with the same name.
@@ -120,7 +126,7 @@ export class SchemaBrowser {
       (schema === database.toLowerCase() || isRequested?.(schema, table) === true) &&
       !databases.includes(schema);
     return {
-      text: withSchema(text, { database, hasCounters: counts, server, gathered, lists, readsNotes }),
+      text: withSchema(text, { database, schema, hasCounters: counts, server, gathered, lists, readsNotes }),
       database,
       parameters,
     };

@@ -334,7 +334,9 @@ export function databaseTablesIn(text: string): readonly string[] {
 export interface SchemaFacts {
   /** The database name to report. */
   readonly database: string;
-  /** Whether the database has a `sqlite_sequence` table. */
+  /** The SQLite schema to describe. */
+  readonly schema: "main" | "temp";
+  /** Whether that schema has a `sqlite_sequence` table. */
   readonly hasCounters: boolean;
   /** Whether every node has the functions that read comments. */
   readonly readsNotes: boolean;
@@ -354,7 +356,7 @@ export interface SchemaFacts {
  * @param text the statement in SQLite syntax
  */
 export function withSchema(text: string, facts: SchemaFacts): string {
-  const { database, hasCounters, server } = facts;
+  const { database, schema, hasCounters, server } = facts;
   const own = text.replace(
     QUOTED_OR_TABLE,
     (found, table?: string) => table === undefined ? found : `"${table}"`,
@@ -368,8 +370,9 @@ export function withSchema(text: string, facts: SchemaFacts): string {
   }
   let all = withFacts(queries.join(",\n"))
     .replace(READS_NOTE, (call) => facts.readsNotes ? call : "NULL")
+    .replace(/\bmain(?=\.sqlite_schema)|(?<=l\.schema = ')main/g, schema)
     .replaceAll(DATABASE, () => quoted(database))
-    .replaceAll("$counters", hasCounters ? "SELECT name, seq FROM main.sqlite_sequence" : NO_COUNTERS);
+    .replaceAll("$counters", hasCounters ? `SELECT name, seq FROM ${schema}.sqlite_sequence` : NO_COUNTERS);
   for (const [placeholder, value] of server) {
     all = all.replaceAll(placeholder, () => quoted(JSON.stringify(value)));
   }

@@ -12,6 +12,8 @@ interface Shown {
   readonly text: string;
   /** The database to query. */
   readonly database: string;
+  /** Whether the query describes a temporary table. */
+  readonly isTemporary: boolean;
   /** The query to run instead if `table` is a view. mysqldump recognizes a view by the result's column names. */
   readonly ifView?: { readonly table: string; readonly text: string } | undefined;
 }
@@ -21,19 +23,22 @@ interface Named {
   readonly table: string;
   readonly database: string;
   readonly isFull: boolean;
+  readonly isTemporary?: boolean;
   /** The internal name, if the table is a system table. */
   readonly system: string | undefined;
 }
 
 const NAME = "(?:`(?:[^`]|``)+`|'(?:[^']|'')+'|[^\\s`'(),;.]+)";
-const TABLE = `\\s+(?:main\\s*\\.\\s*|(?<system>information_schema)\\.)?(?<table>${NAME})`;
+const TABLE = `\\s+(?:(?:main|temp)\\s*\\.\\s*|(?<system>information_schema)\\.)?(?<table>${NAME})`;
 const IN_DATABASE = `(?:\\s+(?:FROM|IN)\\s+(?<database>${NAME}))?`;
 const OF_TABLE = `\\s+(?:FROM|IN)${TABLE}${IN_DATABASE}`;
 
 /** A condition that selects the table, and fails with SQLite's error if the table does not exist. */
-const ofTable = ({ table, system }: Named): string =>
+const ofTable = ({ table, system, isTemporary }: Named): string =>
   `TABLE_NAME = ${quoted(table)} AND (SELECT 1 FROM ${
-    system === undefined ? `main.${quotedName(table)}` : `information_schema.${system}`
+    system === undefined
+      ? `${isTemporary ? "temp" : "main"}.${quotedName(table)}`
+      : `information_schema.${system}`
   } LIMIT 0) IS NULL`;
 
 const COLUMNS = ({ isFull, ...named }: Named): string =>
@@ -70,7 +75,7 @@ const KEY_PARTS = `group_concat(coalesce(${inTicks("COLUMN_NAME")} || coalesce('
 
 /** Emits one line per column and key, the format that SQLAlchemy and JDBC drivers parse. */
 const CREATE_TABLE = (named: Named): string =>
-  `SELECT ${quoted(named.table)} AS "Table", 'CREATE TABLE ' || ${
+  `SELECT ${quoted(named.table)} AS "Table", 'CREATE ${named.isTemporary ? "TEMPORARY " : ""}TABLE ' || ${
     inTicks(quoted(named.table))
   } || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
       || char(10) || ') ENGINE=${ENGINE}' || coalesce((SELECT ' AUTO_INCREMENT=' || AUTO_INCREMENT FROM information_schema.TABLES
@@ -201,13 +206,22 @@ const PATTERNS = FORMS.map(([head, select]) => [new RegExp(`^${head}$`, "i"), se
  * @param current the client's current database
  * @returns undefined for any other statement, including EXPLAIN of a query
  */
-export function shown(text: string, current: string): Shown | undefined {
+export function shown(
+  text: string,
+  current: string,
+  hasTemporary: (database: string, table: string) => boolean = () => false,
+): Shown | undefined {
   const described = DESCRIBE.exec(text)?.groups;
   if (described !== undefined) {
     const { column } = described;
     const named = namedIn(described, current, false);
     const filter = column === undefined ? "" : ` WHERE Field = ${quoted(plainName(column))}`;
-    return { text: `SELECT * FROM (${COLUMNS(named)})${filter}`, database: named.database };
+    const isTemporary = hasTemporary(named.database, named.table);
+    return {
+      text: `SELECT * FROM (${COLUMNS({ ...named, isTemporary })})${filter}`,
+      database: named.database,
+      isTemporary,
+    };
   }
   const [, , full, body] = SHOW.exec(text) ?? [];
   if (body === undefined) return undefined;
@@ -219,8 +233,17 @@ export function shown(text: string, current: string): Shown | undefined {
     const match = pattern.exec(head);
     if (match === null) continue;
     const named = namedIn(match.groups ?? {}, current, full !== undefined);
-    const ifView = select === CREATE_TABLE ? { table: named.table, text: CREATE_VIEW(named) } : undefined;
-    return { text: filtered(select(named), like, where), database: named.database, ifView };
+    const isTemporary = [COLUMNS, INDEXES, CREATE_TABLE].includes(select) &&
+      hasTemporary(named.database, named.table);
+    const ifView = select === CREATE_TABLE && !isTemporary
+      ? { table: named.table, text: CREATE_VIEW(named) }
+      : undefined;
+    return {
+      text: filtered(select({ ...named, isTemporary }), like, where),
+      database: named.database,
+      isTemporary,
+      ifView,
+    };
   }
   throw unsupported(`SHOW ${head}`);
 }

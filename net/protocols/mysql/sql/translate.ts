@@ -167,7 +167,8 @@ export function translate(
     write: first?.write,
     more,
     alterations: writer.alterations,
-    isTemporary: writer.isTemporary || altersTemporary(writer) || createsTemporary(first?.text ?? ""),
+    isTemporary: writer.isTemporary || altersTemporary(writer, command) ||
+      createsTemporary(first?.text ?? ""),
     action: writer.action,
     unless: writer.unless,
     fillsTable: writer.fillsTable,
@@ -185,13 +186,14 @@ export function translate(
 }
 
 /** @throws MysqlFailure if a change to a temporary table is not supported */
-function altersTemporary({ alterations, facts, database = facts.database }: SqlWriter): boolean {
+function altersTemporary(
+  { alterations, facts, database = facts.database }: SqlWriter,
+  command: string,
+): boolean {
   const found = alterations.find(({ table }) => table !== undefined && facts.isTemporary?.(database, table));
   if (found === undefined) return false;
-  if (found.changes.every(({ kind }) => kind === "add key" || kind === "drop key")) return true;
-  throw unsupported(
-    `Changing the temporary table ${found.table}, except for its indexes (create another table)`,
-  );
+  if (command !== "RENAME") return true;
+  throw unsupported(`RENAME TABLE on the temporary table ${found.table} (use ALTER TABLE … RENAME TO)`);
 }
 
 /** Unsupported statements, each with the description and advice for its error message. */

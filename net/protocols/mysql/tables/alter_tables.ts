@@ -19,9 +19,7 @@ import { noteOf } from "../sql/definition/notes.ts";
 import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
 import { duplicateSearches, requireUniqueKeys } from "./added_keys.ts";
-
-type Value = string | number | null;
-type Run = (sql: string, parameters?: readonly string[]) => Promise<readonly Value[][]>;
+import { onTemporary, type Run, type Value } from "./alter_temporary.ts";
 
 const STATE = `SELECT s.type, s.name, s.sql, i."unique",
     (SELECT json_group_array(name) FROM pragma_index_info(s.name)) AS columns
@@ -49,9 +47,6 @@ export async function alterTables(
   needsTables = true,
 ): Promise<void> {
   const run: Run = async (sql, parameters = []) => {
-    if (isTemporary && (sql === STATE || sql === TRIGGERS)) {
-      sql = sql.replace("sqlite_schema", "sqlite_temp_schema");
-    }
     const { format } = session;
     session.format = AS_ROWS.format;
     try {
@@ -61,10 +56,11 @@ export async function alterTables(
       session.format = format;
     }
   };
+  const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS]) : run;
   const isInside = session.hasTransaction;
   await run(isInside ? SAVEPOINT.text : "BEGIN IMMEDIATE");
   try {
-    for (const alteration of alterations) await alterTable(run, alteration, database, needsTables);
+    for (const alteration of alterations) await alterTable(runOnTable, alteration, database, needsTables);
     await run(isInside ? RELEASE.text : "COMMIT");
   } catch (error) {
     if (isInside && !session.isAutocommit) await run(UNDO.text).then(() => run(RELEASE.text));

@@ -254,8 +254,12 @@ function columnType(declared: string, text: ColumnText | undefined, isMarked: bo
 }
 
 /** Whether the database has a `sqlite_sequence` table. SQLite creates it with the first AUTO_INCREMENT table. */
-export async function hasCounters(node: Sql, database: string): Promise<boolean> {
-  const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
+export async function hasCounters(
+  node: Sql,
+  database: string,
+  schema: "main" | "temp" = "main",
+): Promise<boolean> {
+  const sql = `SELECT 1 FROM ${schema}.sqlite_schema WHERE name = 'sqlite_sequence'`;
   return (await rowsOf(node, database, sql, [], "linearizable")).length > 0;
 }
 

@@ -24,14 +24,17 @@ import type { Column, TableFacts } from "../table_facts.ts";
 import { cast } from "../expressions/conversions.ts";
 import { asRead } from "../expressions/session_zone.ts";
 import { ColumnValues } from "./stored_values.ts";
-import { constraintText, keyColumnText, keyNote } from "./keys.ts";
 import { hasRowChecks } from "./row_checks.ts";
+import { constraintText, keyColumnText, keyNote, requireTemporaryKeys } from "./keys.ts";
 import { commentOf } from "./definitions.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
   writer.isDefinition = true;
   const { name, actions } = alterTableOf(tokens);
   writer.table(name.database, name.table);
+  if (writer.schemaOf(name.database, name.table) === "temp") {
+    requireTemporaryKeys(actions.flatMap((action) => action.kind === "add key" ? [action.key] : []));
+  }
   const table = enterTable(
     writer,
     name,

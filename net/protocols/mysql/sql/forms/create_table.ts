@@ -1,4 +1,4 @@
-import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
+import { syntaxFailure, unsupported } from "../../failure.ts";
 import { CASE_SENSITIVE, isHidden, markersOf } from "../definition/marker.ts";
 import { columnText as parsedColumn, partText } from "../definition/table_text.ts";
 import { finds, freeName, nowFor, timestampTrigger } from "../definition/names.ts";
@@ -22,7 +22,7 @@ import {
   type TableTraits,
 } from "./columns.ts";
 import { copyTable } from "./copy_table.ts";
-import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
+import { constraintText, indexTexts, keyColumnsText, requireTemporaryKeys } from "./keys.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { queryOf, rawText } from "./query.ts";
 import { optionsNote } from "../definition/notes.ts";
@@ -46,9 +46,7 @@ export function createTable(
     }
     if (isConditional) return void (writer.action = { kind: "nothing" });
   }
-  if (isTemporary && keys.some(({ kind }) => kind === "FOREIGN")) {
-    throw new MysqlFailure(1215, "HY000", "Cannot add foreign key constraint to a temporary table");
-  }
+  if (isTemporary) requireTemporaryKeys(keys);
   const target = isTemporary ? writer.temporaryTable(database, table) : writer.table(database, table).trim();
   if (like !== undefined) return copyTable(writer, definition.name, target, like, isConditional);
   const condition = isConditional ? "IF NOT EXISTS " : "";

@@ -1,4 +1,5 @@
 /** Translates table keys into separate indexes. */
+import { MysqlFailure } from "../../failure.ts";
 import type { KeyColumn, KeyDefinition } from "../grammar/key_definition.ts";
 import { prefixComment, prefixesOf, prefixIndex } from "../definition/prefix_keys.ts";
 import type { ColumnText } from "../definition/table_text.ts";
@@ -91,4 +92,10 @@ export function constraintText(writer: SqlWriter, key: KeyDefinition): string {
     return `${name}${kind} (${columns})${writer.verbatim(key.rest)}`;
   }
   return `${name}FOREIGN KEY (${columns}) ${referencesText(writer, key.rest.slice(1))}`;
+}
+
+/** Rejects the keys that a temporary table cannot have. */
+export function requireTemporaryKeys(keys: readonly KeyDefinition[]): void {
+  if (!keys.some(({ kind }) => kind === "FOREIGN")) return;
+  throw new MysqlFailure(1215, "HY000", "Cannot add foreign key constraint to a temporary table");
 }

@@ -154,3 +154,34 @@ Deno.test("the archive and a consumer find the overwritten pages of a transactio
   strictEqual(await consume(cluster, "main"), 500);
   await archiving.assertArchiveMatches();
 });
+
+Deno.test("the archive streams the merged files of a large transaction", async () => {
+  await using archiving = await ArchivingCluster.start(1);
+  const cluster = await withTables(archiving.cluster);
+  await archiving.settle();
+  const { store } = archiving;
+  const { pool } = groupOf(cluster).options;
+  const [packPages, put] = [pool.packPages.bind(pool), store.put.bind(store)];
+  const held = new Set<Uint8Array>();
+  let heldBytesMax = 0;
+  pool.packPages = async (...job) => {
+    const packed = await packPages(...job);
+    held.add(packed.frames);
+    heldBytesMax = Math.max(heldBytesMax, held.values().reduce((sum, { length }) => sum + length, 0));
+    return packed;
+  };
+  store.put = async (name, chunks, timeMs) => {
+    const accept = (chunk: Uint8Array) => (held.delete(chunk), chunk);
+    return await put(name, await Array.fromAsync(chunks, accept), timeMs);
+  };
+  for (let second = 0; second < 18; second++) {
+    await cluster.execute(
+      second === 7 ? FILL.replace("zeroblob(3000)", "randomblob(20000)") : "INSERT INTO t VALUES (1)",
+    );
+    await archiving.wait(1_000);
+  }
+  ok(archiving.files().some(({ level, bytes }) => level === 1 && bytes > 11_000 * KIB));
+  // The file of each of the three levels holds up to two chunks of 1 MiB.
+  ok(heldBytesMax > 0 && heldBytesMax < 6_500 * KIB, `${heldBytesMax} bytes were in memory`);
+  await archiving.assertArchiveMatches();
+});

@@ -152,3 +152,19 @@ Deno.test("a script's statements commit together while it has temporary objects"
   await second.run("UPDATE t SET b = b + 1");
   deepStrictEqual(await first.values("SELECT * FROM t"), [[1, 3]]);
 });
+
+Deno.test("PRAGMA statement_timeout limits its own connection's queries, writes and transactions", async () => {
+  await using wire = await WireNode.start();
+  const [first, second] = await twoClients(wire);
+  const slow =
+    "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2e7) SELECT NULL, max(i) FROM n";
+  for (const sql of [slow, `INSERT INTO t ${slow}`, `BEGIN; INSERT INTO t ${slow}`]) {
+    const client = await wire.open();
+    await client.run("PRAGMA statement_timeout = 200");
+    match((await client.failure(sql))[1], /PRAGMA statement_timeout/);
+  }
+  await first.run("PRAGMA statement_timeout = 3600000; INSERT INTO t VALUES (1, 1)");
+  deepStrictEqual(await first.values("PRAGMA statement_timeout"), [[3_600_000]]);
+  deepStrictEqual(await second.values("PRAGMA statement_timeout"), [[30_000]]);
+  deepStrictEqual(await second.values("SELECT b FROM t"), [[1]]);
+});

@@ -27,7 +27,13 @@ const READS_TIME = /\b(?:\w*TIME\w*|HOUR|MINUTE|\w*SECOND|EXTRACT)\(/;
 
 export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   "Large numbers": [hasLargeNumber],
-  "Row counts and warnings": [countsUnchangedRows],
+  "Row counts and warnings": [
+    countsUnchangedRows,
+    ({ statement, tables, expected: { result: wanted }, actual: { result: got } }, text) =>
+      text.includes("REPLACE INTO") && "changes" in wanted && "changes" in got &&
+      got.changes === wanted.changes + 1 &&
+      hasTrigger(tables, /^BEFORE INSERT .* SET NEW/) && { statement, tables: withoutTriggers(tables) },
+  ],
   "`IGNORE`": [
     ({ tables, actual }, text) =>
       /IGNORE /.test(text) && errorOf(actual.result) === 1452 &&
@@ -53,6 +59,14 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   ],
   "Trailing zeros": [
     differsInZeros,
+    (tested, text) =>
+      text.includes("?) / ") &&
+      wrapped(tested, /^dec (?:COALESCE|IFNULL)\([\w.]+, \?\)$/, "CAST($ AS DECIMAL(30,6))"),
+    (tested) =>
+      /\d{15}e-\d|\d-e\d{15}/.test(JSON.stringify(tested.expected.result)) &&
+      wrapped(tested, /^dbl .* \/ /, "ROUND($, 12)"),
+    (tested) =>
+      /-0(?![.\d])/.test(JSON.stringify(tested.expected.result)) && wrapped(tested, /^dbl ROUND/, "($ + 0)"),
     (tested) => wrapped(tested, /^dbl POW/, "ROUND(LN(1 + $), 9)"),
     // With a fraction, walraft also treats the parameter as a DOUBLE.
     (tested) =>
@@ -71,6 +85,8 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       storedTexts(tested).some((value) => value.includes("\0")) &&
       mapped(tested, (tree) => tree, (value) => value.replace(/\p{Cc}/gu, "x")),
     (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
+    (tested, text) =>
+      /CONCAT\(.* COLLATE /.test(text) && wrapped(tested, /^bin (?:\w\.)?data$/, "CAST($ AS CHAR)"),
   ],
   "Non-ASCII letters": [withoutTextKeys],
   "Malformed values": [
@@ -130,7 +146,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     ({ statement, tables, actual }, text) =>
       text.includes("UPDATE t JOIN") && errorOf(actual.result) === 1048 &&
       hasTrigger(tables, /^\w+ \w+ ON t/) &&
-      { statement, tables: tables.map((table) => ({ ...table, triggers: [] })) },
+      { statement, tables: withoutTriggers(tables) },
   ],
 };
 
@@ -181,7 +197,7 @@ function failsOnUnusedValue({ statement, expected, actual: { result } }: Compari
   if ("error" in expected.result || !("error" in result)) return false;
   if (result.error === 3141) return text.includes("{a: 1}");
   if (/^Incorrect [A-Z]+ value: '(?:10:61|2026-(?:13|00|02-30)|0000)/.test(result.message)) return true;
-  const value = /^Truncated incorrect DOUBLE value: ('.*')$/.exec(result.message)?.[1];
+  const value = /^Truncated incorrect (?:DOUBLE|INTEGER) value: ('.*')$/.exec(result.message)?.[1];
   if (value !== undefined && text.includes(value)) return true;
   return !statement.hasFixedErrors && text.includes("WHERE") &&
     (value !== undefined || result.error === 1365);
@@ -196,7 +212,7 @@ function differsInZeros({ expected, actual }: Comparison, text: string): boolean
         )
       ).sort()
       : undefined;
-  const isPossible = /\bIF\(|\bCASE\b|(?:COALESCE|IFNULL)\([\w.]+, \?\)|[-+*] \?|\? [-+*]/.test(text) ||
+  const isPossible = /\bIF\(|\bCASE\b|(?:COALESCE|IFNULL)\([\w.]+, \?\)|[-+*] \?|\? [-+*/]/.test(text) ||
     JSON.stringify(expected.result).includes('"-0"');
   const isReordered = "rows" in expected.result && "rows" in actual.result &&
     isSame(expected.result.rows.toSorted(), actual.result.rows.toSorted());
@@ -216,6 +232,10 @@ function withoutTextKeys(tested: Comparison, text: string): Case | false {
 
 function hasTrigger(tables: readonly Table[], pattern: RegExp): boolean {
   return tables.some(({ triggers }) => triggers?.some((sql) => pattern.test(sql)));
+}
+
+function withoutTriggers(tables: readonly Table[]): Table[] {
+  return tables.map((table) => ({ ...table, triggers: [] }));
 }
 
 function storedTexts({ tables }: Case): string[] {

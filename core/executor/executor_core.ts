@@ -1,21 +1,17 @@
 import type { ResultFormats } from "../sql/results/result_formats.ts";
 import { unpackFile } from "../archive/files/unpack_file.ts";
 import { assertDefined } from "../base/assert.ts";
-import { type ErrorCode, NodeError, toErrorRecord } from "../base/errors.ts";
+import { NodeError, toErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random, TemporaryDisk } from "../base/ports.ts";
 import { SegmentReader } from "../log/segment_reader.ts";
-import { copyBranch, copyPages } from "../pages/checkpoint_file.ts";
-import { planCheckpoint } from "../pages/checkpoint_plan.ts";
 import { OpenFiles } from "../pages/open_files.ts";
-import { type PageCorruption, PageCorruptionError } from "../pages/page_corruption.ts";
+import type { PageCorruption } from "../pages/page_corruption.ts";
 import { checkDatabaseFile } from "../sql/check_file.ts";
 import type { DatabaseKey } from "./inline_statements.ts";
 import {
   beginsTransaction,
-  type BranchMessage,
   type CheckFileMessage,
-  type CheckpointMessage,
   type InlineSql,
   type JobDone,
   type MessageFromExecutor,
@@ -29,6 +25,7 @@ import {
   type WriteResults,
 } from "./messages.ts";
 import { runChangesJob } from "./changes_job.ts";
+import { runCopyJob } from "./copy_job.ts";
 import { runDiffJob } from "./diff_job.ts";
 import type { MemoryKeeper } from "./executor_memory.ts";
 import { HeldResults } from "./held_results.ts";
@@ -91,9 +88,6 @@ const RETURN_AFTER_MS = 10;
  * The main process needs its descriptors for clients.
  */
 export const SOURCES_WITH_FILES_MAX = { executor: 64, mainThread: 16 };
-
-/** A file copy that fails with one of these error codes has corrupted nothing and can be retried. */
-const RETRYABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
 
 /** Lets an executor yield to other work on its thread. */
 export interface SharedThread {
@@ -245,7 +239,7 @@ export class ExecutorCore {
         return (message.session === "writer" ? group.writers : group.readers).close(message.databaseId);
       case "checkpoint":
       case "branch":
-        return this.#checkpoint(group, message);
+        return runCopyJob(group, message, this.#options.post);
       case "check_file":
         return this.#checkFile(group, message);
       case "unpack":
@@ -371,15 +365,12 @@ export class ExecutorCore {
   }
 
   #runBatch(group: OpenGroup, message: WriteMessage, beganMs: Milliseconds): WriteResults {
-    const { jobId, databaseId, batchNumber, requests, schemaCookie } = message;
+    const { jobId, databaseId, batchNumber, requests } = message;
     const { writers } = group;
     const { clock, shared } = this.#options;
     this.#runningJobId = jobId;
     try {
       this.#notifyWriter(group, message);
-      if (schemaCookie !== undefined && writers.schemaCookie(databaseId) !== schemaCookie) {
-        throw new Error("The schema has changed");
-      }
       shared?.guard.begin(countStatements(requests));
       this.#checkCount = 0;
       this.#cpu.start();
@@ -412,7 +403,7 @@ export class ExecutorCore {
         cpuMs,
         diedAt,
         unfinished: isDone ? undefined : [...requests.keys()].slice(results.length),
-        inlineSql: shared === undefined && !parts ? this.#findInline(writers, message, results) : undefined,
+        inlineSql: shared || parts ? undefined : this.#findInline(writers, message, sqlOf(requests, results)),
         isSessionLost: diedAt === undefined && !writers.has(databaseId),
       };
     } catch (error) {
@@ -425,13 +416,11 @@ export class ExecutorCore {
 
   #findInline(
     writers: OpenWriters,
-    { groupId, databaseId, requests }: WriteMessage,
-    results: readonly { readonly ok: boolean }[],
+    { groupId, databaseId }: WriteMessage | TransactionMessage,
+    texts: readonly string[],
   ): InlineSql[] {
-    const succeeded = requests.filter((_, i) => results[i]?.ok);
-    const found = writers.findInline(databaseId, succeeded, this.#seen.isWorthInspecting);
-    const ran = new Set(succeeded.flatMap(({ statements }) => statements.map(({ sql }) => sql)));
-    for (const sql of ran) this.#seen.record(sql, found.some((text) => text.sql === sql));
+    const found = writers.findInline(databaseId, texts, this.#seen.isWorthInspecting);
+    for (const sql of new Set(texts)) this.#seen.record(sql, found.some((text) => text.sql === sql));
     return found.map((text) => ({ groupId, ...text }));
   }
 
@@ -453,23 +442,39 @@ export class ExecutorCore {
     return { ...all, responses: packResponses(requests.map(() => failed)), diedAt: -1 };
   }
 
-  async #transaction(group: OpenGroup, message: TransactionMessage): Promise<void> {
-    const { jobId, databaseId, batchNumber } = message;
-    this.#runningJobId = jobId;
-    let results: StepResults;
+  /** Like `#write`, for one step of an interactive transaction. */
+  #transaction(group: OpenGroup, message: TransactionMessage): void | Promise<void> {
+    const hasCalls = message.step.kind === "run" && needsScripts(message.step.statement.sql);
+    if (!message.isNew && !hasCalls) return this.#finishStep(group, message, this.#runStep(group, message));
+    return this.#prepareWriter(group, message, hasCalls).then(
+      () => this.#finishStep(group, message, this.#runStep(group, message)),
+      (error) => this.#finishStep(group, message, failedStep(error)),
+    );
+  }
+
+  #runStep(group: OpenGroup, message: TransactionMessage): StepResults {
+    this.#runningJobId = message.jobId;
     try {
-      const { step } = message;
-      await this.#prepareWriter(group, message, step.kind === "run" && needsScripts(step.statement.sql));
       this.#notifyWriter(group, message);
+      this.#options.shared?.guard.begin(1);
       this.#cpu.start();
-      results = group.writers.runStep(message);
+      return group.writers.runStep(message);
     } catch (error) {
-      results = failedStep(error);
+      return failedStep(error);
+    } finally {
+      this.#runningJobId = 0;
+      this.#cpu.suspend();
     }
-    this.#runningJobId = 0;
-    this.#cpu.suspend();
-    if (results.died) group.writers.close(databaseId);
-    this.#options.post({ kind: "transaction_results", jobId, databaseId, batchNumber, ...results });
+  }
+
+  #finishStep({ writers }: OpenGroup, message: TransactionMessage, results: StepResults): void {
+    const { jobId, databaseId, batchNumber } = message;
+    const { shared, post } = this.#options;
+    if (results.died) writers.close(databaseId);
+    const inlineSql = shared || results.isOpen || results.died || results.parts
+      ? undefined
+      : this.#findInline(writers, message, writers.takeRanSql(databaseId));
+    post({ kind: "transaction_results", jobId, databaseId, batchNumber, inlineSql, ...results });
   }
 
   async #prepareWriter(
@@ -498,12 +503,13 @@ export class ExecutorCore {
    * Applies the message's updates and limits to the session. A new session already received the updates when
    * it was opened.
    */
-  #notifyWriter(
-    { writers }: OpenGroup,
-    message: WriteMessage | TransactionMessage,
-  ): void {
+  #notifyWriter({ writers }: OpenGroup, message: WriteMessage | TransactionMessage): void {
     for (const update of message.isNew ? [] : message.updates) writers.update(update);
     writers.limit(message);
+    const { databaseId, schemaCookie } = message;
+    if (schemaCookie !== undefined && writers.schemaCookie(databaseId) !== schemaCookie) {
+      throw new Error("The schema has changed");
+    }
   }
 
   async #checkFile({ disk }: OpenGroup, { jobId, file }: CheckFileMessage): Promise<void> {
@@ -525,45 +531,17 @@ export class ExecutorCore {
     }
     this.#options.post({ kind: "job_done", jobId, outcome });
   }
-
-  async #checkpoint(
-    { disk, segments }: OpenGroup,
-    message: CheckpointMessage | BranchMessage,
-  ): Promise<void> {
-    try {
-      const copy = planCheckpoint(message);
-      if (message.kind === "branch") await copyBranch(disk, segments, copy, message.into);
-      else await copyPages(disk, segments, copy);
-      const { jobId } = message;
-      const { pageSize, pageCount } = copy;
-      this.#options.post({ kind: "job_done", jobId, outcome: { ok: true, value: { pageSize, pageCount } } });
-    } catch (error) {
-      const { jobId, groupId, databaseId } = message;
-      if (error instanceof PageCorruptionError) {
-        this.#options.post({ kind: "page_damaged", groupId, databaseId, corruption: error.corruption });
-      }
-      // A failed branch copy is not fatal, because the next attempt writes new files. The copy can also fail
-      // simply because the source database was dropped.
-      if (
-        message.kind === "branch" || (error instanceof NodeError && RETRYABLE_COPY_ERRORS.has(error.code))
-      ) {
-        const outcome = { ok: false, error: toErrorRecord(error) } as const;
-        this.#options.post({ kind: "job_done", jobId, outcome });
-        return;
-      }
-      // After a failed write or fsync, the contents of the .db file are unknown (promise 1).
-      this.#options.post({
-        kind: "fatal",
-        message: `Checkpoint of ${message.file} failed: ${toErrorRecord(error).message}`,
-      });
-    }
-  }
 }
 
-/** Whether the work's session was closed to save memory. That never happens inside a transaction. */
+/** Whether the work's session was closed to save memory. In an executor, that never happens inside a transaction. */
 function needsNewSession({ writers }: OpenGroup, message: WriteMessage | TransactionMessage): boolean {
   const isFirstStep = message.kind === "write" || beginsTransaction(message.step);
   return isFirstStep && !message.isNew && !writers.has(message.databaseId);
+}
+
+/** Returns the statements of the requests that succeeded. */
+function sqlOf(requests: WriteMessage["requests"], results: readonly { readonly ok: boolean }[]): string[] {
+  return requests.flatMap(({ statements }, i) => results[i]?.ok ? statements.map(({ sql }) => sql) : []);
 }
 
 function countStatements(requests: WriteMessage["requests"]): number {

@@ -8,6 +8,7 @@ import type { ReadLane } from "./costs.ts";
 import type {
   ReadJobFields,
   ReadTask,
+  ReplayedStep,
   TransactionMessage,
   TransactionResults,
   WriteMessage,
@@ -39,7 +40,7 @@ interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller"> {
 
 type Unsent<M> = Omit<
   M,
-  "jobId" | "groupId" | "databaseId" | "isNew" | "updates" | "segments" | "schemaCookie"
+  "jobId" | "groupId" | "databaseId" | "isNew" | "updates" | "segments" | "schemaCookie" | "replay"
 >;
 
 interface OpensSession {
@@ -130,12 +131,16 @@ export interface WriterJob extends Spilling {
   readonly queuedMs: Milliseconds;
   lane: ReadLane;
   /** The schema version under which the work may run inline, or undefined if it needs an executor. */
-  readonly schemaCookie: number | undefined;
+  schemaCookie: number | undefined;
+  /** See `TransactionMessage`. */
+  replay?: readonly ReplayedStep[] | undefined;
   readonly settle: (outcome: WriteResults | TransactionResults | Error) => void;
   /** Whether the work is a batch that is fast enough to share an executor's queue with other batches. */
   mayJoinGroup: boolean;
   isOpening: boolean;
   isStopped: boolean;
+  /** Whether the job moves its session from the main thread to an executor. */
+  isHandedOver: boolean;
   /** Set on the placeholder that remains in an executor's queue after the work was taken back. */
   readonly isRecalled?: boolean;
   /** Prevents log compaction while the job runs, because the session reads pages from the log. */
@@ -167,7 +172,10 @@ export function databaseOf(job: Job | undefined): Database | undefined {
 export function worksOf(job: Job): Work[] {
   if (job.kind === "file") return [];
   if (job.kind === "query") return [workOf(job.view.database, job.job)];
-  const { database, work } = job;
+  return worksIn(job.database, job.work);
+}
+
+export function worksIn(database: Database, work: WriterWork): Work[] {
   if (work.kind === "transaction") {
     return work.step.kind === "run" ? [workOf(database, work.step.statement)] : [];
   }

@@ -6,8 +6,9 @@ import type { EncodedFields } from "../sql/values.ts";
 import type { WriteJob } from "../sql/writer/writer_session.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
 import { InlineRunner } from "./inline_runner.ts";
+import { InlineTransactions } from "./inline_transactions.ts";
 import type { InlineQuery } from "./job.ts";
-import type { InlineSql, MessageToExecutor, WriteResults } from "./messages.ts";
+import type { InlineSql, MessageToExecutor, TransactionResults, WriteResults } from "./messages.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 import { TurnBudget } from "./turn_budget.ts";
@@ -20,6 +21,8 @@ export interface InlineWorkOptions {
   readonly cacheKib: number;
   /** See `ExecutorCoreOptions`. */
   readonly sessionBytesMax?: number | undefined;
+  /** Moves writer sessions to the main thread even if that does not pay off, so that short tests see many moves. */
+  readonly isEager?: boolean | undefined;
 }
 
 export interface LocalExecutorOptions extends InlineWorkOptions {
@@ -29,8 +32,8 @@ export interface LocalExecutorOptions extends InlineWorkOptions {
   readonly random: Random;
   readonly events: EventSink;
   readonly segments: (groupId: GroupId) => Segments;
-  /** Receives the results of each batch, usually before `post` returns. */
-  readonly onResults: (results: WriteResults) => void;
+  /** Receives the results of each batch or step, usually before `post` returns. */
+  readonly onResults: (results: WriteResults | TransactionResults) => void;
   /** See `WriterClosed`. */
   readonly onWriterClosed: (jobId: number) => void;
   /** Called when writes that had to wait for the next turn may run. */
@@ -56,6 +59,8 @@ const AWAY_MS = 10_000;
  * and the main thread stays free for other work.
  */
 const STATEMENTS_MAX = 8;
+/** The part of the sessions' memory that is set aside for the journals of transactions. */
+const JOURNAL_SHARE = 1 / 32;
 
 /**
  * Runs short statements inline, on the main thread. A round trip to an executor would take ten times as long
@@ -66,6 +71,8 @@ export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
   readonly turn: TurnBudget;
+  readonly transactions: InlineTransactions;
+  readonly #bytesMax: number;
   readonly #runner: InlineRunner;
   readonly #openingReaders = new Set<Database>();
   #core: ExecutorCore | undefined;
@@ -80,6 +87,9 @@ export class LocalExecutor implements Executor {
   constructor(options: LocalExecutorOptions) {
     this.#options = options;
     this.#runner = new InlineRunner(options.clock);
+    this.#bytesMax = options.sessionBytesMax ?? SESSION_BYTES_DEFAULT;
+    const journalBytes = this.#bytesMax * JOURNAL_SHARE;
+    this.transactions = new InlineTransactions(this.#runner.statements, journalBytes, options.isEager);
     this.slot = new ExecutorSlot("main thread", options.segments, () => this);
     this.turn = new TurnBudget(options.endOfTurn, options.onNextTurn);
   }
@@ -94,20 +104,19 @@ export class LocalExecutor implements Executor {
 
   async #load(): Promise<void> {
     this.#isLoading = true;
-    const { load, cacheKib, events, clock, onResults, onWriterClosed, diskOf, random, sessionBytesMax } =
-      this.#options;
+    const { load, cacheKib, events, clock, onResults, onWriterClosed, diskOf, random } = this.#options;
     try {
       const makeCore = await load();
       if (this.#isStopped) return;
       this.#core = makeCore({
         diskOf,
         random,
-        sessionBytesMax,
+        sessionBytesMax: Math.floor(this.#bytesMax * (1 - JOURNAL_SHARE)),
         ...this.#runner.coreOptions(clock, cacheKib),
         // Corrupt pages are not reported here. The executor that retries the statement reads the same page
         // and reports it.
         post: (message) => {
-          if (message.kind === "write_results") onResults(message);
+          if (message.kind === "write_results" || message.kind === "transaction_results") onResults(message);
           else if (message.kind === "writer_closed") onWriterClosed(message.jobId);
         },
       });
@@ -117,7 +126,7 @@ export class LocalExecutor implements Executor {
   }
 
   post(message: MessageToExecutor): void {
-    if (message.kind !== "write") return void this.#core?.handle(message);
+    if (message.kind !== "write" && message.kind !== "transaction") return void this.#core?.handle(message);
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
     void this.#core?.handle(message);
@@ -231,7 +240,7 @@ export class LocalExecutor implements Executor {
    */
   #follow(database: Database): boolean {
     const { slot } = this;
-    const cursor = slot.follow(database, this.#options.sessionBytesMax ?? SESSION_BYTES_DEFAULT);
+    const cursor = slot.follow(database, this.#bytesMax);
     if (!cursor.isCurrent || !slot.knowsSegments(database.groupId)) {
       slot.post({ kind: "read", groupId: database.groupId, jobs: [], updates: [cursor.read()] });
     }
@@ -285,6 +294,7 @@ export class LocalExecutor implements Executor {
    */
   sendAway(database: Database, failed?: WriteJob): void {
     for (const { sql } of failed?.statements ?? []) this.#runner.statements.delete(database, sql);
-    this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
+    this.transactions.left(database);
+    if (!this.#options.isEager) this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
   }
 }

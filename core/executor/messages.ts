@@ -161,6 +161,15 @@ export function beginsTransaction(step: TransactionStep): boolean {
 export interface TransactionMessage extends WriterMessage {
   readonly kind: "transaction";
   readonly step: TransactionStep;
+  /** The transaction's earlier steps, if they ran on the main thread. The new session runs them first. */
+  readonly replay?: readonly ReplayedStep[] | undefined;
+}
+
+export interface ReplayedStep {
+  readonly step: TransactionStep;
+  readonly wallMs: Milliseconds | undefined;
+  /** See `summarize`. */
+  readonly summary: string;
 }
 
 /** Closes a database's reader or writer session and discards its feed state. */
@@ -314,8 +323,12 @@ export interface TransactionResults {
   readonly parts?: PartsSummary | undefined;
   /** Set only after `commit`. See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;
-  /** Whether the session was lost (promise 7). */
+  /** Whether the session was lost (promise 7). If it was on the main thread, an executor takes over. */
   readonly died: boolean;
+  /** The time that SQL date functions returned. Set only on the main thread. */
+  readonly wallMs?: Milliseconds | undefined;
+  /** Set only after a transaction's last step. */
+  readonly inlineSql?: readonly InlineSql[] | undefined;
 }
 
 /**

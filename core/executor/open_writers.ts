@@ -11,14 +11,25 @@ import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { storesUtf16 } from "../sql/page_source.ts";
 import type { InlineSql, LackingCode, TransactionMessage, WriteMessage, WriteResults } from "./messages.ts";
 import type { OpenSession, OpenSessions } from "./open_sessions.ts";
-import { packResponses } from "./packed_results.ts";
+import { errorIn, packResponses } from "./packed_results.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
-import { type Encoded, partStep, runTransactionStep, type StepResults } from "./transaction_step.ts";
+import {
+  type Encoded,
+  partStep,
+  replaySteps,
+  runInlineStep,
+  runTransactionStep,
+  type StepResults,
+} from "./transaction_step.ts";
 import { type Changes, type WriteBatch, type WriteJob, WriterSession } from "../sql/writer/writer_session.ts";
+import { TEXT_LENGTH_MAX } from "../sql/policy/inline_program.ts";
 import type { SpillOptions } from "../sql/spill_space.ts";
 import { TransactionParts } from "./transaction_parts.ts";
+
+/** Limits the statements that are kept for inspection after a transaction. The rest stay in executors. */
+const INSPECTED_MAX = 128;
 
 interface OpenWritersOptions extends ProcedureOptions, SpillOptions {
   readonly engineFor: EngineFor;
@@ -30,7 +41,7 @@ interface OpenWritersOptions extends ProcedureOptions, SpillOptions {
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
   readonly sessions: OpenSessions;
-  /** See `WriterSessionOptions`. */
+  /** See `WriterSessionOptions`. Set on the main thread. */
   readonly stopsAtPages?: boolean;
 }
 
@@ -42,6 +53,8 @@ interface OpenWriter extends OpenSession {
   /** The index of the last entry that appeared in the feed. */
   index: LogIndex;
   hasTransaction: boolean;
+  /** The statements that succeeded in the latest transaction. */
+  readonly ranSql: Set<string>;
   /** Set after a spilled commit, until the main thread closes the session. */
   parts?: TransactionParts;
 }
@@ -102,8 +115,10 @@ export class OpenWriters {
       unlocated: [],
       index: 0,
       hasTransaction: false,
+      ranSql: new Set(),
       memoryBytes: () => session.memoryBytes,
-      isPinned: () => writer.hasTransaction || writer.parts !== undefined,
+      // A transaction on the main thread survives without its session, because an executor can replay it.
+      isPinned: () => (writer.hasTransaction && !this.#options.stopsAtPages) || writer.parts !== undefined,
       close: () => this.close(databaseId),
     };
     this.#writers.set(databaseId, writer);
@@ -173,33 +188,45 @@ export class OpenWriters {
     const { databaseId, step } = message;
     const writer = this.#writer(databaseId);
     if (step.kind === "part") return partStep(writer.parts?.encode(step.part, this.#options.clock.wallMs()));
-    const results = runTransactionStep(
-      writer.session,
-      message,
-      (batch) => this.#encode(writer, databaseId, message.batchNumber, batch),
-    );
+    const { session, ranSql } = writer;
+    const { stopsAtPages: isInline, clock } = this.#options;
+    const encode = (changes: Changes) => this.#encode(writer, databaseId, message.batchNumber, changes);
+    replaySteps(session, message);
+    const results = isInline
+      ? runInlineStep(session, message, encode, clock.wallMs())
+      : runTransactionStep(session, message, encode);
+    if (!isInline && step.kind === "run" && errorIn(results.responses) === undefined) {
+      const { sql } = step.statement;
+      if (sql.length <= TEXT_LENGTH_MAX && ranSql.size < INSPECTED_MAX) ranSql.add(sql);
+    }
     writer.hasTransaction = results.isOpen;
-    if (!results.isOpen) writer.session.afterTransaction();
+    if (!results.isOpen) session.afterTransaction();
     if (!results.died) this.#options.sessions.use(writer);
     return results;
   }
 
+  /** Returns the statements that succeeded in the transaction that just ended. */
+  takeRanSql(databaseId: DatabaseId): string[] {
+    const { ranSql } = this.#writer(databaseId);
+    const texts = [...ranSql];
+    ranSql.clear();
+    return texts;
+  }
+
   /**
-   * Returns the statements in `requests` that may run inline from now on. Pass only requests that succeeded.
+   * Returns the statements in `texts` that may run inline from now on. Pass only statements that succeeded.
    * If inspecting a statement crashes the session, the session is closed.
    * @param isKnown whether to inspect a statement after its first run in this session
    */
   findInline(
     databaseId: DatabaseId,
-    requests: readonly Pick<WriteJob, "statements">[],
+    texts: readonly string[],
     isKnown: (sql: string) => boolean,
   ): Omit<InlineSql, "groupId">[] {
     const session = this.#writers.get(databaseId)?.session;
     const found: string[] = [];
     try {
-      for (const { statements } of requests) {
-        for (const { sql } of statements) if (session?.canRunInline(sql, isKnown(sql))) found.push(sql);
-      }
+      for (const sql of texts) if (session?.canRunInline(sql, isKnown(sql))) found.push(sql);
     } catch {
       // If EXPLAIN fails, assume that the statement is not safe to run inline.
       if (session?.isDead) this.close(databaseId);

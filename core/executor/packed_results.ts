@@ -67,6 +67,16 @@ export function unpackResponses({ heads, bytes }: PackedResults): Outcome<Encode
   return outcomes;
 }
 
+/** Describes the size, counts and rowid of a single response, or its error code, for comparison. */
+export function summarize({ heads }: PackedResults): string {
+  return errorIn({ heads })?.code ?? heads.join();
+}
+
+/** Returns the error of the first response, if it failed. */
+export function errorIn({ heads: [head] }: Pick<PackedResults, "heads">): ErrorRecord | undefined {
+  return typeof head === "object" ? head : undefined;
+}
+
 function join(outcomes: readonly Outcome<EncodedFields>[], length: number): Uint8Array {
   const [only] = outcomes;
   if (outcomes.length === 1 && only?.ok) return only.value.bytes;

@@ -103,7 +103,7 @@ export class SqlPool {
       const local: LocalExecutor = new LocalExecutor({
         ...options,
         ...options.inlineWork,
-        onResults: (results) => this.#writers.onWriteResults(local.slot, results),
+        onResults: (results) => this.#writers.onResults(local.slot, results),
         onWriterClosed: (jobId) => this.#writers.onClosed(local.slot, jobId),
         onNextTurn: () => this.#dispatch(),
       });
@@ -302,7 +302,7 @@ export class SqlPool {
    * Schedules a database's writer session as if a transaction had begun in it, without sending a message. The
    * transaction's first statement must then carry `begin`.
    * @param onLost see `TransactionWork`
-   * @returns false unless the session is open in an idle executor. The caller must then send a `begin` step.
+   * @returns false unless the session is on the main thread or in an idle executor. A `begin` step must follow.
    */
   pinWriter(database: Database, onLost: () => void): boolean {
     return this.#writers.pin(database, onLost);
@@ -317,7 +317,7 @@ export class SqlPool {
   /** Runs one step of an interactive transaction. */
   transaction(database: Database, work: TransactionWork): Running<TransactionResults> {
     const running = this.#writers.send<TransactionResults>(database, work);
-    this.#scheduleCheck();
+    if (running.results instanceof Promise) this.#scheduleCheck();
     return running;
   }
 
@@ -493,7 +493,8 @@ export class SqlPool {
         this.#readers.onReturned(slot, message.jobIds);
         return this.#dispatch();
       case "write_results":
-        this.#writers.onWriteResults(slot, message);
+      case "transaction_results":
+        this.#writers.onResults(slot, message);
         this.#local?.addInlineSql(message.inlineSql);
         // Queries and writes alternate. After a write batch, waiting queries have priority. After queries,
         // waiting writes have priority.
@@ -501,10 +502,6 @@ export class SqlPool {
         return this.#dispatch();
       case "writer_closed":
         this.#writers.onClosed(slot, message.jobId);
-        return this.#dispatch();
-      case "transaction_results":
-        this.#writers.onTransactionResults(slot, message);
-        this.#readers.dispatch();
         return this.#dispatch();
       case "job_done": {
         const job = slot.finishJob(message.jobId);

@@ -22,6 +22,9 @@ export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
   resultBytesMax: 64 * 1024,
   // Keep the WAL small, because a checkpoint copies every WAL page into the overlay.
   walBytesMax: 1024 * 1024,
+  // The guard cannot stop a commit or a rollback to a savepoint, so limit the pages that they copy.
+  transactionBytesMax: 1024 * 1024,
+  temporaryBytesMax: 1024 * 1024,
 };
 
 /**

@@ -11,6 +11,7 @@ import {
   type LossCause,
   RERUNS_MAX,
   type Running,
+  worksIn,
   type WriterJob,
   type WriterWork,
 } from "./job.ts";
@@ -76,7 +77,7 @@ export class WriterPool {
   /** The number of executors that were killed while running a database's work, since it last finished any. */
   readonly #killCounts = new WeakMap<Database, number>();
   #startDepth = 0;
-  /** The number of writes run inline. */
+  /** The number of writes and write transactions run inline. */
   inlineCount = 0;
 
   constructor(deps: WriterPoolDeps, slots: ExecutorSlots, costs: QueryCosts) {
@@ -103,7 +104,8 @@ export class WriterPool {
   pin(database: Database, onLost: () => void): boolean {
     const session = this.#sessions.get(database);
     const claim = { kind: "writer", database, lane: "short", beginsTransaction: true } as const;
-    if (session === undefined || !this.#freeFor(claim).includes(session.slot)) return false;
+    if (session === undefined) return false;
+    if (session.slot !== this.#deps.local?.slot && !this.#freeFor(claim).includes(session.slot)) return false;
     session.slot.transactions.add(database);
     session.onLost = onLost;
     session.mayBeLong = false;
@@ -118,11 +120,11 @@ export class WriterPool {
     let outcome: Results | Error | undefined;
     let settle = (early: Results | Error): void => void (outcome = early);
     const { local, quarantine } = this.#deps;
-    const isOnProbation = !quarantine.isEmpty && work.kind === "write" &&
-      work.requests.some((request) => quarantine.has({ database: database.name, ...request }));
-    const schemaCookie = work.kind === "write" && !isOnProbation
+    const isOnProbation = !quarantine.isEmpty && worksIn(database, work).some((each) => quarantine.has(each));
+    const approved = work.kind === "write"
       ? local?.schemaOf(database, work.requests)
-      : undefined;
+      : local?.transactions.admit(database, work.step, this.#sessions.get(database)?.schemaCookie);
+    const schemaCookie = isOnProbation ? undefined : approved;
     const texts = sqlOf(work);
     const mayJoinGroup = work.kind === "write" && !isOnProbation &&
       (schemaCookie !== undefined || this.#costs.totalMs(texts) <= GROUP.batchMsMax);
@@ -138,6 +140,7 @@ export class WriterPool {
       mayJoinGroup,
       isOpening: false,
       isStopped: false,
+      isHandedOver: false,
     };
     this.#waiting.set(database, job);
     this.#startAll([job]);
@@ -221,7 +224,7 @@ export class WriterPool {
       job.isOpening = false;
       if (!isDue()) return;
       if (rejection !== undefined) {
-        this.#waiting.delete(database);
+        this.close(database);
         return job.settle(rejection);
       }
       slot = this.#slotFor(job);
@@ -240,7 +243,8 @@ export class WriterPool {
     let home = session?.slot;
     if (local !== undefined && home === local.slot) {
       if (schemaCookie !== undefined && schemaCookie === session?.schemaCookie) return local.slotInTurn;
-      local.sendAway(database);
+      if (!job.isHandedOver) local.sendAway(database);
+      job.isHandedOver = true;
       home = undefined;
     } else if (schemaCookie !== undefined && local?.mayWrite(database)) return local.slotInTurn;
     if (home?.transactions.has(database)) return home.isBusy ? undefined : home;
@@ -282,7 +286,9 @@ export class WriterPool {
     const session = known ?? this.#newSession(slot, job);
     slot.writers.delete(database);
     slot.writers.add(database);
-    if (work.kind === "transaction" && beginsTransaction(work.step)) {
+    const { local } = this.#deps;
+    if (slot !== local?.slot) job.replay ??= local?.transactions.takeJournal(database);
+    if (work.kind === "transaction" && (beginsTransaction(work.step) || job.replay !== undefined)) {
       slot.transactions.add(database);
       session.onLost = work.onLost;
       session.mayBeLong = work.mayBeLong;
@@ -291,7 +297,7 @@ export class WriterPool {
     const runMsMax = runMsOf(work);
     slot.begin([{ jobId, job, runMsMax }], lane, this.#deps.clock.nowMs());
     if (lane !== "short") this.#slots.keepSpares();
-    if (job.mayJoinGroup && slot !== this.#deps.local?.slot) {
+    if (job.mayJoinGroup && slot !== local?.slot) {
       this.#groups.set(slot, (this.#groups.get(slot) ?? 0) + 1);
     }
     const updates = session.cursor.readAll();
@@ -302,14 +308,17 @@ export class WriterPool {
     const forSession = { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection };
     const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, ...forSession };
     if (work.kind === "write") slot.post({ kind: "write", requests: work.requests, ...message });
-    else slot.post({ kind: "transaction", step: work.step, ...message });
-    if (job.isStopped) slot.cancelJob(jobId);
+    else slot.post({ kind: "transaction", step: work.step, replay: job.replay, ...message });
+    if (job.isStopped && slot.runs(jobId)) slot.cancelJob(jobId);
   }
 
   #newSession(slot: ExecutorSlot, { database, schemaCookie }: WriterJob): Session {
     const { local } = this.#deps;
     const isLocal = slot === local?.slot;
-    if (isLocal) local?.opens();
+    if (isLocal) {
+      local.opens();
+      local.transactions.resetStreak(database);
+    }
     const cursor = new FeedCursor(database, "tip");
     const session = { slot, cursor, schemaCookie: isLocal ? schemaCookie : undefined, onLost: undefined };
     this.#sessions.set(database, session);
@@ -337,13 +346,19 @@ export class WriterPool {
     if (slot === this.#deps.local?.slot) this.#startAll([job]);
   }
 
-  onWriteResults(slot: ExecutorSlot, results: WriteResults): void {
+  onResults(slot: ExecutorSlot, results: Results): void {
+    if (results.kind === "write_results") this.#onWriteResults(slot, results);
+    else this.#onTransactionResults(slot, results);
+  }
+
+  #onWriteResults(slot: ExecutorSlot, results: WriteResults): void {
     const { jobId, cpuMs, diedAt, isSessionLost, unfinished = [] } = results;
     const job = this.#ended(slot, jobId);
     if (job === undefined || job.work.kind !== "write") return;
     const { database, work: { requests } } = job;
     const { local } = this.#deps;
     this.#killCounts.delete(database);
+    if (job.schemaCookie === undefined) local?.transactions.resetStreak(database);
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
     if (results.parts !== undefined) this.#holdParts(slot, job);
     if (slot === local?.slot) {
@@ -359,16 +374,36 @@ export class WriterPool {
     job.settle(results);
   }
 
-  onTransactionResults(slot: ExecutorSlot, results: TransactionResults): void {
+  #onTransactionResults(slot: ExecutorSlot, results: TransactionResults): void {
     const job = this.#ended(slot, results.jobId);
-    if (job === undefined) return;
+    if (job?.work.kind !== "transaction") return;
+    const { local } = this.#deps;
+    if (slot === local?.slot && this.#isCurrent(slot, job)) {
+      const { step } = job.work;
+      if (results.died && step.kind !== "rollback") return this.#handOver(local, job);
+      if (results.isOpen) local.transactions.record(job.database, step, results);
+      else local.transactions.takeJournal(job.database);
+      if (results.bodies.length > 0) this.inlineCount++;
+    }
     if (!results.isOpen && results.parts === undefined) {
+      local?.transactions.ended(job.database);
       slot.transactions.delete(job.database);
       this.#killCounts.delete(job.database);
     }
     if (results.parts !== undefined) this.#holdParts(slot, job);
     if (results.died) this.#leave(job.database, slot);
     job.settle(results);
+  }
+
+  /** Sends a step that could not finish on the main thread to an executor. */
+  #handOver(local: LocalExecutor, job: WriterJob): void {
+    this.#leave(job.database, local.slot);
+    local.sendAway(job.database);
+    job.isHandedOver = true;
+    job.schemaCookie = undefined;
+    job.lane = this.#costs.laneOfWrites(sqlOf(job.work));
+    this.#waiting.set(job.database, job);
+    this.#startAll([job]);
   }
 
   #holdParts(slot: ExecutorSlot, job: WriterJob): void {
@@ -379,6 +414,7 @@ export class WriterPool {
 
   /** Closes a database's session and discards its pending work. */
   close(database: Database): void {
+    this.#deps.local?.transactions.takeJournal(database);
     this.#waiting.delete(database);
     this.#closeSession(database);
   }
@@ -410,7 +446,10 @@ export class WriterPool {
     for (const job of sent) {
       const isCulprit = slot.isReady && job === running &&
         (cause !== "killed" || this.#countKill(job) > RERUNS_MAX);
-      this.#ended(slot, job.jobId)?.settle(new ExecutorLost(isCulprit));
+      if (job.isHandedOver && job.work.kind === "transaction" && !isCulprit && this.#isCurrent(slot, job)) {
+        // The job holds the whole transaction, so another executor can run it.
+        this.onClosed(slot, job.jobId);
+      } else this.#ended(slot, job.jobId)?.settle(new ExecutorLost(isCulprit));
     }
     for (const database of slot.writers) {
       const session = this.#sessions.get(database);
@@ -432,8 +471,8 @@ export class WriterPool {
   }
 }
 
-function claimOf({ database, lane, work }: WriterJob): Claim {
-  const begins = work.kind === "transaction" && beginsTransaction(work.step);
+function claimOf({ database, lane, work, isHandedOver }: WriterJob): Claim {
+  const begins = work.kind === "transaction" && (isHandedOver || beginsTransaction(work.step));
   return { kind: "writer", database, lane, beginsTransaction: begins, mayBeLong: begins && work.mayBeLong };
 }
 

@@ -143,7 +143,7 @@ Deno.test("a write qualifies to run inline under only one schema version", async
   });
 });
 
-Deno.test("an interactive transaction moves the session to an executor, and it later moves back", async () => {
+Deno.test("an interactive transaction shares the inline session with the writes behind it", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     const transaction = await cluster.finish(
@@ -156,8 +156,8 @@ Deno.test("an interactive transaction moves the session to an executor, and it l
     const waiting = cluster.write(1, INSERT, { statements: [{ sql: INSERT, parameters: ["behind"] }] });
     await cluster.finish(transaction.commit(10_000));
     await cluster.finish(waiting);
-    const more = await warm(cluster, run, "again");
-    strictEqual((await cluster.rows(1, ALL)).length, rows + 2 + more);
+    strictEqual(shortWrites(cluster), 3);
+    strictEqual((await cluster.rows(1, ALL)).length, rows + 2);
   });
 });
 

@@ -269,6 +269,8 @@ export interface EngineConnection {
   setChanges(changes: number | bigint): void;
   /** Returns false inside an explicit transaction. */
   isAutocommit(): boolean;
+  /** Makes SQLite reseed its random number generator on the next use. Returns whether it was used since the last call. */
+  resetRandom(): boolean;
   setAuthorizer(authorizer: Authorizer): void;
   /**
    * Calls `shouldStop` periodically. `operations` is the approximate number of virtual machine operations

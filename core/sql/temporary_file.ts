@@ -31,6 +31,10 @@ export class TemporarySpace {
     return new TemporarySpace(limits.temporaryBytesMax, spill, limits.spillAfterBytes);
   }
 
+  get memoryBytes(): number {
+    return this.#bytes;
+  }
+
   get shouldSpill(): boolean {
     return this.spill !== undefined && this.#bytes >= this.#spillAfterBytes;
   }

@@ -16,6 +16,8 @@ const FEATURES = [
   "remote transaction",
   "provisional result confirmed",
   "provisional result withdrawn",
+  "inline commit",
+  "transaction handed over",
   "leadership_returned",
   "executor_replaced",
   "crash_after_vote",

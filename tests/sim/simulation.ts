@@ -18,7 +18,7 @@ import { LogModel, sumsOfFile } from "./log_model.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { type Machine, SimCluster, STEP_MS } from "./sim_cluster.ts";
 import { drawPlan, hasPast, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
-import { DATABASES, Workload } from "./workload.ts";
+import { DATABASES, SHORT_DATABASE, Workload } from "./workload.ts";
 
 /** The summary of a run. The same seed always produces the same report. */
 export interface SimReport {
@@ -388,7 +388,7 @@ class Simulation {
 
   async #check(): Promise<void> {
     const [first] = this.#cluster.machines;
-    for (const database of DATABASES) {
+    for (const database of [...DATABASES, ...this.#plan.hasShortTransactions ? [SHORT_DATABASE] : []]) {
       const { rows } = await this.#rows(first as Machine, database, "SELECT item FROM list ORDER BY id");
       checkList(this.#history, database, rows.map(([item]) => item as number));
       for (let key = 1; key <= this.#plan.keys; key++) {

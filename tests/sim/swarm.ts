@@ -139,6 +139,8 @@ export interface Plan {
   readonly hasOlderMembers: boolean;
   /** Whether clients subscribe to live queries. */
   readonly hasLiveQueries?: boolean;
+  /** Whether a client runs short transactions in its own database, and sessions move to the main thread eagerly. */
+  readonly hasShortTransactions?: boolean;
   /** If omitted, the run has no archive. */
   readonly archive?: ArchivePlan;
 }
@@ -200,6 +202,7 @@ export function drawPlan(random: SeededRandom): Plan {
     hasLiveQueries: random.chance(0.3),
     spillAfterBytes: random.pick([8 * KIB, 16 * KIB]),
     interruptChance: random.pick([0, 0.2, 0.5]),
+    hasShortTransactions: random.chance(0.8),
   };
 }
 

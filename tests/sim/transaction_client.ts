@@ -15,6 +15,7 @@ export interface TransactionSite {
 }
 
 const TIMEOUT_MS: Milliseconds = 3_000;
+export const APPEND = "INSERT INTO list (item) VALUES (?)";
 
 interface Fields {
   readonly rows?: unknown[][];
@@ -25,7 +26,7 @@ interface Fields {
 /** A client's handle on a transaction. It becomes invalid when the machine stops. */
 interface OpenTransaction {
   readonly ask: <T>(request: (transaction: Transaction) => Promise<T>) => Promise<T>;
-  readonly run: (sql: string) => Promise<Fields>;
+  readonly run: (sql: string, parameters?: number[]) => Promise<Fields>;
   readonly rowsOf: (sql: string) => Promise<unknown[][]>;
   readonly transaction: Transaction;
 }
@@ -53,11 +54,11 @@ async function begin(
   countRemote();
   const ask = <T>(request: (transaction: Transaction) => Promise<T>): Promise<T> =>
     machine.life === life ? clients.ask(machine, () => request(transaction)) : Promise.reject(new Lost());
-  const run = async (sql: string): Promise<Fields> => {
+  const run = async (sql: string, parameters: number[] = []): Promise<Fields> => {
     const needsWriter = !sql.startsWith("SELECT");
     const options = { needsWriter, format: "json", rowShape: "arrays", timeoutMs: TIMEOUT_MS } as const;
     const { bytes } = await ask((open) =>
-      Promise.resolve(open.run({ sql, parameters: [] }, { ...options, reserveMs }))
+      Promise.resolve(open.run({ sql, parameters }, { ...options, reserveMs }))
     );
     return JSON.parse(`{${new TextDecoder().decode(bytes)}}`);
   };
@@ -218,6 +219,42 @@ export async function writeFirst(site: TransactionSite, machine: Machine, databa
     if (wasProvisional) history.count("provisional result confirmed");
   } catch (error) {
     if (wasProvisional) history.count("provisional result withdrawn");
+    await ask((open) => open.rollback()).catch(() => {});
+    throw error;
+  }
+}
+
+/**
+ * Appends list items in savepoints, as an ORM would, and rolls all but one of them back. These statements can run
+ * on the leader's main thread. Some transactions also have a query that hands them over to an executor.
+ * @throws NodeError, Lost
+ */
+export async function runShortTransaction(
+  site: TransactionSite,
+  machine: Machine,
+  database: string,
+): Promise<void> {
+  const { history, random, pause } = site;
+  const { ask, run } = await begin(site, machine, database, "write");
+  const writes = Array.from(
+    { length: random.integer(1, 3) },
+    () => history.ask({ database, kind: "append", key: "", value: history.nextValue() }),
+  );
+  for (const write of writes) history.answer(write, "no");
+  const kept = random.pick(writes);
+  const steps = writes.flatMap(({ value }) => [
+    () => run(`SAVEPOINT s${value}`),
+    () => run(APPEND, [value]),
+    () => run(`${value === kept.value ? "RELEASE" : "ROLLBACK TO"} s${value}`),
+  ]);
+  if (random.chance(0.3)) steps.splice(random.integer(1, steps.length), 0, () => run("SELECT changes()"));
+  try {
+    for (const step of steps) {
+      await step();
+      if (random.chance(0.05)) await pause(random.integer(0, 100));
+    }
+    await commit(ask, TIMEOUT_MS, (fate, index) => history.answer(kept, fate, index));
+  } catch (error) {
     await ask((open) => open.rollback()).catch(() => {});
     throw error;
   }

@@ -16,9 +16,20 @@ import { CHANGING, PastClients } from "./past_client.ts";
 import { counting, ordering, ProcedureClients } from "./procedure_client.ts";
 import type { Machine, SimCluster } from "./sim_cluster.ts";
 import { draw, hasProcedures, type Operation, type Plan } from "./swarm.ts";
-import { readThenWrite, runTransaction, type TransactionSite, writeFirst } from "./transaction_client.ts";
+import {
+  APPEND,
+  readThenWrite,
+  runShortTransaction,
+  runTransaction,
+  type TransactionSite,
+  writeFirst,
+} from "./transaction_client.ts";
 
 export const DATABASES = ["a", "b"] as const;
+/** Other operations would keep this database's writer session in an executor. */
+export const SHORT_DATABASE = "short";
+/** These transactions run before the faults, so that their statements are approved by then. */
+const SHORT_WARM_UP_COUNT = 6;
 const TABLES = [
   "CREATE TABLE kv (key TEXT PRIMARY KEY, value INTEGER)",
   "CREATE TABLE list (id INTEGER PRIMARY KEY AUTOINCREMENT, item INTEGER)",
@@ -29,7 +40,6 @@ const TABLES = [
 const PUT = "INSERT INTO kv VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const adding = (item: number): Statement => ({ sql: `INSERT INTO once VALUES (${item})`, parameters: [] });
 const GET = "SELECT value FROM kv WHERE key = ?";
-const APPEND = "INSERT INTO list (item) VALUES (?)";
 /**
  * The maximum number of attempts for a write with an idempotency key. The client then gives up, and the
  * write's outcome stays unknown.
@@ -64,6 +74,8 @@ export class Workload {
   readonly #open = new Set<Promise<void>>();
   #failure: Error | undefined;
   #isEnding = false;
+  /** The number of open short transactions, which do not count toward the plan's concurrency. */
+  #shortCount = 0;
 
   constructor(
     cluster: SimCluster,
@@ -93,6 +105,13 @@ export class Workload {
 
   /** Creates the tables. Call this first, on a healthy cluster. */
   async prepare(): Promise<void> {
+    if (this.#plan.hasShortTransactions) {
+      const first = this.#cluster.machines[0] as Machine;
+      await this.clients.write(first, SHORT_DATABASE, TABLES);
+      for (let i = 0; i < SHORT_WARM_UP_COUNT; i++) {
+        await runShortTransaction(this.#site, first, SHORT_DATABASE);
+      }
+    }
     for (const database of DATABASES) {
       for (const sql of TABLES) {
         await this.clients.write(this.#cluster.machines[0] as Machine, database, [sql]);
@@ -128,8 +147,9 @@ export class Workload {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#isEnding) return;
     this.#askLeaders();
+    this.#beginShort();
     const { operationChance, concurrency, operations } = this.#plan;
-    if (this.#open.size >= concurrency || !this.#random.chance(operationChance)) return;
+    if (this.#open.size - this.#shortCount >= concurrency || !this.#random.chance(operationChance)) return;
     const operation = draw(this.#random, operations);
     const machine = this.#anyone();
     if (operation !== undefined && machine !== undefined) this.#begin(operation, machine);
@@ -150,7 +170,15 @@ export class Workload {
     if (this.#plan.operations.write_first > 0) this.#begin("write_first", oldest);
   }
 
-  #begin(operation: Operation, machine: Machine): void {
+  #beginShort(): void {
+    if (!this.#plan.hasShortTransactions || this.#shortCount === 2 || !this.#random.chance(0.08)) return;
+    const machine = this.#anyone();
+    if (machine === undefined) return;
+    this.#shortCount++;
+    this.#begin("short_transaction", machine);
+  }
+
+  #begin(operation: Operation | "short_transaction", machine: Machine): void {
     const { life } = machine;
     const done: Promise<void> = this.#run(operation, machine).then(
       () => this.#history.count(`${operation} ok`),
@@ -171,7 +199,7 @@ export class Workload {
     return up.length === 0 ? undefined : this.#random.pick(up);
   }
 
-  async #run(operation: Operation, machine: Machine): Promise<void> {
+  async #run(operation: Operation | "short_transaction", machine: Machine): Promise<void> {
     const database = this.#random.pick(DATABASES);
     switch (operation) {
       case "put":
@@ -226,6 +254,10 @@ export class Workload {
         const isLeader = this.#cluster.leaders.includes(machine);
         return await writeFirst(this.#site, isLeader ? machine : this.#holder(machine), database);
       }
+      case "short_transaction":
+        return await runShortTransaction(this.#site, this.#holder(machine), SHORT_DATABASE).finally(() =>
+          this.#shortCount--
+        );
       case "cancel":
         return await this.#cancel(machine, database);
       case "quota":

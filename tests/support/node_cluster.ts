@@ -110,6 +110,8 @@ interface ExecutorSite {
   readonly sessionBytesMax?: number | undefined;
   /** Whether the statement crashes its executor. */
   readonly isDeadly?: ((statement: Statement) => boolean) | undefined;
+  /** Called when an executor receives a transaction that began on the main thread. */
+  readonly onHandover?: () => void;
 }
 
 export type NodeTuning = Partial<
@@ -133,6 +135,8 @@ export type NodeTuning = Partial<
     sessionBytesMax: number;
     /** Overrides the executors' default limits. */
     limits: Partial<SessionLimits>;
+    /** Overrides the options for inline statements. */
+    inline: Partial<NonNullable<OpenNodeOptions["inlineWork"]>>;
   }
 >;
 
@@ -147,6 +151,8 @@ export class NodeCluster {
   tuningOf: (id: NodeId) => NodeTuning = () => ({});
   /** Selects the statements that crash their executor. */
   isDeadly: (statement: Statement) => boolean = () => false;
+  /** The number of transactions that moved from a main thread to an executor. */
+  handoverCount = 0;
   readonly events: { readonly name: string; readonly facts: Record<string, unknown> }[] = [];
   readonly #random: SeededRandom;
   readonly #tuning: NodeTuning;
@@ -262,11 +268,12 @@ export class NodeCluster {
           ...shell,
           sessionBytesMax,
           isDeadly: (statement) => this.isDeadly(statement),
+          onHandover: () => this.handoverCount++,
         },
         clock,
         limits,
       ),
-      inlineWork: { ...INLINE_WORK, sessionBytesMax },
+      inlineWork: { ...INLINE_WORK, sessionBytesMax, ...this.#tuning.inline },
       readerCount: 2,
       endOfTurn: queueMicrotask,
       electionTimeoutMs: 500,
@@ -438,6 +445,7 @@ export function startExecutor(
     return {
       post: (message: MessageToExecutor): void => {
         const copy = structuredClone(message);
+        if (message.kind === "transaction" && message.replay !== undefined) site.onHandover?.();
         work = work.then(() => gateFor(site, message));
         if (site.disturb !== undefined) work = work.then(site.disturb);
         work = work.then(() => {

@@ -30,7 +30,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
   // The tests in these in-process files take seconds each.
   [
-    /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|rollbacks_random|spilled_readers)_test\.ts$/,
+    /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|inline_handover|rollbacks_random|spilled_readers)_test\.ts$/,
     CI_TOGETHER,
   ],
   [/^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/, CI_TOGETHER],

@@ -2,6 +2,8 @@ import { assert, assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { andThen, catching, type MaybePromise } from "../../base/maybe_promise.ts";
+import type { CancelSignal } from "../../base/ports.ts";
 import type { Outcome, TransactionResults, TransactionStep } from "../../executor/messages.ts";
 import {
   type ActiveStatement,
@@ -113,37 +115,46 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     else this.#send({ kind: "begin", client: this.#pending.client });
   }
 
-  async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
-    const { format, rowShape, timeoutMs, signal, isDescribed } = options;
-    const runMsMax = Math.min(LIMITS.adminRequestMsMax, timeoutMs);
+  run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
     // Statements can follow each other so closely that no tick falls between them.
     if (this.isOpen) this.expire(this.#writer.deps.clock.nowMs(), true);
-    return await this.#call(timeoutMs, async (deadlineMs) => {
-      if (signal?.aborted === true) {
+    return this.#call(options.timeoutMs, () => {
+      if (options.signal?.aborted === true) {
         throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
       }
-      if (this.#isCommitted) await this.#beginAgain(options.client);
-      if (this.#end !== undefined) throw again(this.#end);
-      const { database: { name: database }, deps: { quarantine } } = this.#writer;
-      const work = { database, statements: [statement] };
-      const isOnProbation = quarantine.admit(work);
-      this.#sql = statement.sql;
-      const outcome = this.#runStep({ kind: "run", statement, isDescribed, format, rowShape, runMsMax });
-      const stop = (): void => this.#running?.stop();
-      signal?.addEventListener("abort", stop);
-      try {
-        await outcome;
-      } finally {
-        signal?.removeEventListener("abort", stop);
-      }
-      if (this.#pending.isPipelined === true && mayBeProvisional(statement, await outcome)) {
+      if (!this.#isCommitted) return this.#run(statement, options);
+      return this.#beginAgain(options.client).then(() => this.#run(statement, options));
+    });
+  }
+
+  #run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
+    if (this.#end !== undefined) throw again(this.#end);
+    const { format, rowShape, timeoutMs, signal, isDescribed } = options;
+    const runMsMax = Math.min(LIMITS.adminRequestMsMax, timeoutMs);
+    const { database: { name: database }, deps: { quarantine } } = this.#writer;
+    const work = { database, statements: [statement] };
+    const isOnProbation = quarantine.admit(work);
+    this.#sql = statement.sql;
+    const running = this.#runStep({ kind: "run", statement, isDescribed, format, rowShape, runMsMax });
+    return andThen(this.#stoppedBy(signal, running), (outcome) => {
+      const isEarly = this.#pending.isPipelined === true && mayBeProvisional(statement, outcome);
+      if (isEarly) {
         this.#hasReturnedEarly = true;
         this.#confirmTimeoutMs ??= timeoutMs;
-      } else await this.#seen(deadlineMs);
-      const value = valueOf(await outcome);
-      if (isOnProbation) quarantine.exonerate(work);
-      return value;
+      }
+      return andThen(isEarly || this.#start?.isConfirmed ? undefined : this.#seen(this.#deadlineMs), () => {
+        const value = valueOf(outcome);
+        if (isOnProbation) quarantine.exonerate(work);
+        return value;
+      });
     });
+  }
+
+  #stoppedBy<T>(signal: CancelSignal | undefined, running: MaybePromise<T>): MaybePromise<T> {
+    if (signal === undefined || !(running instanceof Promise)) return running;
+    const stop = (): void => this.#running?.stop();
+    signal.addEventListener("abort", stop);
+    return running.finally(() => signal.removeEventListener("abort", stop));
   }
 
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
@@ -203,44 +214,47 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     }
   }
 
-  async #call<T>(timeoutMs: Milliseconds, work: (deadlineMs: Milliseconds) => Promise<T>): Promise<T> {
-    this.#requireIdle();
+  #call<T>(timeoutMs: Milliseconds, work: (deadlineMs: Milliseconds) => MaybePromise<T>): MaybePromise<T> {
+    if (this.#end !== undefined) return Promise.reject(again(this.#end));
+    if (this.#isBusy) {
+      const message = "Cannot run the statement: the previous statement has not finished yet";
+      return Promise.reject(new NodeError("bad_request", message));
+    }
     this.#isBusy = true;
     this.#sinceMs = this.#writer.deps.clock.nowMs();
     this.#longestTimeoutMs = Math.max(this.#longestTimeoutMs, timeoutMs);
-    try {
-      return await work(this.#deadlineMs = this.#sinceMs + timeoutMs);
-    } finally {
+    const ended = <V>(value: V): V => {
       this.#isBusy = false;
       this.#sinceMs = this.#writer.deps.clock.nowMs();
-    }
-  }
-
-  #requireIdle(): void {
-    if (this.#end !== undefined) throw again(this.#end);
-    if (!this.#isBusy) return;
-    throw new NodeError(
-      "bad_request",
-      "Cannot run the statement: the previous statement has not finished yet",
-    );
+      return value;
+    };
+    return catching(() => andThen(work(this.#deadlineMs = this.#sinceMs + timeoutMs), ended), (error) => {
+      throw ended(error);
+    });
   }
 
   /**
    * Runs a step and retries it if the executor lacked a module's code. The retry is safe because the failed
    * step changed nothing.
    */
-  async #runStep(step: TransactionStep & { kind: "run" }): Promise<Outcome<EncodedFields>> {
+  #runStep(step: TransactionStep & { kind: "run" }): MaybePromise<Outcome<EncodedFields>> {
     const begin = this.#isBeginPending ? { client: this.#pending.client } : undefined;
     this.#isBeginPending = false;
-    const outcome = await this.#step(begin === undefined ? step : { ...step, begin });
-    const { database: { groupId }, deps: { pool } } = this.#writer;
-    const mayRunAgain = !outcome.ok && await pool.code.bring(groupId, outcome.error) && this.isOpen;
-    return mayRunAgain ? await this.#runStep(step) : outcome;
+    return andThen(this.#step(begin === undefined ? step : { ...step, begin }), (outcome) => {
+      if (outcome.ok) return outcome;
+      const { database: { groupId }, deps: { pool } } = this.#writer;
+      return pool.code.bring(groupId, outcome.error)
+        .then((isDelivered) => isDelivered && this.isOpen ? this.#runStep(step) : outcome);
+    });
   }
 
-  #step(step: TransactionStep): Promise<Outcome<EncodedFields>> {
-    return new Promise((resolve, reject) => {
-      this.#send(step, (outcome) => outcome instanceof NodeError ? reject(outcome) : resolve(outcome));
+  #step(step: TransactionStep): MaybePromise<Outcome<EncodedFields>> {
+    let early: Outcome<EncodedFields> | NodeError | undefined;
+    let settle: NonNullable<RunningStep["settle"]> = (outcome) => void (early = outcome);
+    this.#send(step, (outcome) => settle(outcome));
+    if (early instanceof NodeError) throw early;
+    return early ?? new Promise((resolve, reject) => {
+      settle = (outcome) => outcome instanceof NodeError ? reject(outcome) : resolve(outcome);
     });
   }
 
@@ -264,6 +278,11 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     running.stop = stop;
     // Ignore the results if the transaction was lost in the meantime.
     const isAwaited = (): boolean => this.#running === running;
+    // Only statements finish synchronously. The writer may begin or end a transaction while it processes its queue.
+    if (step.kind === "run" && !(results instanceof Promise)) {
+      if (isAwaited()) this.#onResults(running, results);
+      return;
+    }
     const forParts = () => ({ deadlineMs: this.#deadlineMs, sparePages: 0, stopped: () => this.#end });
     Promise.resolve(results).then((value) => this.#writer.noted(value, forParts)).then(
       (value) => isAwaited() && this.#onResults(running, value),

@@ -5,7 +5,7 @@ import type { SqlSession } from "../sql_session.ts";
  * The maximum SQL length and compiled program length of a statement that runs inline (on the main thread).
  * Longer statements take milliseconds to compile, and every session would have to compile them.
  */
-const TEXT_LENGTH_MAX = 1_000;
+export const TEXT_LENGTH_MAX = 1_000;
 const PROGRAM_LENGTH_MAX = 500;
 /**
  * Statements may run inline only if their database has at most this many schema objects. A session loads the
@@ -72,7 +72,9 @@ export function canRunInline(session: SqlSession, sql: string): boolean {
 function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
   // MySQL's rules can add triggers to the program.
   const rules = sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : "";
-  return session.use(`${rules}EXPLAIN ${sql}`, ({ engine }) => {
+  return session.use(`${rules}EXPLAIN ${sql}`, ({ engine, facts }) => {
+    // Only new sessions load edited statistics, so a replay could use different query plans.
+    if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
       if (

@@ -25,6 +25,7 @@ export interface SqliteModule {
   _sqlite3_malloc(bytes: number): number;
   _sqlite3_free(pointer: number): void;
   _sqlite3_libversion(): number;
+  _sqlite3_randomness(bytes: number, out: number): void;
   _sqlite3_open_v2(name: number, dbOut: number, flags: number, vfsName: number): number;
   _sqlite3_close_v2(db: number): number;
   _sqlite3_extended_result_codes(db: number, on: number): number;

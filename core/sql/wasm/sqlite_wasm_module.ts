@@ -88,6 +88,7 @@ export function sqliteWasmModule(
     _sqlite3_malloc: c.sqlite3_malloc,
     _sqlite3_free: c.sqlite3_free,
     _sqlite3_libversion: c.sqlite3_libversion,
+    _sqlite3_randomness: c.sqlite3_randomness,
     _sqlite3_open_v2: c.sqlite3_open_v2,
     _sqlite3_close_v2: c.sqlite3_close_v2,
     _sqlite3_extended_result_codes: c.sqlite3_extended_result_codes,

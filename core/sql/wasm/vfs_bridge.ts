@@ -37,6 +37,8 @@ export class VfsBridge implements SqliteVfs {
   readonly mxPathname = 64;
   /** The first exception that was caught, if any. */
   failure: unknown = undefined;
+  /** Set when SQLite requests a seed for its random number generator. */
+  hasSeeded = false;
   readonly #host: EngineHost;
   readonly #instance: ModuleSource;
   readonly #files = new Map<number, EngineFile>();
@@ -94,6 +96,7 @@ export class VfsBridge implements SqliteVfs {
   }
 
   xRandomness(_vfs: number, bytes: number, out: number): number {
+    this.hasSeeded = true;
     try {
       this.#module.HEAPU8.set(this.#host.random.bytes(bytes), out);
       return bytes;

@@ -161,6 +161,13 @@ export class WasmConnection implements EngineConnection {
     return this.#module._sqlite3_get_autocommit(this.#db) !== 0;
   }
 
+  resetRandom(): boolean {
+    if (!this.#bridge.hasSeeded) return false;
+    this.#bridge.hasSeeded = false;
+    this.#module._sqlite3_randomness(0, 0);
+    return true;
+  }
+
   setAuthorizer(authorizer: Authorizer): void {
     const text = (pointer: number): string => pointer === 0 ? "" : this.#module.UTF8ToString(pointer);
     const callback = (_: number, action: number, a: number, b: number, c: number, d: number): number => {

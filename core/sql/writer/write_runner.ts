@@ -61,6 +61,8 @@ export class WriteRunner {
   /** These flags describe the current or most recent request. */
   #changedSchema = false;
   #isReadOnly = true;
+  /** False only while an interactive transaction has made no schema change that a rollback could undo. */
+  #mayUndoSchema = true;
   /** The caller of the running request. */
   #caller: Caller | undefined;
   #dryRun: DryRun | undefined;
@@ -91,7 +93,7 @@ export class WriteRunner {
     const deadlineMs = this.#clock.nowMs() + job.runMsMax;
     const run = (): Response => {
       this.#forgetOutdated();
-      this.#isReadOnly = true;
+      this.#isReadOnly = this.#mayUndoSchema = true;
       this.#wal.onlyDeletes = true;
       this.#caller = job.caller;
       this.#loadClientState(job.client);
@@ -165,6 +167,7 @@ export class WriteRunner {
   /** Opens an interactive transaction. `run` must not be called until the transaction ends. */
   begin(client: ClientState | undefined): void {
     this.#forgetOutdated();
+    this.#mayUndoSchema = false;
     this.#wal.onlyDeletes = true;
     this.#loadClientState(client);
     this.#session.internal("BEGIN IMMEDIATE");
@@ -211,7 +214,7 @@ export class WriteRunner {
   #inside(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
     this.#note(compiled);
     // Rolling back to a savepoint may undo schema changes.
-    this.#changedSchema ||= compiled.facts.savepoint === "ROLLBACK";
+    this.#changedSchema ||= this.#mayUndoSchema && compiled.facts.savepoint === "ROLLBACK";
     if (compiled.isVacuum) {
       throw rejected("VACUUM cannot run inside a transaction; send it as a separate request");
     }
@@ -305,7 +308,7 @@ export class WriteRunner {
 
   rollBack(): void {
     // Cached statements may depend on schema changes that are being rolled back.
-    this.#changedSchema = true;
+    this.#changedSchema ||= this.#mayUndoSchema;
     if (!this.#session.connection.isAutocommit()) this.#session.internal("ROLLBACK");
     this.#temporary.discard();
   }
@@ -316,6 +319,7 @@ export class WriteRunner {
    */
   #forgetOutdated(): void {
     if (this.#changedSchema) this.#session.forgetStatements();
+    this.#mayUndoSchema ||= this.#changedSchema;
     this.#changedSchema = false;
   }
 

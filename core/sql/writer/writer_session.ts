@@ -15,7 +15,7 @@ import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
 import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
 import { canRunInline } from "../policy/inline_program.ts";
-import { type CancelFlag, SqlSession } from "../sql_session.ts";
+import { type CancelFlag, finishing, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage, SpilledPages } from "./wal_memory.ts";
@@ -198,7 +198,7 @@ export class WriterSession {
 
   /** The memory that closing the session would release, including its WAL. It changes as the session is used. */
   get memoryBytes(): number {
-    return this.#session.memoryBytes + this.#files.wal.memoryBytes;
+    return this.#session.memoryBytes + this.#files.wal.memoryBytes + this.#files.temporarySpace.memoryBytes;
   }
 
   /** Lowers the size at which the WAL is checkpointed, so that many open writers can divide one budget. */
@@ -347,6 +347,7 @@ export class WriterSession {
   /** @throws NodeError */
   beginTransaction(client?: ClientState): void {
     this.#checkpointWhenLarge();
+    if (this.#stopsAtPages && this.#leavesIndexes()) throw new Error("An executor must rebuild the indexes");
     const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();
     // Rebuild the indexes inside the transaction, so that a rollback undoes the rebuild too. A separately
@@ -357,14 +358,23 @@ export class WriterSession {
     begin();
   }
 
-  /** @throws NodeError; check `hasTransaction` to see whether the transaction is still open */
-  runInTransaction(job: TransactionJob): EncodedFields {
+  /** See `EngineConnection`. */
+  resetRandom(): boolean {
+    return this.#session.connection.resetRandom();
+  }
+
+  /**
+   * @param wallMs overrides the time that SQL date functions return
+   * @throws NodeError; check `hasTransaction` to see whether the transaction is still open
+   */
+  runInTransaction(job: TransactionJob, wallMs?: Milliseconds): EncodedFields {
     const { wal } = this.#files;
     wal.exceeded = undefined;
     return this.#session.guard(() => {
       assert(this.hasTransaction, "No transaction is open");
       const { commits } = wal;
-      const fields = this.#runner.runInside(job);
+      this.#session.wallMs = wallMs;
+      const fields = finishing(() => this.#runner.runInside(job), () => this.#session.wallMs = undefined);
       assert(wal.commits === commits && this.hasTransaction, "A statement ended the transaction it ran in");
       return fields;
     });

@@ -149,7 +149,10 @@ export class ExecutorCore {
     };
     this.#options = { ...options, post };
     this.#openFiles = new OpenFiles(SOURCES_WITH_FILES_MAX[options.shared ? "mainThread" : "executor"]);
-    this.#sessions = new OpenSessions(options.sessionBytesMax ?? SESSION_BYTES_DEFAULT);
+    this.#sessions = new OpenSessions(
+      options.sessionBytesMax ?? SESSION_BYTES_DEFAULT,
+      () => options.scripts?.runtime?.keptBytes ?? 0,
+    );
     this.#held = new HeldResults(options.clock, post);
     const counters = options.cpu ?? { processMs: () => options.clock.nowMs() };
     this.#cpu = new StatementCpu(
@@ -215,8 +218,12 @@ export class ExecutorCore {
 
   /** Releases memory above the budget, or asks to be replaced if that fails. No statement may be running. */
   trimMemory(): void {
-    const { keeper, clock, post } = this.#options;
-    if (keeper?.trim(clock.nowMs(), () => this.#sessions.closeIdle())) post({ kind: "oversized" });
+    const { keeper, clock, post, scripts } = this.#options;
+    const release = (): void => {
+      this.#sessions.closeIdle();
+      scripts?.runtime?.clear();
+    };
+    if (keeper?.trim(clock.nowMs(), release)) post({ kind: "oversized" });
   }
 
   handle(message: MessageToExecutor): void | Promise<void> {

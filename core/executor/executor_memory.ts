@@ -6,8 +6,6 @@ import type { ScriptLimits } from "../sql/procedures/script_engine.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 
 const MIB = 1024 * 1024;
-/** A QuickJS runtime with a typical module. */
-const SCRIPT_BYTES = 8 * MIB;
 
 /** The limits of one executor under `--memory`. They are plain data, so that they can be sent to its process. */
 export interface ExecutorBudget {
@@ -36,10 +34,7 @@ export function executorBudget(shares: MemoryShares): ExecutorBudget {
       resultBytesMax: part(1 / 8, 4 * MIB, LIMITS.resultBytesMax),
       walBytesMax: clamp(openBytes / 32, MIB / 2, LIMITS.walBytesMax),
     },
-    scripts: {
-      memoryBytesMax: part(1 / 2, 24 * MIB, LIMITS.procedureMemoryBytesMax),
-      memoryCountMax: clamp(openBytes / SCRIPT_BYTES, 2, LIMITS.procedureMemoriesMax),
-    },
+    scripts: { memoryBytesMax: part(1 / 2, 24 * MIB, LIMITS.procedureMemoryBytesMax) },
     heapBytesMax: executorBytes + statementBytes,
     keptBytesMax: executorBytes + openBytes,
   };

@@ -23,13 +23,18 @@ const WAL_BYTES_MIN = 24 * 1024;
 export class OpenSessions {
   readonly pool: InstancePool;
   readonly #bytesMax: number;
+  readonly #scriptBytes: () => number;
   /** The size of each session when it was last measured, least recently used first. */
   readonly #sizes = new Map<OpenSession, number>();
   #last: OpenSession | undefined;
   #bytes = 0;
 
-  /** @param bytesMax includes the shared SQLite instances */
-  constructor(bytesMax: number) {
+  /**
+   * @param bytesMax includes the shared SQLite instances
+   * @param scriptBytes returns the memory kept for procedures, which counts toward the limit
+   */
+  constructor(bytesMax: number, scriptBytes: () => number = () => 0) {
+    this.#scriptBytes = scriptBytes;
     const instanceCount = Math.max(1, Math.min(Math.floor(bytesMax / 8 / INSTANCE_BYTES), INSTANCES_MAX));
     this.pool = new InstancePool(instanceCount);
     this.#bytesMax = bytesMax - instanceCount * INSTANCE_BYTES;
@@ -57,10 +62,10 @@ export class OpenSessions {
       this.#last = session;
     }
     this.#measure(session);
-    if (this.#bytes <= this.#bytesMax) return;
+    if (this.#bytes + this.#scriptBytes() <= this.#bytesMax) return;
     for (const oldest of this.#sizes.keys()) {
       if (oldest !== session && !oldest.isPinned()) this.#close(oldest);
-      if (this.#bytes <= this.#bytesMax) return;
+      if (this.#bytes + this.#scriptBytes() <= this.#bytesMax) return;
     }
   }
 

@@ -4,7 +4,7 @@ import { KIB, MIB } from "./units.ts";
 export const PROCEDURE_LIMITS = {
   /** Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its database while it runs. */
   procedureMsMax: 1_000,
-  /** Maximum memory for all procedures of one database. A statement's result counts three times: as bytes, as text and as objects. */
+  /** Maximum memory for one module in one database. A statement's result counts three times: as bytes, as text and as objects. */
   procedureMemoryBytesMax: 64 * MIB,
   /**
    * Memory size above which a procedure runtime is replaced after a call, because WebAssembly memory never
@@ -13,8 +13,17 @@ export const PROCEDURE_LIMITS = {
   procedureMemoryKeptBytesMax: 32 * MIB,
   /** Maximum size of a statement's result inside a procedure, where it must fit in the procedure's memory. */
   procedureAnswerBytesMax: 8 * MIB,
-  /** Maximum number of procedure runtimes per executor. The oldest is evicted, and its modules are reloaded on their next call. */
-  procedureMemoriesMax: 16,
+  /** Maximum number of procedure runtimes per executor. Further modules and databases take turns in them. */
+  procedureMemoriesMax: 32,
+  /**
+   * Maximum memory that an executor keeps for procedures between calls. It is part of the memory for open
+   * databases, and at most half of that.
+   */
+  procedureKeptBytesMax: 256 * MIB,
+  /** Maximum growth of a module's memory for which its variables are saved when another module needs its runtime. Copying more would slow down every call. */
+  procedureSavedGrowthBytesMax: 1 * MIB,
+  /** Maximum memory of a newly loaded module that databases can share. With its saved growth, it must fit in a new runtime. */
+  moduleImageBytesMax: 9 * MIB,
   /** Maximum stack size of a procedure, bounded by the WebAssembly stack of QuickJS. A function call takes a few hundred bytes. */
   procedureStackBytesMax: 256 * KIB,
   /** Time limit for loading a module. A 500 KB library loads in 0.1 s, but takes many times longer on a busy machine. */

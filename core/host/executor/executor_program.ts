@@ -5,6 +5,8 @@
  */
 import process from "node:process";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { ScriptEngine } from "../../sql/procedures/script_engine.ts";
 import { scriptsOf } from "../../sql/procedures/script_file.ts";
 import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
@@ -50,7 +52,7 @@ export async function runExecutor(
   // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign
   // another executor.
   void engineFor(false);
-  const events = new ConsoleEvents(...given.log);
+  const scripts = scriptsFor(given);
   const { budget } = given;
   const core = new ExecutorCore({
     engineFor,
@@ -63,14 +65,7 @@ export async function runExecutor(
     limits: given.limits,
     sessionBytesMax: given.sessionBytesMax,
     keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax),
-    scripts: scriptsOf(
-      given.scriptFile,
-      {
-        onPrinted: (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
-        onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }),
-      },
-      budget?.scripts,
-    ),
+    scripts,
     ...protocols,
     post,
   });
@@ -86,9 +81,18 @@ export async function runExecutor(
       // Discard buffered messages if the node has exited.
       if (stopWord.isLeft) return;
       await core.handle(message);
+      if (scripts.runtime?.needsUpkeep) await scripts.open();
       core.trimMemory();
     }
   }
+}
+
+function scriptsFor({ scriptFile, log, budget, sessionBytesMax = Infinity }: ExecutorSettings): ScriptEngine {
+  const events = new ConsoleEvents(...log);
+  return scriptsOf(scriptFile, {
+    onPrinted: (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
+    onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }),
+  }, { ...budget?.scripts, keptBytesMax: Math.min(sessionBytesMax / 2, LIMITS.procedureKeptBytesMax) });
 }
 
 function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {

@@ -16,7 +16,6 @@ const WATCH_AWAITS = `(onAwait) => {
 /** Tracks the promises that one call awaited, and the promises that were rejected without a handler. */
 export class AsyncWork {
   readonly #context: QuickJSContext;
-  readonly #stopTracking: () => void;
   /** Scratch storage for converting a raw QuickJS value into a handle. */
   readonly #slot: QuickJSHandle;
   /**
@@ -38,7 +37,7 @@ export class AsyncWork {
     runtime.newContext = () => context;
     this.#slot = context.newNumber(0);
     const address = (runtime as unknown as { rt: { value: number } }).rt.value;
-    this.#stopTracking = instance.trackRejections(address, (promise, isHandled) => {
+    instance.trackRejections(address, (promise, isHandled) => {
       if (isHandled) {
         this.#unhandled.get(promise)?.dispose();
         this.#unhandled.delete(promise);
@@ -74,14 +73,13 @@ export class AsyncWork {
   reset(): void {
     for (const promise of this.#awaited) promise.dispose();
     for (const promise of this.#unhandled.values()) promise.dispose();
-    this.#awaited.length = 0;
-    this.#unhandled.clear();
+    this.forget();
   }
 
-  close(): void {
-    this.#stopTracking();
-    this.reset();
-    this.#slot.dispose();
+  /** Drops the handles without disposing of them, because the memory is about to be replaced. */
+  forget(): void {
+    this.#awaited.length = 0;
+    this.#unhandled.clear();
   }
 
   #isPending(promise: QuickJSHandle): boolean {

@@ -4,7 +4,7 @@ import { rejected } from "../sql_errors.ts";
 import { internalOf, parseStoredFacts } from "./built_in/module_facts.ts";
 import { MODULE_TABLE } from "./built_in/modules.ts";
 import { ProcedureRun, type ProcedureRunDeps, type RunningScript, whileLoading } from "./procedure_run.ts";
-import type { Script, ScriptEngine, ScriptMemory } from "./script_engine.ts";
+import type { Script, ScriptEngine, ScriptHost, ScriptRuntime } from "./script_engine.ts";
 import { SessionTables } from "./session_tables.ts";
 import type { SharedCode } from "./shared_code.ts";
 import { sourceLines } from "./source_lines.ts";
@@ -23,7 +23,7 @@ interface KnownModule {
 
 const { name: TABLE } = MODULE_TABLE;
 
-/** The modules that one session has called. They run in a WebAssembly memory dedicated to that session. */
+/** The modules that one session has called. Their variables are private to that session. */
 export class LoadedModules {
   readonly #deps: ProcedureRunDeps;
   readonly #engine: ScriptEngine | undefined;
@@ -31,9 +31,13 @@ export class LoadedModules {
   readonly #onLoading: (isLoading: boolean) => void;
   readonly #tables: SessionTables;
   readonly #modules = new Map<string, KnownModule>();
-  #memory: ScriptMemory | undefined;
   /** The current run, which receives the scripts' host calls. */
   #running: ProcedureRun | undefined;
+  readonly #host: ScriptHost = {
+    ask: (sql, values) => this.#running!.ask(sql, values),
+    print: (line) => this.#running!.print(line),
+    shouldStop: () => this.#running!.shouldStop(),
+  };
 
   constructor(
     deps: ProcedureRunDeps,
@@ -50,15 +54,14 @@ export class LoadedModules {
 
   /** Whether scripts can run now. If false, call `prepare` first. */
   get isReady(): boolean {
-    return this.#engine === undefined || this.#memory?.isSpent === false;
+    return this.#engine === undefined || this.#engine.runtime?.isReady === true;
   }
 
   async prepare(): Promise<void> {
     if (this.isReady) return;
-    this.close();
     this.#onLoading(true);
     try {
-      this.#memory = await this.#engine?.open();
+      await this.#engine?.open();
     } finally {
       this.#onLoading(false);
     }
@@ -66,9 +69,8 @@ export class LoadedModules {
 
   /** Releases the script memory. */
   close(): void {
+    for (const { script } of this.#modules.values()) script?.close();
     this.#modules.clear();
-    this.#memory?.close();
-    this.#memory = undefined;
   }
 
   get isRunning(): boolean {
@@ -105,10 +107,12 @@ export class LoadedModules {
 
   /** @throws NodeError if the module fails to load */
   scriptOf(module: KnownModule): Script {
-    if (module.script?.isClosed === false) return module.script;
+    if (module.script?.isClosed() === false) return module.script;
     const { name, toSource } = module;
     const [row] = this.#tables.all(`SELECT code FROM ${TABLE} WHERE name = ?`, name);
-    return module.script = this.#start(this.#loading(name, toSource), this.#code.unpack(row?.code, name));
+    const codeId = this.#code.idOf(row?.code, name);
+    return module.script = this.#runtime().start(codeId, this.#host) ??
+      this.#load(this.#loading(name, toSource), this.#code.unpack(row?.code, name), codeId);
   }
 
   /** Reads the source map without a deadline, so that an error can still be reported after a timeout. */
@@ -124,7 +128,7 @@ export class LoadedModules {
 
   #try(name: string, code: string, map: string | null): string {
     const running = this.#loading(name, linesOf(() => map));
-    const script = this.#start(running, code);
+    const script = this.#load(running, code);
     try {
       const [facts] = this.run(running, () => script.run("", ""));
       if (isObject(facts)) return facts;
@@ -139,19 +143,19 @@ export class LoadedModules {
     return { title: `Module ${name}`, limit, toSource, runStatement: whileLoading(this.#deps.session) };
   }
 
-  #start(running: RunningScript, code: string): Script {
-    const memory = this.#memory;
+  #runtime(): ScriptRuntime {
     if (this.#engine === undefined) throw rejected("procedures are not available in this program");
-    if (memory === undefined || !this.isReady) throw new NotPrepared();
+    const { runtime } = this.#engine;
+    if (!runtime?.isReady) throw new NotPrepared();
+    return runtime;
+  }
+
+  #load(running: RunningScript, code: string, codeId?: string): Script {
+    const runtime = this.#runtime();
     const run = new ProcedureRun(running, this.#deps);
-    const host = {
-      ask: (sql: string, values: string) => this.#running!.ask(sql, values),
-      print: (line: string) => this.#running!.print(line),
-      shouldStop: () => this.#running!.shouldStop(),
-    };
     this.#onLoading(true);
     try {
-      return run.guard(() => this.#as(run, () => memory.load(code, host)));
+      return run.guard(() => this.#as(run, () => runtime.load(code, this.#host, codeId)));
     } finally {
       this.#onLoading(false);
     }

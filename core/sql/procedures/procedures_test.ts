@@ -97,13 +97,27 @@ Deno.test("a procedure's writes, including jobs, count against the database quot
   assert.deepEqual(call(database, "buy", { item: 7 }).result, { left: 1 });
 });
 
-Deno.test("a session reports when it is loading QuickJS or a module, even if loading fails", async () => {
-  const database = await shop(BUY);
+Deno.test("a session reports when it compiles a module, even if that fails, but not when it reuses one", async () => {
+  const database = await shop(`${BUY}, usedByNoOtherTest() {}`);
   const reported: boolean[] = [];
   database.onLoading = (isLoading) => reported.push(isLoading);
-  await database.reopenWriter();
-  await database.writer.prepareCalls();
-  for (let i = 0; i < 2; i++) call(database, "buy", { item: 7 });
+  for (let i = 0; i < 2; i++) {
+    await database.reopenWriter();
+    await database.writer.prepareCalls();
+    call(database, "buy", { item: 7 });
+  }
   errorOf(() => deployModule(database, "broken", "throw 1"));
-  assert.deepEqual(reported, [true, false, true, false, true, false]);
+  assert.deepEqual(reported, [true, false, true, false]);
+});
+
+Deno.test("databases share neither variables nor different code with the same name and hash", async () => {
+  const databases: SqlDatabase[] = [];
+  for (const step of [1, 1, 1, 10]) {
+    const database = await shop("none() {}");
+    const code = `let count = 0; ${moduleText(`next: () => count += ${step}`)}`;
+    database.execute("CALL modules.deploy(?)", [JSON.stringify({ name: "shop", hash: "same", code })]);
+    databases.push(database);
+  }
+  assert.deepEqual(databases.map((each) => call(each, "next").result), [1, 1, 1, 10]);
+  assert.deepEqual(databases.map((each) => call(each, "next").result), [2, 2, 2, 20]);
 });

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import {
   newQuickJSWASMModuleFromVariant,
   newVariant,
@@ -5,6 +6,7 @@ import {
   type QuickJSHandle,
   type QuickJSSyncVariant,
   type QuickJSWASMModule,
+  StaticLifetime,
 } from "quickjs-emscripten-core";
 import { QuickJSFFI } from "@jitl/quickjs-wasmfile-release-sync/ffi";
 import loadModule from "@jitl/quickjs-wasmfile-release-sync/emscripten-module";
@@ -12,21 +14,15 @@ import { describeRejection, PENDING_WORK } from "../../base/async_failure.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { AsyncWork } from "./async_work.ts";
 import { INSTALL_LOCALE_METHODS, runLocaleMethod } from "./locale_methods.ts";
+import { type MemoryChanges, type MemoryImage, stateBytes, USED_STACK_BYTES } from "./memory_image.ts";
 import { QuickJsInstance } from "./quickjs_instance.ts";
-import {
-  type Script,
-  SCRIPT_FILE_NAME,
-  type ScriptEngine,
-  ScriptError,
-  type ScriptHost,
-  type ScriptLimits,
-  type ScriptMemory,
-  ScriptStopped,
-} from "./script_engine.ts";
+import { SCRIPT_FILE_NAME, ScriptError, type ScriptHost, ScriptStopped } from "./script_engine.ts";
 
 const PAGE_BYTES = 65_536;
 /** The initial memory size that the QuickJS build requires. */
 const FIRST_PAGES = 256;
+/** An estimate of a sandbox's JavaScript objects and of its occupant's buffer for saved changes. */
+const OBJECT_BYTES = 256 * 1024;
 
 /** The number of promise jobs to run between checks of the time limit. */
 const JOBS_PER_CHECK = 64;
@@ -85,120 +81,104 @@ const BUILD = {
  * Runs QuickJS as WebAssembly. QuickJS's own memory limit is not effective, so the WebAssembly memory is
  * capped instead.
  *
- * @param compile returns the result of `compileQuickJs`; called once
+ * @param module the result of `compileQuickJs`
  */
-export function quickJs(compile: () => WebAssembly.Module, limits?: ScriptLimits): ScriptEngine["open"] {
-  let wasmModule: WebAssembly.Module | undefined;
-  /** The open WebAssembly memories, least recently used first. */
-  const open = new Set<Memory>();
-  return async () => {
-    wasmModule ??= compile();
-    const maximum = (limits?.memoryBytesMax ?? LIMITS.procedureMemoryBytesMax) / PAGE_BYTES;
-    const wasmMemory = new WebAssembly.Memory({ initial: FIRST_PAGES, maximum });
-    const instance = new QuickJsInstance(wasmModule, wasmMemory);
-    const instantiateWasm = (imports: WebAssembly.Imports, done: (made: WebAssembly.Instance) => void) => {
-      const made = instance.instantiate(imports);
-      done(made);
-      return made.exports;
-    };
-    const variant = newVariant(BUILD, { wasmMemory, emscriptenModule: { instantiateWasm } });
-    const memory = new Memory(await newQuickJSWASMModuleFromVariant(variant), instance, open);
-    for (const oldest of open) {
-      if (open.size <= (limits?.memoryCountMax ?? LIMITS.procedureMemoriesMax)) break;
-      oldest.close();
-    }
-    return memory;
+export async function openSandbox(module: WebAssembly.Module, bytesMax: number): Promise<Sandbox> {
+  const wasmMemory = new WebAssembly.Memory({ initial: FIRST_PAGES, maximum: bytesMax / PAGE_BYTES });
+  const instance = new QuickJsInstance(module, wasmMemory);
+  const instantiateWasm = (imports: WebAssembly.Imports, done: (made: WebAssembly.Instance) => void) => {
+    const made = instance.instantiate(imports);
+    done(made);
+    return made.exports;
   };
+  const variant = newVariant(BUILD, { wasmMemory, emscriptenModule: { instantiateWasm } });
+  return new Sandbox(await newQuickJSWASMModuleFromVariant(variant), instance);
 }
 
-class Memory implements ScriptMemory {
-  #engine: QuickJSWASMModule | undefined;
-  #instance: QuickJsInstance | undefined;
-  readonly #open: Set<Memory>;
-  readonly #scripts = new Set<QuickJsScript>();
-
-  constructor(engine: QuickJSWASMModule, instance: QuickJsInstance, open: Set<Memory>) {
-    this.#engine = engine;
-    this.#instance = instance;
-    this.#open = open;
-    open.add(this);
-  }
-
-  get isSpent(): boolean {
-    return this.#instance === undefined ||
-      this.#instance.memory.buffer.byteLength > LIMITS.procedureMemoryKeptBytesMax;
-  }
-
-  /** Drops all references to the memory so that it can be garbage collected. */
-  close(): void {
-    this.#engine = this.#instance = undefined;
-    this.#open.delete(this);
-    for (const script of this.#scripts) script.forget();
-    this.#scripts.clear();
-  }
-
-  load(code: string, host: ScriptHost): Script {
-    const engine = this.#engine;
-    if (engine === undefined) throw new ScriptError("The script memory is closed");
-    return this.use(() => {
-      const script = new QuickJsScript(engine, this.#instance!, host, this);
-      this.#scripts.add(script);
-      try {
-        script.load(code);
-        return script;
-      } catch (error) {
-        script.close();
-        throw error;
-      }
-    });
-  }
-
-  leave(script: QuickJsScript): void {
-    this.#scripts.delete(script);
-  }
-
-  use<T>(work: () => T): T {
-    this.#open.delete(this);
-    this.#open.add(this);
-    try {
-      return work();
-    } catch (error) {
-      // After an unexpected error, the state of the memory is unknown.
-      if (!(error instanceof ScriptError || error instanceof ScriptStopped)) this.close();
-      throw error;
-    }
-  }
+interface LoadedCode {
+  /** The address of the module's function `walraft`. */
+  readonly entry: number;
+  /** Whether every load gives this state, because the code used neither the clock nor random numbers. */
+  readonly isRepeatable: boolean;
 }
 
-class QuickJsScript implements Script {
-  readonly #memory: Memory;
-  #context: QuickJSContext | undefined;
-  #function: QuickJSHandle | undefined;
-  #asyncWork: AsyncWork | undefined;
+/**
+ * A QuickJS instance that holds one script at a time. The constructor allocates the same addresses in every
+ * sandbox, and no other handle outlives a call, so a memory can be restored into any sandbox.
+ */
+export class Sandbox {
+  readonly memory: WebAssembly.Memory;
+  readonly #instance: QuickJsInstance;
+  readonly #context: QuickJSContext;
+  readonly #contextAddress: number;
+  readonly #asyncWork: AsyncWork;
+  /** Set while a script runs. */
+  #host: ScriptHost | undefined;
+  #hasAsked = false;
   #wasStopped = false;
-  readonly #shouldStop: () => boolean;
+  #hasCrashed = false;
+  /** Whether the script can be called again. If not, its memory must be replaced. */
+  isIntact = true;
+  /** The most memory that the sandbox has used, because WebAssembly memory never shrinks. */
+  residentBytes = 0;
 
-  constructor(engine: QuickJSWASMModule, instance: QuickJsInstance, host: ScriptHost, memory: Memory) {
-    this.#memory = memory;
-    this.#shouldStop = () => this.#wasStopped ||= host.shouldStop();
+  constructor(engine: QuickJSWASMModule, instance: QuickJsInstance) {
+    this.memory = instance.memory;
+    this.#instance = instance;
     const runtime = engine.newRuntime({ maxStackSizeBytes: LIMITS.procedureStackBytesMax });
+    // One script may delete a host function, but the next one still needs it.
+    runtime.hostRefs.delete = () => {};
     const context = this.#context = runtime.newContext();
+    this.#contextAddress = (context as unknown as { ctx: { value: number } }).ctx.value;
     const { global } = context;
+    context.newFunction("walraftAsk", (sql = context.undefined, values = context.undefined) => {
+      this.#hasAsked = true;
+      return context.newString(this.#host!.ask(context.getString(sql), context.getString(values)));
+    }).consume((ask) => context.setProp(global, "walraftAsk", ask));
     context.newFunction(
-      "walraftAsk",
-      (sql = context.undefined, values = context.undefined) =>
-        context.newString(host.ask(context.getString(sql), context.getString(values))),
+      "walraftPrint",
+      (line = context.undefined) => this.#host!.print(context.getString(line)),
     )
-      .consume((ask) => context.setProp(global, "walraftAsk", ask));
-    context.newFunction("walraftPrint", (line = context.undefined) => host.print(context.getString(line)))
       .consume((print) => context.setProp(global, "walraftPrint", print));
     this.#asyncWork = new AsyncWork(context, instance, () => this.#abortIfStopped());
     this.#installLocaleMethods(context);
-    runtime.setInterruptHandler(this.#shouldStop);
+    runtime.setInterruptHandler(() => this.#shouldStop());
+    this.measureGrowth();
   }
 
-  get isClosed(): boolean {
-    return this.#context === undefined;
+  get isRunning(): boolean {
+    return this.#host !== undefined;
+  }
+
+  /** Whether the sandbox has crashed or grown too large. It should be replaced before the next request. */
+  get isSpent(): boolean {
+    return this.#hasCrashed || this.memory.buffer.byteLength > LIMITS.procedureMemoryKeptBytesMax;
+  }
+
+  /** Updates `residentBytes`, and returns the increase. */
+  measureGrowth(): number {
+    const before = this.residentBytes;
+    this.residentBytes = Math.max(before, OBJECT_BYTES + USED_STACK_BYTES + stateBytes(this.memory));
+    return this.residentBytes - before;
+  }
+
+  restore(image: MemoryImage, changes: MemoryChanges | undefined): void {
+    if (this.#hasCrashed) this.#instance.erase();
+    this.#asyncWork.forget();
+    image.restore(this.memory, changes);
+    this.isIntact = true;
+  }
+
+  /** Gives `Math.random` a new sequence, and returns the seed. */
+  seedRandom(): bigint {
+    // The generator would never leave the state 0.
+    const seed = randomBytes(8).readBigUInt64LE() || 1n;
+    this.#instance.setRandomState(this.#contextAddress, seed);
+    return seed;
+  }
+
+  #shouldStop(): boolean {
+    return this.#wasStopped ||= this.#host!.shouldStop();
   }
 
   #installLocaleMethods(context: QuickJSContext): void {
@@ -212,41 +192,69 @@ class QuickJsScript implements Script {
     this.#take(context.callFunction(install, context.undefined, run)).dispose();
   }
 
-  load(code: string): void {
-    const context = this.#openContext();
-    this.#take(context.evalCode(code, SCRIPT_FILE_NAME)).dispose();
-    // A module cannot write while it loads, so rejected and pending promises can safely be ignored.
-    this.#runJobs();
-    this.#asyncWork!.reset();
-    this.#function = context.getProp(context.global, "walraft");
-    if (context.typeof(this.#function) === "function") return;
-    throw new ScriptError("The code defines no function walraft; build the module with walraft deploy");
+  /** See `ScriptRuntime.load`. The sandbox must be blank. */
+  load(code: string, host: ScriptHost): LoadedCode {
+    const context = this.#context;
+    const instance = this.#instance;
+    const seed = this.seedRandom();
+    this.#hasAsked = instance.hasReadClock = false;
+    return this.#withHost(host, () => {
+      this.#take(context.evalCode(code, SCRIPT_FILE_NAME)).dispose();
+      // A module cannot write while it loads, so rejected and pending promises can safely be ignored.
+      this.#runJobs();
+      const entry = context.getProp(context.global, "walraft");
+      this.#asyncWork.reset();
+      if (context.typeof(entry) !== "function") {
+        throw new ScriptError("The code defines no function walraft; build the module with walraft deploy");
+      }
+      const usedRandom = this.#hasAsked || instance.randomState(this.#contextAddress) !== seed;
+      return { entry: entry.value, isRepeatable: !usedRandom && !instance.hasReadClock };
+    });
   }
 
-  run(name: string, input: string, caller?: string): string {
-    this.#openContext();
-    this.#wasStopped = false;
-    return this.#memory.use(() => {
+  /** See `Script.run`. */
+  run(entry: number, texts: readonly string[], host: ScriptHost): string {
+    return this.#withHost(host, () => {
       try {
-        const text = this.#call(caller === undefined ? [name, input] : [name, input, caller]);
-        // On timeout, a locale method throws an error to stop the script. The module may have caught that
+        const text = this.#call(new StaticLifetime(entry) as QuickJSHandle, texts);
+        // On timeout, a host function throws an error to stop the script. The module may have caught that
         // error, so check the flag too.
         if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
         const failure = text.startsWith("=") ? this.#finishAsyncWork() : undefined;
         this.#endCall();
         return failure === undefined ? text : `!${JSON.stringify(failure)}`;
       } catch (error) {
-        // Clean up only after script errors. Any other error leaves the instance unusable.
-        if (error instanceof ScriptError || error instanceof ScriptStopped) this.#endCall();
+        if (isScriptFailure(error)) this.#endCall();
         throw error;
       }
     });
   }
 
-  #call(texts: readonly string[]): string {
-    const context = this.#openContext();
+  #withHost<T>(host: ScriptHost, work: () => T): T {
+    this.#host = host;
+    this.#wasStopped = false;
+    try {
+      return work();
+    } catch (error) {
+      // After an unexpected error, the state of the memory is unknown.
+      if (!isScriptFailure(error)) this.#crash();
+      throw error;
+    } finally {
+      // A host function that runs out of memory while it reports an error also throws through WebAssembly.
+      if (!this.#instance.isStackEmpty) this.#crash();
+      this.#host = undefined;
+    }
+  }
+
+  #crash(): void {
+    this.#hasCrashed = true;
+    this.isIntact = false;
+  }
+
+  #call(entry: QuickJSHandle, texts: readonly string[]): string {
+    const context = this.#context;
     const given = texts.map((text) => context.newString(text));
-    const result = context.callFunction(this.#function!, context.undefined, ...given);
+    const result = context.callFunction(entry, context.undefined, ...given);
     for (const handle of given) handle.dispose();
     const text = this.#take(result).consume((returned) =>
       context.typeof(returned) === "string" ? context.getString(returned) : undefined
@@ -258,13 +266,13 @@ class QuickJsScript implements Script {
   /** @returns the error of the call, if its asynchronous work failed or cannot finish */
   #finishAsyncWork(): object | undefined {
     this.#runJobs();
-    const { rejection, isPending } = this.#asyncWork!;
+    const { rejection, isPending } = this.#asyncWork;
     if (rejection !== undefined) return describeRejection(rejection.reason);
     return isPending ? { message: PENDING_WORK } : undefined;
   }
 
   #runJobs(): void {
-    const { runtime } = this.#openContext();
+    const { runtime } = this.#context;
     while (runtime.hasPendingJob() && !this.#shouldStop()) {
       const { error } = runtime.executePendingJobs(JOBS_PER_CHECK);
       if (error !== undefined) throw this.#toError(error);
@@ -275,26 +283,21 @@ class QuickJsScript implements Script {
   /**
    * Aborts the script if a stop was requested. A normal interrupt is not enough: an async function turns the
    * interrupt into a rejected promise, and its caller keeps running. This method throws through WebAssembly
-   * instead. That always stops the script, but leaves the instance unusable.
+   * instead. That always stops the script, but leaves its memory unusable.
    */
   #abortIfStopped(): void {
     if (!this.#wasStopped) return;
-    this.#memory.close();
+    this.#crash();
     throw new ScriptStopped("The script was stopped", "");
   }
 
   /**
    * Cleans up after a call. Unfinished asynchronous work must not resume during a later call, and closing the
-   * runtime is the only way to discard that work.
+   * script is the only way to discard that work.
    */
   #endCall(): void {
-    if (this.#asyncWork?.isPending) this.close();
-    else this.#asyncWork?.reset();
-  }
-
-  #openContext(): QuickJSContext {
-    if (this.#context === undefined) throw new ScriptError("The script memory is closed");
-    return this.#context;
+    this.isIntact &&= !this.#asyncWork.isPending;
+    if (this.isIntact) this.#asyncWork.reset();
   }
 
   #take(result: ReturnType<QuickJSContext["callFunction"]>): QuickJSHandle {
@@ -303,35 +306,13 @@ class QuickJsScript implements Script {
   }
 
   #toError(handle: QuickJSHandle): Error {
-    const thrown = handle.consume((error) => this.#openContext().dump(error));
+    const thrown = handle.consume((error) => this.#context.dump(error));
     const { name = "Error", message = String(thrown), stack = "" } = thrown ?? {};
     if (this.#wasStopped) return new ScriptStopped("The script was stopped", String(stack));
     return new ScriptError(`${name}: ${message}`, String(stack));
   }
+}
 
-  close(): void {
-    const context = this.#context;
-    this.#memory.leave(this);
-    try {
-      this.#asyncWork?.close();
-      this.#function?.dispose();
-      context?.dispose();
-      context?.runtime.dispose();
-    } catch {
-      // A script can leak objects when it runs out of memory or time, and the leak makes disposal fail.
-      // Discard the whole memory instead.
-      this.#memory.close();
-    }
-    this.forget();
-  }
-
-  /**
-   * Drops the handles without disposing of them. Used when the memory is closed or about to be garbage
-   * collected.
-   */
-  forget(): void {
-    this.#context = undefined;
-    this.#function = undefined;
-    this.#asyncWork = undefined;
-  }
+function isScriptFailure(error: unknown): boolean {
+  return error instanceof ScriptError || error instanceof ScriptStopped;
 }

@@ -10,35 +10,39 @@ export interface ScriptEngine {
   readonly onFailed?: ((procedure: string, error: string) => void) | undefined;
   /** Whether `--memory` has lowered the size limit of each memory. */
   readonly isLowered?: boolean | undefined;
-  /**
-   * Opens a WebAssembly memory for one database's scripts. The scripts can access nothing outside that memory
-   * except their `ScriptHost`.
-   */
-  open(): Promise<ScriptMemory>;
+  /** Undefined before the first `open`. */
+  readonly runtime: ScriptRuntime | undefined;
+  /** Loads the engine if necessary, makes it ready and performs its upkeep. No script may be running. */
+  open(): Promise<ScriptRuntime>;
 }
 
-export interface ScriptMemory {
-  /**
-   * Whether the memory has failed, grown too large or been evicted. If so, open a new one before the next
-   * request.
-   */
-  readonly isSpent: boolean;
+/** Runs the scripts of all sessions. A script can access nothing except its own memory and its `ScriptHost`. */
+export interface ScriptRuntime {
+  /** False if a memory has failed or grown too large. Call `ScriptEngine.open` before the next request. */
+  readonly isReady: boolean;
+  /** Whether `ScriptEngine.open` may add or release a memory. */
+  readonly needsUpkeep: boolean;
+  /** The memory that is kept between calls. */
+  readonly keptBytes: number;
   /**
    * Evaluates a module's code, which must define the function `walraft`.
    *
+   * @param codeId identifies exactly this code, so that `start` can reuse the result
    * @throws ScriptError, ScriptStopped
    */
-  load(code: string, host: ScriptHost): Script;
-  /** Releases the memory and all its scripts. */
-  close(): void;
+  load(code: string, host: ScriptHost, codeId?: string): Script;
+  /** Returns a new script from a copy of an earlier `load`, or undefined if the code must be loaded. */
+  start(codeId: string, host: ScriptHost): Script | undefined;
+  /** Closes all scripts and releases their memory. No script may be running. */
+  clear(): void;
 }
 
 export interface Script {
   /**
-   * Whether the script has closed itself. This happens when a failed call leaves unfinished asynchronous
-   * work. A closed script must be loaded again before the next call.
+   * Whether the script was evicted, crashed or left unfinished asynchronous work. A closed script must be
+   * replaced before the next call.
    */
-  readonly isClosed: boolean;
+  isClosed(): boolean;
   /**
    * Calls `walraft(name, input, caller)`, runs the queued promise jobs, and returns the call's output. If a
    * promise rejection is unhandled or asynchronous work cannot finish, the output is `!` followed by the error.
@@ -80,6 +84,8 @@ export class ScriptStopped extends Error {
 
 /** The limits for the procedure runtimes of one executor. */
 export interface ScriptLimits {
-  readonly memoryBytesMax: number;
-  readonly memoryCountMax: number;
+  /** The limit for one script. */
+  readonly memoryBytesMax?: number;
+  /** The limit for `ScriptRuntime.keptBytes`. */
+  readonly keptBytesMax?: number;
 }

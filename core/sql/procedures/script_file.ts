@@ -5,10 +5,13 @@ import { fileURLToPath } from "node:url";
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
 import { LIMITS } from "../../base/limits.ts";
 import { compileQuickJs } from "./quickjs_instance.ts";
-import type { ScriptEngine, ScriptLimits, ScriptMemory } from "./script_engine.ts";
+import type { ScriptEngine, ScriptLimits } from "./script_engine.ts";
+import { ScriptPool } from "./script_pool.ts";
 
 /** The file name in the bundled build. */
 const ASSET_NAME = "quickjs.wasm";
+
+let compiled: WebAssembly.Module | undefined;
 
 /**
  * Returns the path of the QuickJS WebAssembly file. A bundled build keeps the file next to the program. Other
@@ -24,16 +27,24 @@ export function scriptFile(): string {
 export function scriptsOf(
   file: string = scriptFile(),
   listeners: Pick<ScriptEngine, "onPrinted" | "onFailed"> = {},
-  limits?: ScriptLimits,
+  { memoryBytesMax = LIMITS.procedureMemoryBytesMax, keptBytesMax = LIMITS.procedureKeptBytesMax }:
+    ScriptLimits = {},
 ): ScriptEngine {
-  let open: (() => Promise<ScriptMemory>) | undefined;
+  let pool: ScriptPool | undefined;
   return {
     ...listeners,
-    isLowered: limits !== undefined && limits.memoryBytesMax < LIMITS.procedureMemoryBytesMax,
+    isLowered: memoryBytesMax < LIMITS.procedureMemoryBytesMax,
+    get runtime() {
+      return pool;
+    },
     async open() {
-      const { quickJs } = await import("./quickjs.ts");
-      open ??= quickJs(() => compileQuickJs(readFileSync(file)), limits);
-      return await open();
+      if (pool === undefined) {
+        const { openSandbox } = await import("./quickjs.ts");
+        const module = compiled ??= compileQuickJs(readFileSync(file));
+        pool ??= new ScriptPool(() => openSandbox(module, memoryBytesMax), keptBytesMax);
+      }
+      await pool.prepare();
+      return pool;
     },
   };
 }

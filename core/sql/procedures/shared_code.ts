@@ -59,8 +59,19 @@ export class SharedCode {
    * @throws NodeError with `module_code` if this executor lacks the code
    */
   unpack(stored: SqlValue | undefined, module: string): string {
-    const isHash = stored instanceof Uint8Array && stored.length === 1 + HASH_BYTES && stored[0] === MARK;
-    return isHash ? this.find(stored.subarray(1).toHex(), module) : unpackCode(stored);
+    const hash = referencedHash(stored);
+    return hash === undefined ? unpackCode(stored) : this.find(hash, module);
+  }
+
+  /**
+   * Identifies the code without decompressing it. The table's `hash` column cannot be used, because the
+   * client chooses its value.
+   * @throws NodeError as `unpack` does
+   */
+  idOf(stored: SqlValue | undefined, module: string): string {
+    const hash = referencedHash(stored);
+    if (hash !== undefined) return hashOf(this.packed(hash, module));
+    return hashOf(stored instanceof Uint8Array ? stored : "");
   }
 
   /** @throws NodeError as `unpack` does */
@@ -102,7 +113,12 @@ export class SharedCode {
   }
 }
 
-function hashOf(code: string): string {
+function referencedHash(stored: SqlValue | undefined): string | undefined {
+  const isHash = stored instanceof Uint8Array && stored.length === 1 + HASH_BYTES && stored[0] === MARK;
+  return isHash ? stored.subarray(1).toHex() : undefined;
+}
+
+function hashOf(code: string | Uint8Array): string {
   return createHash("sha256").update(code).digest("hex");
 }
 

@@ -4,6 +4,7 @@
  * form wraps an ordinary object that looks like a tag. Nodes, the client and stored modules share this file,
  * so it uses only standard JavaScript and no runtime APIs.
  */
+import { isBase64 } from "./base64.ts";
 
 export type JsonTag = "int64" | "base64" | "real" | "object";
 
@@ -14,7 +15,6 @@ export interface JsonFields {
 
 const INTEGER = /^[+-]?\d+$/;
 const REAL = /^(?:NaN|[+-]?(?:Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?))$/;
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** If the object has the shape of a tag, returns the tag name. The tag's content is not validated. */
 export function tagName(value: object): JsonTag | undefined {
@@ -36,7 +36,7 @@ export function validTag(value: object): JsonTag | undefined {
 function isValidContent(name: JsonTag, content: unknown): boolean {
   if (name === "object") return typeof content === "object" && content !== null && !Array.isArray(content);
   if (typeof content !== "string") return name === "real" && /^(?:number|bigint)$/.test(typeof content);
-  if (name === "base64") return content.length % 4 === 0 && BASE64.test(content);
+  if (name === "base64") return isBase64(content);
   return (name === "int64" ? INTEGER : REAL).test(content);
 }
 

@@ -2,10 +2,9 @@
  * Converts values to and from tagged JSON (`core/base/json_tags.ts`), the encoding for procedures, jobs and
  * the cache. These functions also run inside modules, so they use only core JavaScript and no platform APIs.
  */
+import { decodeBytes, encodeBytes } from "../../core/base/base64.ts";
 import { type JsonFields, tagName, validTag } from "../../core/base/json_tags.ts";
 import { warnOnce } from "./warn_once.ts";
-
-const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /**
  * Built-in classes that cannot be serialized, because their data is not in enumerable properties. Each entry
@@ -164,29 +163,4 @@ function fromTag(tag: string, content: unknown): unknown {
   if (tag === "int64") return BigInt(content as string);
   if (tag === "real") return Number(content);
   return tag === "base64" ? decodeBytes(content as string) : content;
-}
-
-export function encodeBytes(bytes: Uint8Array): string {
-  let text = "";
-  for (let i = 0; i < bytes.length; i += 3) {
-    const group = (bytes[i]! << 16) | ((bytes[i + 1] ?? 0) << 8) | (bytes[i + 2] ?? 0);
-    const digits = [group >> 18, (group >> 12) & 63, (group >> 6) & 63, group & 63].map((digit) =>
-      ALPHABET[digit]
-    );
-    text += digits.slice(0, Math.min(4, bytes.length - i + 1)).join("").padEnd(4, "=");
-  }
-  return text;
-}
-
-export function decodeBytes(text: string): Uint8Array {
-  const digits = text.replace(/={1,2}$/, "");
-  if (text.length % 4 !== 0 || /[^A-Za-z0-9+/]/.test(digits)) throw new SyntaxError("Invalid base64 string");
-  const bytes = new Uint8Array(Math.floor(digits.length * 3 / 4));
-  let bits = 0;
-  let at = 0;
-  for (let i = 0; i < digits.length; i++) {
-    bits = (bits << 6) | ALPHABET.indexOf(digits[i]!);
-    if (i % 4 > 0) bytes[at++] = (bits >> (6 - 2 * (i % 4))) & 255;
-  }
-  return bytes;
 }

@@ -286,7 +286,7 @@ function toThrown(text: string): ThrownError {
 }
 
 /** Matches the path of the library bundled with a module, wherever the author installed it. */
-const LIBRARY = /\bnet\/(?:client|common)\//;
+const LIBRARY = /\bnet\/(?:client|common)\/|\bcore\/base\/base64\.ts/;
 
 /**
  * Returns the error's location in the author's code, or "" if unknown. The location is included in the error

@@ -15,6 +15,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { AsyncWork } from "./async_work.ts";
 import { INSTALL_LOCALE_METHODS, runLocaleMethod } from "./locale_methods.ts";
 import { type MemoryChanges, type MemoryImage, stateBytes, USED_STACK_BYTES } from "./memory_image.ts";
+import { installBase64 } from "./native_base64.ts";
 import { QuickJsInstance } from "./quickjs_instance.ts";
 import { SCRIPT_FILE_NAME, ScriptError, type ScriptHost, ScriptStopped } from "./script_engine.ts";
 
@@ -142,6 +143,7 @@ export class Sandbox {
       .consume((print) => context.setProp(global, "walraftPrint", print));
     this.#asyncWork = new AsyncWork(context, instance, () => this.#abortIfStopped());
     this.#installLocaleMethods(context);
+    installBase64(context, () => this.#checkTime());
     runtime.setInterruptHandler(() => this.#shouldStop());
     this.measureGrowth();
   }
@@ -181,12 +183,15 @@ export class Sandbox {
     return this.#wasStopped ||= this.#host!.shouldStop();
   }
 
+  /** QuickJS checks the time limit only every few thousand calls, and as many host calls can take seconds. */
+  #checkTime(): void {
+    if (this.#shouldStop()) throw new Error("interrupted");
+  }
+
   #installLocaleMethods(context: QuickJSContext): void {
     using install = this.#take(context.evalCode(INSTALL_LOCALE_METHODS, "walraft"));
     using run = context.newFunction("intl", (settings, values) => {
-      // Check the time limit on every call to a locale method. QuickJS checks the limit only every few
-      // thousand calls, and a few thousand locale calls can take seconds.
-      if (this.#shouldStop()) throw new Error("interrupted");
+      this.#checkTime();
       return context.newString(runLocaleMethod(context.getString(settings), context.getString(values)));
     });
     this.#take(context.callFunction(install, context.undefined, run)).dispose();

@@ -1,4 +1,4 @@
-import { decodeBytes, encodeBytes } from "../../../common/packed_json.ts";
+import { decodeBytes, encodeBytes } from "../../../../core/base/base64.ts";
 
 /** Encodes a binary string (one byte per character) as base64. */
 export function btoa(text: string): string {

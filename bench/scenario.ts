@@ -32,3 +32,20 @@ export function scenarioTable(rows: readonly ScenarioRow[]): string {
 export function printScenario(rows: readonly ScenarioRow[]): void {
   console.log(scenarioTable(rows));
 }
+
+/** @param factorMax the target for `us`, as a multiple of `baseUs` */
+export function relativeCpuRow(
+  workload: string,
+  us: number,
+  baseUs: number,
+  factorMax?: number,
+): ScenarioRow {
+  const factor = us / baseUs;
+  return {
+    workload,
+    measured: `${factor.toFixed(1)}× (${Math.round(us)} µs against ${Math.round(baseUs)} µs)`,
+    ...(factorMax === undefined
+      ? { target: "none", isMet: null }
+      : { target: `at most ${factorMax}×`, ratio: factorMax / factor, isMet: factor <= factorMax }),
+  };
+}

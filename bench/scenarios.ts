@@ -5,6 +5,7 @@ import { run as regions } from "./regions_bench.ts";
 import { run as restore } from "./restore_bench.ts";
 import { run as scans } from "./scans_bench.ts";
 import type { ScenarioOptions, ScenarioRow } from "./scenario.ts";
+import { run as bytes } from "./procedure_bytes_bench.ts";
 import { run as spread } from "./spread_bench.ts";
 import { run as sysbench } from "./sysbench_bench.ts";
 import { run as vectors } from "./vectors_bench.ts";
@@ -24,6 +25,7 @@ export interface ScenarioResult extends Omit<Scenario, "run"> {
 
 export const SCENARIOS: readonly Scenario[] = [
   { name: "spread", title: "Many small databases", run: spread },
+  { name: "bytes", title: "Bytes in procedures", run: bytes },
   { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
   { name: "scans", title: "Full-text queries and table scans", run: scans },
   { name: "vectors", title: "Vector search", run: vectors },

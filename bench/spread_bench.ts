@@ -11,7 +11,7 @@ import { SeededRandom } from "../tests/support/seeded_random.ts";
 import { BenchCluster } from "./bench_cluster.ts";
 import { prepareRequest, runLoad } from "./http_load.ts";
 import { processSeconds } from "./process_memory.ts";
-import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
+import { printScenario, relativeCpuRow, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 
 const CONNECTIONS = 16;
 const ITEMS = 100;
@@ -48,7 +48,14 @@ const WORKLOADS: readonly Workload[] = [
   {
     name: "procedure call",
     load: single("execute", `CALL shop.buy('{"item":7}')`),
-    warmup: { count: 1_000, perDatabase: 1 },
+    warmup: { count: 5_000, perDatabase: 5 },
+    factorMax: 2,
+  },
+  {
+    name: "procedure call with zod/mini",
+    load: single("execute", `CALL zod.buy('{"item":7}')`),
+    warmup: { count: 5_000, perDatabase: 5 },
+    factorMax: 2,
   },
   { name: "interactive transaction", load: transactions, warmup: { count: 1_000, perDatabase: 2 } },
 ];
@@ -100,16 +107,22 @@ async function post(node: NodeProcess, path: string, body: object): Promise<stri
 }
 
 async function createDatabases(node: NodeProcess, count: number): Promise<void> {
-  const module = {
-    name: "shop",
-    ...await bundleModule(new URL("./shop_module.ts", import.meta.url).pathname),
-  };
+  const modules = await Promise.all(
+    ["shop", "zod"].map(async (name) =>
+      JSON.stringify({
+        name,
+        ...await bundleModule(new URL(`./${name}_module.ts`, import.meta.url).pathname),
+      })
+    ),
+  );
   const numbers = `WITH n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${ITEMS})`;
   const databases = Array.from({ length: count }).keys();
   await Promise.all(Array.from({ length: CONNECTIONS }, async () => {
     for (const database of databases) {
       const path = `${pathOf(database)}/execute`;
-      await post(node, path, { sql: "CALL modules.deploy(?)", params: [JSON.stringify(module)] });
+      for (const module of modules) {
+        await post(node, path, { sql: "CALL modules.deploy(?)", params: [module] });
+      }
       await post(node, path, { sql: `${numbers} INSERT INTO item SELECT i, 1e9 FROM n` });
     }
   }));
@@ -142,16 +155,8 @@ export async function run(options: ScenarioOptions, only = /./): Promise<Scenari
     const oneUs = await measure(node, workload, 1, options);
     for (const count of counts) {
       const manyUs = await measure(node, workload, count, options);
-      const factor = manyUs / oneUs;
-      rows.push({
-        workload: `${name} over ${
-          count.toLocaleString("en-US")
-        } databases, CPU time relative to one database`,
-        measured: `${factor.toFixed(1)}× (${Math.round(manyUs)} µs against ${Math.round(oneUs)} µs)`,
-        ...(factorMax === undefined
-          ? { target: "none", isMet: null }
-          : { target: `at most ${factorMax}×`, ratio: factorMax / factor, isMet: factor <= factorMax }),
-      });
+      const title = `${name} over ${count.toLocaleString("en-US")} databases`;
+      rows.push(relativeCpuRow(`${title}, CPU time relative to one database`, manyUs, oneUs, factorMax));
     }
   }
   return rows;

@@ -4,7 +4,8 @@ import { type OpenSession, OpenSessions } from "./open_sessions.ts";
 
 /** Has space for sessions of 100 bytes in total. */
 class Bench {
-  readonly sessions = new OpenSessions(INSTANCE_BYTES + 100);
+  scriptBytes = 0;
+  readonly sessions = new OpenSessions(INSTANCE_BYTES + 100, () => this.scriptBytes);
   readonly closed: string[] = [];
 
   open(name: string, bytes: number, isPinned = false): OpenSession & { bytes: number } {
@@ -41,4 +42,12 @@ Deno.test("OpenSessions closes a session that outgrew the limit instead of its n
   strictEqual(bench.closed.length, 0);
   bench.sessions.use(neighbor);
   deepStrictEqual(bench.closed, ["sorter"]);
+});
+
+Deno.test("OpenSessions counts the memory that is kept for procedures", () => {
+  const bench = new Bench();
+  bench.open("old", 30);
+  bench.scriptBytes = 50;
+  bench.open("new", 30);
+  deepStrictEqual(bench.closed, ["old"]);
 });

@@ -18,7 +18,7 @@ class Fixture {
   readonly pool: ScriptPool;
   loads = 0;
 
-  private constructor(bytesMax: number) {
+  constructor(bytesMax: number) {
     this.pool = new ScriptPool(async () => {
       this.sandboxes.push(await openSandbox(QUICKJS, 24 * MIB));
       return this.sandboxes.at(-1)!;

@@ -119,6 +119,8 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested, text) =>
       /day|DATE\b|_DAY/.test(text) &&
       wrapped(tested, /^datetime (?:ADD|SUB)TIME\('/, "CAST($ AS DATETIME(6))"),
+    (tested, text) =>
+      text.includes("JSON_VALID") && wrapped(tested, /^text COALESCE\((?:\w\.)?state, NULL\)$/, "CONCAT($)"),
     (tested) => wrapped(tested, /^text DAYNAME/, "CONCAT($)"),
     (tested) => wrapped(tested, /^(?:int|dec|dbl) NULL$/, "NULLIF(1, $ IS NULL)"),
     (tested, text) => text.includes("-0.5") && wrapped(tested, /^dec (?:\w\.)?price$/, "($ + 0)"),

@@ -2,6 +2,9 @@ import { finished, type Readable, type Writable } from "node:stream";
 import type { MessagePipe } from "../base/ports.ts";
 import { encodeFrame, FrameReader } from "../codec/frames.ts";
 
+/** Smaller chunks are left to the garbage collector. */
+const FREED_BYTES_MIN = 8 * 1024;
+
 /** Exchanges messages between a parent and a child process over the child's standard input and output. */
 export class ProcessPipe implements MessagePipe {
   readonly #input: Readable;
@@ -31,7 +34,13 @@ export class ProcessPipe implements MessagePipe {
 
   listen(onMessage: (message: unknown) => void, onEnd: () => void): void {
     const reader = new FrameReader(onMessage);
-    this.#input.on("data", (bytes: Uint8Array) => reader.push(bytes));
+    this.#input.on("data", (bytes: Uint8Array<ArrayBuffer>) => {
+      reader.push(bytes);
+      // The reader has copied the chunk. Free it now, because V8 would let hundreds of megabytes pile up.
+      if (bytes.length >= FREED_BYTES_MIN && bytes.length === bytes.buffer.byteLength) {
+        bytes.buffer.transfer(0);
+      }
+    });
     finished(this.#input, { writable: false }, () => onEnd());
   }
 }

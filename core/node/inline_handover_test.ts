@@ -207,3 +207,12 @@ Deno.test("a session moves only after a streak of short transactions, which grow
   deepStrictEqual([await round(30), await round(40), await round(40)], [0, 8, 0]);
   strictEqual(cluster.handoverCount, 1);
 });
+
+Deno.test("transactions stay on the main thread across WAL checkpoints", async () => {
+  await using cluster = await Cluster.open();
+  const steps: Step[] = [["INSERT INTO child (v) VALUES (?)", new Uint8Array(15_000)], ["COMMIT"]];
+  await cluster.warm(steps);
+  const before = cluster.inlineCount;
+  for (let count = 0; count < 80; count++) await cluster.transact(steps);
+  strictEqual(cluster.inlineCount - before, 80);
+});

@@ -347,6 +347,8 @@ export class WriterSession {
   /** @throws NodeError */
   beginTransaction(client?: ClientState): void {
     this.#checkpointWhenLarge();
+    // A checkpoint draws a random salt for the WAL, which affects no result.
+    if (this.#stopsAtPages) this.resetRandom();
     if (this.#stopsAtPages && this.#leavesIndexes()) throw new Error("An executor must rebuild the indexes");
     const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();

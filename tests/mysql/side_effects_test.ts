@@ -30,6 +30,17 @@ for (const [file, engine, capability] of RUNS) {
     }, engine));
 }
 
+Deno.test("comparisons that MySQL gets wrong follow the values", () =>
+  withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE t (price DECIMAL(6,0), day DATE, at TIMESTAMP NULL)",
+      "INSERT INTO t VALUES (0, '1999-01-01', NULL)",
+      "UPDATE t SET price = 5 WHERE price >= '-0.5'",
+    );
+    const query = "SELECT price, day < IF(TRUE, '1999-01-01' + INTERVAL 1 MINUTE, at) FROM t";
+    deepStrictEqual(await client.rows(query), [["5", "1"]]);
+  }));
+
 Deno.test("SQLite's triggers keep SQLite's rules, and older timestamp triggers follow MySQL's", () =>
   withClient(async (client) => {
     await client.run(

@@ -82,7 +82,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       /CONCAT|AS CHAR|INSTR\(/.test(text) && replaced(tested, /^00(?:0102)?$|(?<=x')00/g, () => "41"),
     (tested) => wrapped(tested, /^text CAST\((?:\w\.)?data /, "HEX($)"),
     (tested) =>
-      storedTexts(tested).some((value) => value.includes("\0")) &&
+      storedTexts(tested).some((value) => value.includes("\0") || value.includes("\x01")) &&
       mapped(tested, (tree) => tree, (value) => value.replace(/\p{Cc}/gu, "x")),
     (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
     (tested, text) =>
@@ -121,6 +121,9 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       wrapped(tested, /^datetime (?:ADD|SUB)TIME\('/, "CAST($ AS DATETIME(6))"),
     (tested, text) =>
       text.includes("JSON_VALID") && wrapped(tested, /^text COALESCE\((?:\w\.)?state, NULL\)$/, "CONCAT($)"),
+    (tested, text) =>
+      /\bday\b/.test(text) &&
+      wrapped(tested, /^datetime IF\(.*\('[\d-]{10}' [-+] INTERVAL/, "CAST($ AS DATETIME(6))"),
     (tested) => wrapped(tested, /^text DAYNAME/, "CONCAT($)"),
     (tested) => wrapped(tested, /^(?:int|dec|dbl) NULL$/, "NULLIF(1, $ IS NULL)"),
     (tested, text) => text.includes("-0.5") && wrapped(tested, /^dec (?:\w\.)?price$/, "($ + 0)"),
@@ -163,6 +166,8 @@ export async function documentedRow(
   const { tables, statement, expected, actual } = comparison;
   const isRejected = "error" in actual.result && isSame(actual.tables, tables);
   if (!isRejected && !isSame(expected.tables, actual.tables)) {
+    const variant = withoutRoundedBound(comparison);
+    if (variant !== false && await isEqual(variant)) return "MySQL quirks";
     return isSame(expected.tables?.map(withoutNegativeZero), actual.tables) ? "Trailing zeros" : undefined;
   }
   for (const [row, classifiers] of Object.entries(DOCUMENTED)) {
@@ -172,6 +177,28 @@ export async function documentedRow(
     }
   }
   return undefined;
+}
+
+/** For a DECIMAL(6,0) that holds 0, MySQL evaluates `price >= -0.5` as true in a result but as false in a filter. */
+function withoutRoundedBound(tested: Case): Case | false {
+  const hasZero = tested.tables.some(({ columns, rows }) =>
+    columns.some(({ type }, at) => type.startsWith("DECIMAL(6,0)") && rows.some((row) => row[at] === "0"))
+  );
+  // Triggers would add the documented difference in row counts.
+  return hasZero && mapped({ ...tested, tables: withoutTriggers(tested.tables) }, (tree) => {
+    const isAffected = /^\(?(?:\w\.)?price >= (?:'?-0\.5'?\)?;|\?\)?; -- parameters: "?-0\.5"?)$/
+      .test(textOf({ ...tested.statement, tree }));
+    return isAffected
+      ? {
+        ...tree,
+        parts: tree.parts.map((part) =>
+          typeof part !== "string" && render(part).endsWith("price")
+            ? { kind: part.kind, parts: ["(", part, " + 0)"] }
+            : part
+        ),
+      }
+      : tree;
+  });
 }
 
 function hasLargeNumber({ expected, actual: { result, tables } }: Comparison, text: string): boolean {

@@ -177,3 +177,27 @@ CREATE TABLE z (d DATE DEFAULT '0000-00-00')
 SELECT 'a1' < 'a_' -- 1
 DELETE FROM z ORDER BY missing
 SELECT @@warning_count -- 1
+
+-- Values are checked only for the rows that match
+SET sql_mode = DEFAULT, walraft_release = '0.5'
+CREATE TABLE source (id INT PRIMARY KEY, qty BIGINT, up INT)
+CREATE TABLE priced (id INT PRIMARY KEY, up INT, price DECIMAL(5,2), KEY (price))
+INSERT INTO source VALUES (3, 4294967296, 1)
+INSERT INTO priced VALUES (7, 3, 10)
+UPDATE priced t JOIN source u ON u.id = t.up SET t.price = u.qty WHERE EXISTS (SELECT 1 FROM source s WHERE s.up = t.id)
+UPDATE priced t JOIN source u ON u.up = t.up SET t.price = t.price * 1000
+UPDATE priced t SET price = price * 1000 WHERE EXISTS (SELECT 1 FROM source s WHERE s.up = t.id)
+UPDATE priced t SET price = price * 1000 WHERE (SELECT s.up FROM source s WHERE s.id = t.up) = 2
+UPDATE priced SET price = price * 1000 WHERE price = 10 AND up = 4
+UPDATE priced t JOIN source u ON u.id = t.up SET t.price = u.qty -- 1264
+SELECT price FROM priced -- 10.00
+
+-- Dates in strings
+CREATE TABLE dated (day DATE, clock TIME(3), a VARCHAR(30), b VARCHAR(30))
+INSERT INTO dated VALUES ('2026-02-01', '100:00:00', '2026-02-01', NULL)
+SET sql_mode = 'PIPES_AS_CONCAT'
+UPDATE dated SET a = SUBTIME(a, clock), b = ADDTIME('2026-02-01', clock)
+SELECT a, b, ADDTIME(day, clock) FROM dated -- -99:39:34,100:20:26,2026-02-05 04:00:00.000
+SELECT DATE('00026-002-011'), CAST('2026-02-01 001:002:031' AS DATETIME) -- 0026-02-11,2026-02-01 01:02:31
+DELETE FROM dated WHERE (clock = '09:05:00') || day <=> day
+SELECT COUNT(*) FROM dated -- 0

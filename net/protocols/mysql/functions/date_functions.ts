@@ -16,6 +16,7 @@ import {
   daysIn,
   fullYear,
   inUtc,
+  leadingTime,
   lengthText,
   MICROS,
   realDateTime,
@@ -61,6 +62,7 @@ function dayText(day: number): string | undefined {
 }
 
 export const DATE_FUNCTIONS: Functions = {
+  leading_time: strict(1, ([value]) => leadingTime(value!)),
   addtime: strict(2, ([start, length]) => timeAdded(start!, length!, 1)),
   subtime: strict(2, ([start, length]) => timeAdded(start!, length!, -1)),
   convert_tz: strict(3, ([value, from, to]) => inOtherZone(realDateTime(value), textOf(from), textOf(to))),

@@ -16,8 +16,9 @@ export interface DateTime {
 
 export const DAY_SECONDS = 86_400;
 export const MICROS = 1_000_000;
+/** Each field may have extra leading zeros. Their number is limited to bound backtracking. */
 const DELIMITED =
-  /^\s*(\d{1,4})[^\d\s](\d{1,2})[^\d\s](\d{1,2})(?:[T\s]+(\d{1,2})(?:[^\d\s](\d{1,2})(?:[^\d\s](\d{1,2})(?:\.(\d*))?)?)?)?/;
+  /^\s*(0{0,16}\d{1,4})[^\d\s](0{0,16}\d{1,2})[^\d\s](0{0,16}\d{1,2})(?:[T\s]+(0{0,16}\d{1,2})(?:[^\d\s](0{0,16}\d{1,2})(?:[^\d\s](0{0,16}\d{1,2})(?:\.(\d*))?)?)?)?/;
 const PLAIN = /^\s*(\d{2}|\d{4})(\d\d)(\d\d)(?:T?(\d\d)(\d\d)(\d\d)(?:\.(\d*))?)?(?!\d)/;
 const OFFSET = /:\d\d(?:\.\d+)?\s*([+-])(\d\d):?(\d\d)$/;
 /** The largest hour in a MySQL TIME value. */
@@ -156,6 +157,12 @@ export function timeOf(value: SqlValue | undefined): number | undefined {
   const hour = Number(days) * 24 + Number(hours);
   const whole = hour * 3_600 + Number(minutes) * 60 + Number(seconds);
   return (sign === "-" ? -1 : 1) * (whole * MICROS + microsOf(fraction));
+}
+
+/** Where a time is expected, MySQL reads only the leading number of a string such as `2026-01-02` or `12abc`. */
+export function leadingTime(value: SqlValue): SqlValue {
+  if (timeOf(value) !== undefined) return value;
+  return /^\s*-?\d+(?![\d:]|-\d+-\d+[T ])/.exec(textOf(value))?.[0] ?? value;
 }
 
 /** Formats a duration as a TIME value, which may be negative or exceed 24 hours. */

@@ -1,8 +1,6 @@
 /** Converts the arguments and results of date and time functions. */
-import type { SqlValue } from "../../../../../core/sql/values.ts";
 import { MysqlFailure } from "../../failure.ts";
-import { textOf } from "../../functions/arguments.ts";
-import { timeOf } from "../../functions/date_times.ts";
+import { leadingTime } from "../../functions/date_times.ts";
 import {
   ASCII_TEXT,
   DATE,
@@ -77,12 +75,10 @@ export function asTime(context: Context, value: Value): Value {
     : convert(context, value, temporal("time", timeScale(value)));
 }
 
-/** Where a time is expected, MySQL reads only the leading number of a string such as `2026-01-02` or `12abc`. */
+/** Applies `leadingTime` to a literal or parameter. */
 function timePrefix(context: Context, value: Value): Value {
   if (value.type.kind !== "text") return value;
-  const prefix = (given: SqlValue): SqlValue =>
-    timeOf(given) === undefined ? /^\s*-?\d+(?![\d:]|-\d+-\d+[T ])/.exec(textOf(given))?.[0] ?? given : given;
-  return precomputed(context, value, value.type, prefix) ?? value;
+  return precomputed(context, value, value.type, leadingTime) ?? value;
 }
 
 /** Performs an explicit cast. If the precision changes, the result is no longer treated as a column reference. */

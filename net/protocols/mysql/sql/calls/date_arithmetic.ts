@@ -4,7 +4,17 @@ import { movedText, partsOfUnit, UNITS } from "../../functions/date_functions.ts
 import { MICROS } from "../../functions/date_times.ts";
 import { ASCII_TEXT, BIGINT, DATE, INT, isTemporal, type MysqlType, scaleOf } from "../../values/types.ts";
 import { asSqliteNumber, asString, convert, sqliteTemporal } from "../expressions/conversions.ts";
-import { added, builtIn, constant, type Context, Level, operand, type Value } from "../expressions/value.ts";
+import {
+  added,
+  builtIn,
+  constant,
+  type Context,
+  hasRules05,
+  isGiven,
+  Level,
+  operand,
+  type Value,
+} from "../expressions/value.ts";
 import { type CallForms, form } from "./call_form.ts";
 import {
   asDate,
@@ -90,10 +100,18 @@ function timeSum(name: string): CallForms[string] {
   return form(2, (context, [start, length]) => {
     const [own, scale] = [start!.type, timeScale(start!, length!)];
     const type = isTemporal(own) ? temporal(hasDate(own) ? "datetime" : "time", scale) : ASCII_TEXT;
-    const values = [asString(context, start!), asString(context, length!)];
+    const values = [start!, length!].map((value) => timeOperand(context, value));
     return (type === ASCII_TEXT && computed(context, type, name, values)) ||
       called(context, type, name, ...values);
   });
+}
+
+/** ADDTIME and SUBTIME read a string as a datetime only if it includes a time of day. */
+function timeOperand(context: Context, value: Value): Value {
+  if (value.type.kind !== "text" || isSqliteDate(value) || !hasRules05(context)) {
+    return asString(context, value);
+  }
+  return isGiven(value) ? asTime(context, value) : added(value.type, "leading_time", value);
 }
 
 /** Adding an interval to anything but a date or time gives a string. */

@@ -230,7 +230,9 @@ function joined(
     return (rows: string): void => writer.add(`${start} SET ${list} FROM ${rows} AS f${where}`, write);
   });
   const rows = `SELECT ${found.join(", ")}${from}`;
-  if (writes.length === 1) return writes[0]!(`(${rows})`);
+  // OFFSET keeps SQLite from flattening the subquery, which could check the values of rows that do not match.
+  const barrier = clauses.some(({ name }) => name === "LIMIT") ? "" : " LIMIT -1 OFFSET 0";
+  if (writes.length === 1) return writes[0]!(`(${rows}${barrier})`);
   writer.add(`CREATE TABLE ${FOUND_ROWS_TABLE} AS ${rows}`);
   for (const write of writes) write(FOUND_ROWS_TABLE);
   writer.add(`DROP TABLE ${FOUND_ROWS_TABLE}`);

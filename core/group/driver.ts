@@ -283,6 +283,7 @@ export class Driver {
         // A fatal error occurred during the sync, so nothing more may be acknowledged.
         if (this.#failed) return;
         this.#deps.listener.onSynced(this.#deps.log.syncedIndex);
+        if (this.#role !== "leader") log.shrinkCache();
         const newest = outputs.at(-1) as Output;
         this.raft.persisted(newest.sequence);
         for (const output of outputs) {

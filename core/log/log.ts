@@ -228,6 +228,11 @@ export class Log implements LogReader {
     return entries;
   }
 
+  /** Frees most cached entries that are durable. Only a leader needs them, to send them. */
+  shrinkCache(): void {
+    this.#recent.shrink(this.#syncedIndex);
+  }
+
   /** Returns the position of the entry's body. Positions are never reused, even after a truncation. */
   positionOf(index: LogIndex): LogPosition {
     return this.#table.positionAt(index) + RECORD_HEADER_BYTES;
@@ -402,9 +407,7 @@ export class Log implements LogReader {
     try {
       this.#stage(staged, base, entries, commitIndex, restart);
     } catch (error) {
-      if (restart || !isDiskFull(error)) {
-        this.#group.fail(toError(error));
-      }
+      if (restart || !isDiskFull(error)) this.#group.fail(toError(error));
       this.#undo(staged, before, sizeBefore);
       // The failed append may have left a new segment that survives a crash. Recovery would then truncate the
       // log at that segment, so truncate the in-memory state too.

@@ -3,6 +3,8 @@ import type { Entry } from "../raft/message.ts";
 
 /** The approximate memory overhead of an Entry, excluding its data. */
 const ENTRY_OVERHEAD_BYTES = 128;
+/** Entries that leave the cache this soon are freed by a minor garbage collection. Later, it takes a full one. */
+const SHRUNK_BYTES_MAX = 512 * 1024;
 
 /** A size-bounded cache of the most recent entries, which serves up-to-date followers without disk reads. */
 export class RecentEntries {
@@ -27,6 +29,11 @@ export class RecentEntries {
       this.#entries = this.#entries.slice(this.#head);
       this.#head = 0;
     }
+  }
+
+  /** Evicts all but the newest entries, and none after `index`. */
+  shrink(index: LogIndex): void {
+    while (this.#bytes > SHRUNK_BYTES_MAX && this.firstIndex <= index) this.#dropFirst();
   }
 
   /** The first cached index, or Infinity if the cache is empty. */

@@ -166,6 +166,7 @@ for (
     ["archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],
     ["processes_bench.ts", "--smoke", "--processes", "2", "--workloads", "insert"],
     ["mounted_bench.ts", "--smoke"],
+    ["large_bench.ts", "--smoke"],
     ["branch_bench.ts", "4"],
   ] as const
 ) {

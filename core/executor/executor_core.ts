@@ -519,10 +519,10 @@ export class ExecutorCore {
     }
   }
 
-  async #checkFile({ disk }: OpenGroup, { jobId, file }: CheckFileMessage): Promise<void> {
+  async #checkFile({ disk }: OpenGroup, { jobId, file, runMsMax }: CheckFileMessage): Promise<void> {
     let outcome: JobDone["outcome"];
     try {
-      outcome = { ok: true, value: await checkDatabaseFile(file, { ...this.#options, disk }) };
+      outcome = { ok: true, value: await checkDatabaseFile(file, { ...this.#options, disk, runMsMax }) };
     } catch (error) {
       outcome = { ok: false, error: toErrorRecord(error) };
     }

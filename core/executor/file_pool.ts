@@ -1,5 +1,4 @@
 import { NodeError } from "../base/errors.ts";
-import { LIMITS } from "../base/limits.ts";
 import type { Clock } from "../base/ports.ts";
 import type { FileSize } from "./job.ts";
 import type { BranchMessage, CheckFileMessage, CheckpointMessage, UnpackMessage } from "./messages.ts";
@@ -18,10 +17,10 @@ type FileJobKind = FileMessage["kind"];
  * other jobs.
  */
 const EXECUTORS = {
-  checkpoint: { name: "copier", mayWrite: true, runMsMax: Infinity, isGivenUp: false },
-  branch: { name: "brancher", mayWrite: true, runMsMax: Infinity, isGivenUp: true },
-  check_file: { name: "checker", mayWrite: false, runMsMax: LIMITS.requestMsMax, isGivenUp: true },
-  unpack: { name: "unpacker", mayWrite: true, runMsMax: Infinity, isGivenUp: true },
+  checkpoint: { name: "copier", mayWrite: true, isGivenUp: false },
+  branch: { name: "brancher", mayWrite: true, isGivenUp: true },
+  check_file: { name: "checker", mayWrite: false, isGivenUp: true },
+  unpack: { name: "unpacker", mayWrite: true, isGivenUp: true },
 } as const satisfies Record<FileJobKind, unknown>;
 
 export const FILE_EXECUTOR_COUNT = Object.keys(EXECUTORS).length;
@@ -53,7 +52,8 @@ export class FilePool {
 
   run<Size extends FileSize>(message: FileMessage): Promise<Size> {
     const { kind, jobId } = message;
-    const { name, mayWrite, runMsMax } = EXECUTORS[kind];
+    const { name, mayWrite } = EXECUTORS[kind];
+    const runMsMax = kind === "check_file" ? message.runMsMax : Infinity;
     const slot = this.#slots.get(kind) ?? this.#deps.makeSlot(name, mayWrite);
     this.#slots.set(kind, slot);
     slot.post(message);

@@ -196,6 +196,7 @@ export interface CheckFileMessage extends GroupMessage {
   readonly kind: "check_file";
   readonly jobId: number;
   readonly file: string;
+  readonly runMsMax: Milliseconds;
 }
 
 /** Applies an archive file to a `.db` file. Both are in the data directory. */

@@ -360,9 +360,9 @@ export class SqlPool {
     if (slot?.isBusy === true) this.#retire(slot);
   }
 
-  checkFile(groupId: GroupId, file: string): Promise<FileSize> {
+  checkFile(groupId: GroupId, file: string, runMsMax: number): Promise<FileSize> {
     if (this.#rejectsQueries) return Promise.reject(stopping());
-    return this.#files.run({ kind: "check_file", groupId, file, jobId: this.#newJobId() });
+    return this.#files.run({ kind: "check_file", groupId, file, runMsMax, jobId: this.#newJobId() });
   }
 
   /**

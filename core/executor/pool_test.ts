@@ -217,7 +217,7 @@ Deno.test("SqlPool runs checkpoints and queries independently", async () => {
 
 Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at its time limit", async () => {
   const bench = new PoolFixture();
-  const check = bench.pool.checkFile(0, "tmp/upload.db");
+  const check = bench.pool.checkFile(0, "tmp/upload.db", 2 * LIMITS.requestMsMax);
   const checkpoint = bench.pool.checkpoint(COPY);
   const [checker, copier] = (["check_file", "checkpoint"] as const).map((kind) => bench.executorOf(kind));
   strictEqual(copier!.messages.length, 1, "the checkpoint is queued behind the check");
@@ -226,12 +226,15 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   bench.pool.tick();
   bench.clock.advance(LIMITS.requestMsMax + 10_000);
   bench.pool.tick();
+  strictEqual(checker!.isTerminated, false);
+  bench.clock.advance(LIMITS.requestMsMax);
+  bench.pool.tick();
   await rejects(check, { code: "engine_failed" });
   deepStrictEqual([checker!.isTerminated, copier!.isTerminated], [true, false]);
   copier!.finishLongJob();
   await checkpoint;
 
-  const next = bench.pool.checkFile(0, "tmp/upload.db");
+  const next = bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax);
   const nextChecker = bench.executorOf("check_file");
   nextChecker.finishLongJob();
   deepStrictEqual(await next, { pageSize: 512, pageCount: 1 });
@@ -347,7 +350,7 @@ Deno.test("SqlPool never has more executors than executorCountMax()", () => {
   const bench = new PoolFixture(64);
   const ignore = (): void => {};
   bench.pool.checkpoint(COPY).catch(ignore);
-  bench.pool.checkFile(0, "tmp/upload.db").catch(ignore);
+  bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax).catch(ignore);
   bench.pool.unpack(0, { ltx: "tmp/1.ltx", into: "tmp/new.db" }).catch(ignore);
   for (let id = 1; id <= 100; id++) {
     bench.step(id, { kind: "begin" });
@@ -374,10 +377,10 @@ Deno.test("SqlPool.unpack() uses an executor that may write files, and is aborte
 
 Deno.test("SqlPool.stop() aborts a file check and rejects later jobs", async () => {
   const bench = new PoolFixture();
-  const check = bench.pool.checkFile(0, "tmp/upload.db");
+  const check = bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax);
   bench.pool.stop();
   await rejects(check, { code: "stopping" });
-  await rejects(bench.pool.checkFile(0, "tmp/upload.db"), { code: "stopping" });
+  await rejects(bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax), { code: "stopping" });
   await rejects(bench.read("late"), { code: "stopping" });
 });
 

@@ -1,7 +1,6 @@
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random } from "../base/ports.ts";
-import { LIMITS } from "../base/limits.ts";
 import { messageOf } from "../base/thrown.ts";
 import { HEADER_BYTES, isUtf16, pageSizeOf } from "../pages/database_header.ts";
 import type { EngineFor, EngineName } from "./engine.ts";
@@ -26,6 +25,7 @@ export async function checkDatabaseFile(
     disk: Disk;
     clock: Clock;
     random: Random;
+    runMsMax: Milliseconds;
     limits?: Partial<SessionLimits>;
   },
 ): Promise<{ pageSize: number; pageCount: number }> {
@@ -50,7 +50,7 @@ export async function checkDatabaseFile(
       cancel: { isCancelled: () => false },
     });
     try {
-      checkContent(new FileQueries(session, options.clock), module.name);
+      checkContent(new FileQueries(session, options.clock.nowMs() + options.runMsMax), module.name);
     } finally {
       session.close();
     }
@@ -74,9 +74,9 @@ class FileQueries {
   readonly #session: ReaderSession;
   readonly #deadlineMs: Milliseconds;
 
-  constructor(session: ReaderSession, clock: Clock) {
+  constructor(session: ReaderSession, deadlineMs: Milliseconds) {
     this.#session = session;
-    this.#deadlineMs = clock.nowMs() + LIMITS.requestMsMax;
+    this.#deadlineMs = deadlineMs;
   }
 
   /**

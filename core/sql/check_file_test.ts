@@ -30,6 +30,7 @@ async function checkFile(engine: EngineName, bytes: Uint8Array, made: readonly s
       disk: new DenoDisk(directory),
       clock: new ManualClock(),
       random: new SeededRandom(1),
+      runMsMax: 1_000,
     });
   } finally {
     Deno.removeSync(directory, { recursive: true });

@@ -91,12 +91,22 @@ export class Uploads {
     try {
       await make(path);
       return await storing(async (commit) => {
-        const { pageSize, pageCount } = await pool.checkFile(store.groupId, path);
+        const { pageSize, pageCount } = await pool.checkFile(store.groupId, path, this.#checkMsMax(path));
         return await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing, commit);
       });
     } finally {
       this.#uploading.delete(name);
       if (disk.exists(path)) await disk.removeLarge(path);
+    }
+  }
+
+  /** A check may take the longest request time per GiB, so that a backup of any size can be restored. */
+  #checkMsMax(path: string): Milliseconds {
+    const file = this.#deps.disk.openFile(path, "read");
+    try {
+      return LIMITS.requestMsMax * Math.max(1, file.size() / 2 ** 30);
+    } finally {
+      file.close();
     }
   }
 

@@ -38,6 +38,7 @@ async function elsewhere(database: SqlDatabase, change: (file: DatabaseSync) => 
     change(file);
     file.close();
     await checkDatabaseFile("upload.db", {
+      runMsMax: 1_000,
       engineFor: enginesOf(DEFAULT_ENGINE),
       disk: new DenoDisk(directory),
       clock: new ManualClock(),

@@ -1,4 +1,4 @@
-import { PERMISSIONS } from "../net/cli/self_command.ts";
+import { PERMISSIONS, V8_FLAGS } from "../net/cli/self_command.ts";
 import type { ServerProcesses } from "./server_processes.ts";
 
 /** Node options for the benchmarks that use leader leases. */
@@ -70,7 +70,7 @@ function startWalraft(
   return servers.start(Deno.execPath(), [
     "run",
     ...PERMISSIONS,
-    "--v8-flags=--max-semi-space-size=2",
+    V8_FLAGS,
     program,
     "serve",
     "--data",

@@ -15,10 +15,10 @@ export const PERMISSIONS = [
 ];
 
 /**
- * Without this flag, load causes V8's young generation to grow to 32 MiB in every process of a node. The
- * tasks in `deno.json` and the executable use the same flag.
+ * Lets V8's young generation grow to 16 MiB under load. In a smaller one, pending requests survive into the old
+ * generation, and a larger one only takes more memory. The tasks in `deno.json` and the executable use the same flag.
  */
-export const V8_FLAGS = "--v8-flags=--max-semi-space-size=2";
+export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8";
 
 /**
  * Allows `Deno.listen({ reusePort: true })`, with which a node and its serving processes share the HTTP port.

@@ -111,7 +111,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
         "-RWNE",
         "--allow-run",
         "--allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo",
-        "--v8-flags=--max-semi-space-size=2",
+        "--v8-flags=--max-semi-space-size=8",
         "--unstable-net",
         "--no-prompt",
         "--no-config",

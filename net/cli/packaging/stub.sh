@@ -90,7 +90,7 @@ start() {
   # The user's Deno cache, which holds the packages of projects that `walraft deploy` bundles.
   export WALRAFT_USER_DENO_DIR="${DENO_DIR-}"
   export DENO_DIR="$home/deno_dir" DENO_NO_UPDATE_CHECK=1
-  exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=2 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm "$home/$program" "$@"
+  exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm "$home/$program" "$@"
 }
 
 verified=

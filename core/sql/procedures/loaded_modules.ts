@@ -147,7 +147,7 @@ export class LoadedModules {
   #runtime(): ScriptRuntime {
     if (this.#engine === undefined) throw rejected("procedures are not available in this program");
     const { runtime } = this.#engine;
-    if (!runtime?.isReady) throw new NotPrepared();
+    if (!runtime?.isOpen) throw new NotPrepared();
     return runtime;
   }
 

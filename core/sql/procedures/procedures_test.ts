@@ -121,3 +121,10 @@ Deno.test("databases share neither variables nor different code with the same na
   assert.deepEqual(databases.map((each) => call(each, "next").result), [1, 1, 1, 10]);
   assert.deepEqual(databases.map((each) => call(each, "next").result), [2, 2, 2, 20]);
 });
+
+Deno.test("a batch can start a module after another module has used most of its memory", async () => {
+  const database = await shop("large: () => new Uint8Array(40e6).length");
+  deployModule(database, "other", moduleText("small: () => 1"));
+  const results = database.batch(["CALL shop.large()", "CALL other.small()", "CALL shop.large()"]);
+  assert.deepEqual(results.map(({ rows }) => rows![0]![0]), ["40000000", "1", "40000000"]);
+});

@@ -18,6 +18,8 @@ export interface ScriptEngine {
 
 /** Runs the scripts of all sessions. A script can access nothing except its own memory and its `ScriptHost`. */
 export interface ScriptRuntime {
+  /** Whether scripts can start. Unlike `isReady`, this stays true until the end of a request. */
+  readonly isOpen: boolean;
   /** False if a memory has failed or grown too large. Call `ScriptEngine.open` before the next request. */
   readonly isReady: boolean;
   /** Whether `ScriptEngine.open` may add or release a memory. */

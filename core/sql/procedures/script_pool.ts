@@ -56,6 +56,10 @@ export class ScriptPool implements ScriptRuntime {
     this.#bytesMax = bytesMax;
   }
 
+  get isOpen(): boolean {
+    return this.#sandboxes.size >= SANDBOXES_MIN;
+  }
+
   /** The last two sandboxes can exceed their half. The excess is statement memory, which has its own limit. */
   get keptBytes(): number {
     return Math.min(this.#sandboxBytes, this.#bytesMax / 2) + this.#copyBytes;
@@ -65,9 +69,7 @@ export class ScriptPool implements ScriptRuntime {
   async prepare(): Promise<void> {
     const sandboxes = this.#sandboxes;
     for (const sandbox of sandboxes.keys()) if (sandbox.isSpent) this.#drop(sandbox);
-    for (const sandbox of sandboxes.keys()) {
-      if (this.#sandboxBytes > this.#bytesMax / 2 && sandboxes.size > SANDBOXES_MIN) this.#drop(sandbox);
-    }
+    this.#dropSurplus();
     while (sandboxes.size < SANDBOXES_MIN || this.#wantsSandbox()) {
       const sandbox = await this.#openSandbox();
       this.#blank ??= new MemoryImage(sandbox.memory);
@@ -77,6 +79,15 @@ export class ScriptPool implements ScriptRuntime {
     this.#evictCopies();
     this.isReady = true;
     this.needsUpkeep = false;
+  }
+
+  /** @param exempt a sandbox that is kept, and does not count toward the limit */
+  #dropSurplus(exempt?: Sandbox): void {
+    const bytesMax = this.#bytesMax / 2 + (exempt?.residentBytes ?? 0);
+    for (const sandbox of this.#sandboxes.keys()) {
+      if (this.#sandboxBytes <= bytesMax || this.#sandboxes.size <= SANDBOXES_MIN) return;
+      if (sandbox !== exempt && !sandbox.isRunning) this.#drop(sandbox);
+    }
   }
 
   #wantsSandbox(): boolean {
@@ -90,8 +101,7 @@ export class ScriptPool implements ScriptRuntime {
     for (const state of this.#sandboxes.values()) if (state !== undefined) this.#close(state);
     for (const sandbox of this.#sandboxes.keys()) this.#drop(sandbox);
     this.#evictCopies(0);
-    this.isReady = false;
-    this.needsUpkeep = true;
+    this.isReady = this.needsUpkeep = false;
   }
 
   start(codeId: string, host: ScriptHost): Script | undefined {
@@ -192,6 +202,8 @@ export class ScriptPool implements ScriptRuntime {
     this.#sandboxes.set(sandbox, state);
     const grownBytes = sandbox.measureGrowth();
     this.#sandboxBytes += grownBytes;
+    // One request can call many modules, and `prepare` runs only between requests.
+    if (grownBytes > 0) this.#dropSurplus(sandbox);
     if (sandbox.isSpent) this.isReady = false;
     if (grownBytes > 0 || !this.isReady) this.needsUpkeep = true;
     this.#evictCopies();

@@ -7,6 +7,7 @@ import { compileQuickJs } from "./quickjs_instance.ts";
 import type { Script, ScriptHost } from "./script_engine.ts";
 import { scriptFile } from "./script_file.ts";
 import { ScriptPool } from "./script_pool.ts";
+import { SharedCode } from "./shared_code.ts";
 
 const MIB = 1024 * 1024;
 const UTF8 = new TextDecoder();
@@ -175,4 +176,28 @@ Deno.test("a module can be loaded while another script is running", async () => 
   fixture.scripts(3);
   const outer = fixture.script("", { ask: () => evaluate(fixture.script("const inner = 7"), "inner") });
   assert.equal(evaluate(outer, "[++count, walraftAsk(), ++count]"), "1,7,2");
+});
+
+Deno.test("one request that calls many modules does not keep the peak memory of each", async () => {
+  const fixture = await Fixture.open(20 * MIB);
+  const scripts: Script[] = [];
+  for (let i = 0; i < 6; i++) {
+    scripts.push(fixture.script());
+    await fixture.pool.prepare();
+  }
+  for (const script of scripts) assert.equal(evaluate(script, "new Uint8Array(12e6), ++count"), "1");
+  // These scripts are too large to save, so each open script has a sandbox.
+  assert.ok(scripts.filter((script) => !script.isClosed()).length <= 2);
+  assert.equal(evaluate(scripts.at(-1)!, "count"), "1");
+});
+
+Deno.test("a cleared pool stays empty until a call needs it", async () => {
+  const { pool } = await Fixture.open();
+  pool.clear();
+  assert.deepEqual([pool.isReady, pool.needsUpkeep], [false, false]);
+});
+
+Deno.test("code that an uploaded file stores as text is identified by its content", () => {
+  const code = new SharedCode();
+  assert.notEqual(code.idOf("one", "shop"), code.idOf("two", "shop"));
 });

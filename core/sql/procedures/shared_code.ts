@@ -71,7 +71,7 @@ export class SharedCode {
   idOf(stored: SqlValue | undefined, module: string): string {
     const hash = referencedHash(stored);
     if (hash !== undefined) return hashOf(this.packed(hash, module));
-    return hashOf(stored instanceof Uint8Array ? stored : "");
+    return hashOf(stored instanceof Uint8Array ? stored : String(stored));
   }
 
   /** @throws NodeError as `unpack` does */

@@ -13,6 +13,7 @@ import loadModule from "@jitl/quickjs-wasmfile-release-sync/emscripten-module";
 import { describeRejection, PENDING_WORK } from "../../base/async_failure.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { AsyncWork } from "./async_work.ts";
+import { useSynchronousHostCalls } from "./host_calls.ts";
 import { INSTALL_LOCALE_METHODS, runLocaleMethod } from "./locale_methods.ts";
 import { type MemoryChanges, type MemoryImage, stateBytes, USED_STACK_BYTES } from "./memory_image.ts";
 import { installBase64 } from "./native_base64.ts";
@@ -131,6 +132,7 @@ export class Sandbox {
     runtime.hostRefs.delete = () => {};
     const context = this.#context = runtime.newContext();
     this.#contextAddress = (context as unknown as { ctx: { value: number } }).ctx.value;
+    useSynchronousHostCalls(context);
     const { global } = context;
     context.newFunction("walraftAsk", (sql = context.undefined, values = context.undefined) => {
       this.#hasAsked = true;

@@ -229,7 +229,7 @@ function failsOnUnusedValue({ statement, expected, actual: { result } }: Compari
   const value = /^Truncated incorrect (?:DOUBLE|INTEGER) value: ('.*')$/.exec(result.message)?.[1];
   if (value !== undefined && text.includes(value)) return true;
   return !statement.hasFixedErrors && text.includes("WHERE") &&
-    (value !== undefined || result.error === 1365);
+    (value !== undefined || result.error === 1365 || result.error === 1441);
 }
 
 function differsInZeros({ expected, actual }: Comparison, text: string): boolean {

@@ -161,6 +161,31 @@ Deno.test("a handover keeps a blob whose buffer was reused, and survives a cance
   deepStrictEqual([await cluster.rows(1, "SELECT hex(v) FROM t"), cluster.handoverCount], [[["01"]], 1]);
 });
 
+for (const [loss, isSurvived] of [["killed once", true], ["killed each time", false], ["crashed", false]]) {
+  Deno.test(`a transaction is atomic if its executor is lost during the handover (${loss})`, async () => {
+    await using cluster = await Cluster.open();
+    await cluster.warm([[INSERT, 0]]);
+    const open = await cluster.begin();
+    await cluster.run(open, [INSERT, "inline"]);
+    let runCount = 0;
+    cluster.isDeadly = () => {
+      if (loss === "crashed") return true;
+      if (loss === "killed once" && runCount++ > 0) return false;
+      throw new Error("Killed through no fault of the statement");
+    };
+    const moved = cluster.run(open, ["INSERT INTO t (v) VALUES (lower('MOVED'))"]);
+    if (isSurvived) await moved.then(() => cluster.run(open, ["COMMIT"]));
+    else await rejects(moved, { code: "engine_failed" });
+    strictEqual(open.isOpen, false);
+    ok(cluster.handoverCount > (loss === "crashed" ? 0 : 1));
+    cluster.isDeadly = () => false;
+    // The next transaction must not inherit the journal.
+    await cluster.transact([[INSERT, "next"], HANDOVER, ["COMMIT"]]);
+    const rows = await cluster.rows(1, "SELECT v FROM t ORDER BY id");
+    deepStrictEqual(rows.flat(), isSurvived ? ["inline", "moved", "next"] : ["next"]);
+  });
+}
+
 Deno.test("a transaction with too many statements, parameters or pages commits in an executor", async () => {
   await using cluster = await Cluster.open();
   await cluster.execute("INSERT INTO child (v) VALUES (zeroblob(15000))");

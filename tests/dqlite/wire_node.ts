@@ -15,6 +15,13 @@ import { SeededRandom } from "../support/seeded_random.ts";
 import { SimDisk } from "../support/sim_disk.ts";
 import { WireClient } from "./wire_client.ts";
 
+export interface InlineOptions {
+  /** See `InlineWorkOptions`. */
+  readonly isEager?: boolean;
+  /** Called when an executor receives a transaction that began on the main thread. */
+  readonly onHandover?: () => void;
+}
+
 export class WireNode {
   readonly node: Node;
   readonly server: DqliteServer;
@@ -40,6 +47,7 @@ export class WireNode {
   static async start(
     options: Partial<DqliteServerOptions> = {},
     engine: EngineName = "sqlite-wasm",
+    { isEager, onHandover = () => {} }: InlineOptions = {},
   ): Promise<WireNode> {
     const clock = new SystemClock();
     const httpPort = freePorts(2);
@@ -60,12 +68,12 @@ export class WireNode {
       openTransport: (serveBefore) => new MemoryTransport(network, serveBefore),
       callOnce: () => Promise.reject(new Error("A single-node cluster must not call other nodes")),
       startExecutor: startExecutor(
-        { id: 2, disk, writerGate: SOCKETS_FIRST, readerGate: SOCKETS_FIRST },
+        { id: 2, disk, writerGate: SOCKETS_FIRST, readerGate: SOCKETS_FIRST, onHandover },
         clock,
         {},
         enginesOf(engine),
       ),
-      inlineWork: inlineWork(enginesOf(engine)),
+      inlineWork: { ...inlineWork(enginesOf(engine)), isEager },
       readerCount: 1,
       endOfTurn: queueMicrotask,
       // The long timeout prevents the single node from losing leadership if the machine stalls.

@@ -3,7 +3,7 @@ import { SystemClock } from "../../core/host/system_clock.ts";
 import type { EngineName } from "../../core/sql/engine.ts";
 import { MysqlServer, type MysqlServerOptions } from "../../net/protocols/mysql/server.ts";
 import { listen } from "../../net/common/tcp/listen.ts";
-import { WireNode } from "../dqlite/wire_node.ts";
+import { type InlineOptions, WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { PacketClient } from "./packet_client.ts";
@@ -14,9 +14,10 @@ export async function withServer(
   use: (port: number, access: ReturnType<typeof openAccess>, events: unknown[]) => Promise<void>,
   connectionCountMax = 100,
   engine: EngineName = "sqlite-wasm",
-  options: Pick<MysqlServerOptions, "mysqlSnapshotIsolation"> = {},
+  { inline, ...options }: Pick<MysqlServerOptions, "mysqlSnapshotIsolation"> & { inline?: InlineOptions } =
+    {},
 ): Promise<void> {
-  await using wire = await WireNode.start({}, engine);
+  await using wire = await WireNode.start({}, engine, inline);
   const events: unknown[] = [];
   const clock = new SystemClock();
   const access = openAccess(wire.node, clock, token);
@@ -39,6 +40,7 @@ export async function withServer(
 export async function withClient(
   use: (client: PacketClient, port: number) => Promise<void>,
   engine?: EngineName,
+  inline: InlineOptions = {},
 ): Promise<void> {
   await withServer(
     undefined,
@@ -50,5 +52,6 @@ export async function withClient(
     },
     undefined,
     engine,
+    { inline },
   );
 }

@@ -65,7 +65,7 @@ export const SQL_LIMITS = {
    */
   transactionReadsBytesMax: 32 * KIB,
   /**
-   * Maximum total size of the query results that a transaction hashes for conflict detection. Hashing this
+   * Maximum total size of the query results that a transaction records for conflict detection. Hashing this
    * much blocks the main thread for a few milliseconds.
    */
   transactionAnswersBytesMax: 4 * MIB,

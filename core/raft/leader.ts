@@ -158,7 +158,7 @@ export class Leader {
     if (this.#heartbeatElapsed >= heartbeatTicks) this.#askEveryone();
   }
 
-  /** Sends heartbeats, so that any follower can confirm the pending read rounds, and chooses the quickest anew. */
+  /** Sends heartbeats, so that any follower can confirm the pending read rounds, and chooses the quickest again. */
   #askEveryone(): void {
     this.#heartbeatDue = true;
     this.#choosingRound = Math.min(this.#choosingRound, this.#reads.newest + 1);

@@ -7,7 +7,7 @@ let usedBytes = 0;
 
 /**
  * Returns zeroed bytes for a short-lived message. Small arrays share a buffer, because each buffer costs a
- * native allocation and work for the garbage collector. Bytes are never reused.
+ * native allocation and work for the garbage collector. Bytes are never reused. Copy them to keep them for long.
  */
 export function pooledBytes(length: number): Uint8Array<ArrayBuffer> {
   if (length > POOLED_BYTES_MAX) return new Uint8Array(length);

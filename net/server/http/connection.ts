@@ -142,12 +142,12 @@ export class HttpConnection implements ServedConnection {
     }
     if (head === undefined) return false;
     const request = this.#openRequest(head);
-    let response = this.#handle(request);
-    if (response instanceof Promise) {
-      // Start reading the next request now, in order to detect a client disconnect.
-      if (request.isBodyRead) io.readAhead();
-      response = await response;
-    } else if (request.isBodyRead && isStream(response.body)) io.readAhead();
+    const result = this.#handle(request);
+    // Start reading the next request now, in order to detect a client disconnect.
+    if (request.isBodyRead && (result instanceof Promise || isStream(result.body))) io.readAhead();
+    // Even a finished response waits for the other requests that arrived in this turn. Alternating between
+    // queries and socket writes would cost more CPU time than doing each together.
+    const response = await result;
     if (response.upgrade !== undefined) {
       this.#isUpgraded = true;
       await response.upgrade(new UpgradedIo(this.io));

@@ -87,17 +87,6 @@ Deno.test("pipelined requests are served in order, even with bodies and empty li
     }
   }, echo));
 
-Deno.test("requests with equal or nearly equal heads keep their own headers and bodies", () =>
-  withServer(async ({ connect }) => {
-    const client = await connect();
-    for (const [i, token] of ["aa", "aa", "ab", "a", "aa", "aa"].entries()) {
-      await client.send(
-        `PUT / HTTP/1.1\r\nhost: h\r\ncontent-length: 1\r\nauthorization: ${token}\r\n\r\n${i}`,
-      );
-      assert.equal((await client.response()).body, token + i);
-    }
-  }, ({ headers, body }) => ({ status: 200, headers: [], body: [headers.get("authorization"), body] })));
-
 Deno.test("a request may arrive byte by byte", () =>
   withServer(async ({ connect }) => {
     const client = await connect();

@@ -152,6 +152,8 @@ export abstract class ServedMessages<T> implements ServedConnection {
   protected async send(length: number, chunks: Iterable<Uint8Array>): Promise<void> {
     const { responses } = this.#deps.memory;
     responses.bytes += length;
+    // Let the other messages of this turn run first, because consecutive socket writes cost less.
+    await Promise.resolve();
     try {
       for (const chunk of chunks) await this.stream.write(chunk);
     } finally {

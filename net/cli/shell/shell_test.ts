@@ -48,13 +48,14 @@ Deno.test("--guard and .guard reject writes without a WHERE clause, even in a tr
 
 Deno.test("a script runs VACUUM, and warns where it cannot", async () => {
   await using node = new SqliteNode();
-  const freePages = () => node.rows("main", "PRAGMA freelist_count")[0].freelist_count;
+  const hasFreePages = () =>
+    node.rows("main", "SELECT 1 FROM pragma_freelist_count WHERE freelist_count > 0").length > 0;
   await shell(node, "CREATE TABLE t AS SELECT zeroblob(50000) AS a");
   const skipped = await shell(node, "BEGIN; DELETE FROM t; VACUUM; COMMIT; VACUUM nowhere");
   assert.match(skipped.err, /^Warning: Skipped VACUUM: .*transaction.*\nWarning: VACUUM failed: .*nowhere/);
-  assert.deepEqual([skipped.code, freePages() > 0], [0, true]);
+  assert.deepEqual([skipped.code, hasFreePages()], [0, true]);
   assert.deepEqual(await shell(node, "", { command: ["VACUUM"] }), { code: 0, out: "", err: "" });
-  assert.equal(freePages(), 0);
+  assert.equal(hasFreePages(), false);
 });
 
 Deno.test("a script with Windows line endings preserves them inside strings", async () => {

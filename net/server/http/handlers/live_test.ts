@@ -11,7 +11,7 @@ const INSERT = "INSERT INTO task (title) VALUES ('a')";
 
 function open(fixture: LiveCluster, target: string, body: unknown, more: object = {}): Promise<HttpResponse> {
   const headers = { accept: "text/event-stream", authorization: `Bearer ${ADMIN_TOKEN}`, ...more };
-  return fixture.app()(request({ target, headers, body: JSON.stringify(body) }));
+  return Promise.resolve(fixture.app()(request({ target, headers, body: JSON.stringify(body) })));
 }
 
 /** Returns the next chunk that is not a comment. */

@@ -52,11 +52,14 @@ export class LiveClients {
   readonly #results = new WeakMap<State, readonly (string | undefined)[]>();
   #failure: Error | undefined;
   #isEnding = false;
+  /** The index by which the tables existed. A node that has not reached it may report them as missing. */
+  readonly #readyIndex: LogIndex;
 
   constructor(cluster: SimCluster, history: History, model: LogModel, random: SeededRandom, plan: Plan) {
     this.#cluster = cluster;
     this.#history = history;
     this.#model = model;
+    this.#readyIndex = model.index;
     this.#random = random;
     this.#subscribers = Array.from({ length: SUBSCRIBER_COUNT }, () => {
       const [database, sql] = random.pick(targetsOf(plan));
@@ -97,22 +100,24 @@ export class LiveClients {
   #connect(subscriber: Subscriber, machine: Machine): void {
     const { database, sql, index, hash } = subscriber;
     const { life } = machine;
+    const isEarly =
+      Math.max(index, machine.node!.member.group.options.store.publishedIndex) < this.#readyIndex;
     const options = { level: "index", timeoutMs: 3_000, format: "json", rowShape: "arrays" } as const;
     const stop = machine.node!.live({ database, sql, parameters: [], index, hash, ...options }, (update) => {
       if (machine.life !== life || machine.disk.isDown || machine.fatal !== undefined) return;
-      if (update instanceof NodeError) this.#onError(subscriber, update);
+      if (update instanceof NodeError) this.#onError(subscriber, update, isEarly);
       else this.#onUpdate(subscriber, update, machine);
     });
     subscriber.connection = { machine, life, stop };
   }
 
-  #onError(subscriber: Subscriber, error: NodeError): void {
+  #onError(subscriber: Subscriber, error: NodeError, isEarly: boolean): void {
     const { database, sql, index } = subscriber;
     subscriber.connection = undefined;
     if (error.retry !== "safe") subscriber.rows = subscriber.hash = undefined;
     this.#history.count(`live ${error.code}`);
     if (error.retry === "safe" || FAULT_CODES.has(error.code)) return;
-    const mayBeMissing = !DATABASES.some((name) => name === database);
+    const mayBeMissing = isEarly || !DATABASES.some((name) => name === database);
     if (mayBeMissing && (error.code === "database_not_found" || error.code === "sql_error")) return;
     this.#failure ??= new Error(
       `The live query "${sql}" on ${database} failed after index ${index}: ${error}`,

@@ -38,11 +38,21 @@ export class ReadPath {
   readonly #deps: ReadPathDeps;
   readonly #waiters = new IndexWaiters();
   readonly #listeners = new Set<() => void>();
+  /**
+   * The databases that had no files at startup and whose drop is in the log. The node may have deleted the files
+   * and then lost its commit index in a crash, so these databases could wrongly appear empty.
+   */
+  readonly #maybeDeleted: WeakSet<Database>;
   /** The age of this node's published data. */
   readonly age: DataAge;
 
   constructor(deps: ReadPathDeps) {
     this.#deps = deps;
+    this.#maybeDeleted = new WeakSet(
+      Iterator.from(deps.store.visible()).filter(({ id, droppedAt, checkpoint }) =>
+        droppedAt !== undefined && checkpoint.index === 0 && id < deps.log.firstIndex()
+      ),
+    );
     this.age = new DataAge(deps.clock, (deadlineMs) => this.#probe(deadlineMs));
   }
 
@@ -183,13 +193,22 @@ export class ReadPath {
     if (mayBeMissing && at === undefined && !install.isChangingOver && store.find(name) === undefined) {
       return NOTHING.openView();
     }
-    if (at === undefined) return this.find(name).openView();
+    if (at === undefined) return this.#intact(this.find(name)).openView();
     const database = install.isChangingOver ? undefined : store.findAt(name, at);
-    if (database !== undefined) return database.openView(Math.min(at, store.publishedIndex));
+    if (database !== undefined) return this.#intact(database).openView(Math.min(at, store.publishedIndex));
     throw new NodeError(
       "database_not_found",
       `Database ${name} did not exist at index ${at}, or the name belonged to another database: ` +
         `this one begins at index ${this.find(name).visibleFrom}`,
+    );
+  }
+
+  #intact(database: Database): Database {
+    if (database.droppedAt === undefined || !this.#maybeDeleted.has(database)) return database;
+    throw new NodeError(
+      "index_not_reached",
+      `Cannot read ${database.name}: this node restarted while the database was being dropped or replaced; ` +
+        "try again or use another node",
     );
   }
 

@@ -1,5 +1,5 @@
-import type { LogIndex, PageNumber } from "../base/ids.ts";
-import type { ViewSource } from "./page_source.ts";
+import type { LogIndex, PageNumber } from "../../base/ids.ts";
+import type { ViewSource } from "../page_source.ts";
 
 const COPIES_BYTES = 4 * 1024 * 1024;
 

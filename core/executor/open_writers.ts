@@ -214,7 +214,7 @@ export class OpenWriters {
   }
 
   /**
-   * Returns the statements in `texts` that may run inline from now on. Pass only statements that succeeded.
+   * Finds which of the given SQL statements may run inline from now on. Pass only statements that succeeded.
    * If inspecting a statement crashes the session, the session is closed.
    * @param isKnown whether to inspect a statement after its first run in this session
    */

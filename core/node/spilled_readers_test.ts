@@ -181,7 +181,7 @@ Deno.test("the archive streams the merged files of a large transaction", async (
     await archiving.wait(1_000);
   }
   ok(archiving.files().some(({ level, bytes }) => level === 1 && bytes > 11_000 * KIB));
-  // The file of each of the three levels holds up to two chunks of 1 MiB.
+  // Three archive levels each upload one file, and each upload buffers at most two 1 MiB chunks.
   ok(heldBytesMax > 0 && heldBytesMax < 6_500 * KIB, `${heldBytesMax} bytes were in memory`);
   await archiving.assertArchiveMatches();
 });

@@ -215,6 +215,11 @@ export interface AddedFunction {
    */
   readonly countsRows?: boolean;
   /**
+   * Whether the function runs statements on its own connection. It then reports an error by throwing
+   * `SqliteError`. Any other exception becomes `EngineConnection.failure`, as it does in a page read.
+   */
+  readonly runsStatements?: boolean;
+  /**
    * Computes the function's result. If this throws, the exception becomes the statement's error. SQLite
    * cannot interrupt the function while it runs.
    * @param shouldStop slow functions must poll this every few milliseconds and throw when it returns true

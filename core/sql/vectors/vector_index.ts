@@ -20,6 +20,8 @@ export interface VectorIndex {
   readonly column: string;
   /** The column that identifies a row, as SQL. */
   readonly key: string;
+  /** Whether `key` is the rowid, rather than a primary key or a column named `_rowid_`. */
+  readonly hasRowid: boolean;
   readonly metric: VectorMetric;
   readonly dimensions: number;
   /** The parenthesized condition that selects the indexed rows. */
@@ -97,12 +99,17 @@ function metricOf(options: readonly SqlToken[]): VectorMetric {
   return metric;
 }
 
-function dimensionsOf(session: SchemaReader, table: string, column: string): number {
-  const [type] = session.examine(
+/** Returns the declared type, or undefined if there is no such column. */
+function typeOf(session: SchemaReader, table: string, column: string): string | undefined {
+  return session.examine(
     "SELECT type FROM pragma_table_xinfo(?1) WHERE name = ?2 COLLATE NOCASE",
     [table, column],
     (row) => textOf(row, 0),
-  );
+  )[0];
+}
+
+function dimensionsOf(session: SchemaReader, table: string, column: string): number {
+  const type = typeOf(session, table, column);
   if (type === undefined) throw new VectorError(`no such column: ${column}`);
   const dimensions = Number(COLUMN_TYPE.exec(type)?.[1] ?? 0);
   if (dimensions < 1 || dimensions > DIMENSIONS_MAX) {
@@ -141,9 +148,11 @@ export function vectorIndexes(session: SchemaReader, name: string | undefined): 
     const marker = where < 0 ? null : MARKER.exec(sql.slice(tokens[where]!.end));
     if (marker === null) return [];
     const open = where + ["WHERE", "CASE", "WHEN"].length;
+    const key = keyOf(session, names.table);
     return {
       ...names,
-      key: keyOf(session, names.table),
+      key,
+      hasRowid: key === "_rowid_" && typeOf(session, names.table, key) === undefined,
       metric: marker[1] as VectorMetric,
       dimensions: Number(marker[2]),
       condition: sql.slice(tokens[open]!.start, tokens[closingOf(tokens, open)]!.end),

@@ -1,15 +1,17 @@
 /** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that scans the table. */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
-import type { SchemaReader } from "../schema_reader.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
-import { closingOf, type VectorIndex, vectorIndexes } from "./vector_index.ts";
+import type { IndexSearches } from "./index_searches.ts";
+import { closingOf, type VectorIndex } from "./vector_index.ts";
 import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
 
 /** The SQL name of `checkSearch`. */
 export const CHECK_SEARCH = "walraft_vector_search";
 /** The SQL name of `readRow`. */
 export const READ_ROW = "walraft_vector_row";
+/** The SQL function of `IndexSearches` that lists candidates, and their name in a query plan. */
+export const FIND_CANDIDATES = "walraft_vector_candidates";
 /** Translating a call takes time in proportion to the statement's length, and cannot be interrupted. */
 const CALLS_MAX = 100;
 const DISTANCE = { cosine: "vector_distance_cos", l2: "vector_distance_l2" } as const;
@@ -28,7 +30,7 @@ interface Edit {
  * Replaces every call in `sql`. The arguments stay in place and appear once, so parameters keep their numbers.
  * @throws VectorError
  */
-export function translateSearches(session: SchemaReader, sql: string): string {
+export function translateSearches(searches: IndexSearches, sql: string): string {
   const tokens = [...tokensOf(sql)];
   const words = tokens.map((token) => token.text.startsWith("'") ? "'" : foldCase(nameOf(token)));
   const calls = words.flatMap((word, at) => word === "vector_top_k" && words[at + 1] === "(" ? [at] : []);
@@ -36,14 +38,14 @@ export function translateSearches(session: SchemaReader, sql: string): string {
     throw invalid("call vector_top_k(index, vector, k) directly, not in a view or trigger");
   }
   if (calls.length > CALLS_MAX) throw invalid(`a statement can call vector_top_k at most ${CALLS_MAX} times`);
-  const edits = calls.flatMap((at) => editsOf(session, tokens, words, at)).sort((a, b) => a.start - b.start);
+  const edits = calls.flatMap((at) => editsOf(searches, tokens, words, at)).sort((a, b) => a.start - b.start);
   return edits.map(({ start, text }, at) => sql.slice(edits[at - 1]?.end ?? 0, start) + text).join("") +
     sql.slice(edits.at(-1)!.end);
 }
 
 /** @param words the tokens in lowercase and without quotes */
 function editsOf(
-  session: SchemaReader,
+  searches: IndexSearches,
   tokens: readonly SqlToken[],
   words: readonly string[],
   at: number,
@@ -56,12 +58,12 @@ function editsOf(
   }
   // If the index name is a parameter or an expression, any index may be chosen at run time.
   const isLiteral = words[at + 2] === "'" && inside[1] === commas[0];
-  const indexes = vectorIndexes(session, isLiteral ? indexName(nameOf(inside[0]!)) : undefined);
+  const indexes = searches.indexes(isLiteral ? indexName(nameOf(inside[0]!)) : undefined);
   const first = words[at - 1] === "." ? at - 2 : at;
   const isList = words[first - 1] === "in";
   const alias = aliasAt(tokens, close + 1);
   const rowids = isList ? [] : usedRowids(tokens, words, at, alias ?? "vector_top_k");
-  const search = searchOf(indexes, ["id", ...rowids]);
+  const search = searchOf(indexes, ["id", ...rowids], searches.hasCandidates);
   return [
     {
       start: tokens[first]!.start,
@@ -102,29 +104,68 @@ function usedRowids(
   );
 }
 
-/** Builds one scan per index. Each index except the chosen one gets `LIMIT 0`, which reads nothing. */
-function searchOf(indexes: readonly VectorIndex[], columns: readonly string[]): string {
+/**
+ * Builds one scan per index, and one ranking of its candidates. All but one of them get `LIMIT 0`, which reads
+ * nothing.
+ */
+function searchOf(
+  indexes: readonly VectorIndex[],
+  columns: readonly string[],
+  hasCandidates: boolean,
+): string {
   const known = JSON.stringify(indexes.map(({ name, dimensions }) => [foldCase(name), dimensions]));
-  const select = (key: string): string => `SELECT ${columns.map((name) => `${key} AS ${name}`).join(", ")}`;
-  const scans = indexes.map(({ table, column, key, metric, condition }, position) =>
-    `SELECT * FROM (${select(`${quoted(table)}.${key}`)} FROM main.${quoted(table)} ` +
-    `WHERE typeof(${quoted(column)}) <> 'null' AND ${condition} ` +
-    `ORDER BY ${DISTANCE[metric]}(${
-      vectorOf(indexes[position]!)
-    }, (SELECT vector FROM walraft_search)) NULLS LAST, 1 ` +
-    `LIMIT (SELECT iif(chosen = ${position}, k, 0) FROM walraft_search))`
-  );
-  return "walraft_search (chosen, vector, k) AS MATERIALIZED (" +
-    `SELECT ${CHECK_SEARCH}(name, vector, k, '${known.replaceAll("'", "''")}'), vector32(vector), k ` +
-    `FROM walraft_arguments) ${scans.join(" UNION ALL ") || `${select("chosen")} FROM walraft_search`}`;
+  const argument = (value: string): string => `(SELECT ${value} FROM walraft_search)`;
+  const rankings = indexes.flatMap((index, position) => {
+    const rank = (test: string, rowids?: string): string => {
+      const limit = argument(`iif(chosen = ${position} AND rowids ${test}, k, 0)`);
+      return `SELECT * FROM (${rankingOf(index, columns, argument("vector"), limit, rowids)})`;
+    };
+    return [
+      rank("IS NULL"),
+      ...hasCandidates && index.hasRowid ? [rank("IS NOT NULL", argument("rowids"))] : [],
+    ];
+  });
+  const rowids = hasCandidates ? `${FIND_CANDIDATES}(name, NULL, vector, k, 0, 1)` : "NULL";
+  const none = `SELECT ${columns.map((name) => `chosen AS ${name}`).join(", ")} FROM walraft_search`;
+  return "walraft_search (chosen, vector, k, rowids) AS MATERIALIZED (" +
+    `SELECT ${CHECK_SEARCH}(name, vector, k, ${literal(known)}), vector32(vector), k, ${rowids} ` +
+    `FROM walraft_arguments) ${rankings.join(" UNION ALL ") || none}`;
+}
+
+/**
+ * Returns a query for the keys of the nearest rows. The last three arguments are SQL expressions.
+ * @param rowids a JSON array of the rows to rank, by default all rows
+ */
+export function rankingOf(
+  index: VectorIndex,
+  columns: readonly string[],
+  vector: string,
+  limit: string,
+  rowids?: string,
+): string {
+  const table = quoted(index.table);
+  const key = `${table}.${index.key}`;
+  const source = rowids === undefined
+    ? `main.${table}`
+    : `${candidateTable(rowids)} CROSS JOIN main.${table} NOT INDEXED ON ${key} = walraft_rowid`;
+  return `SELECT ${columns.map((name) => `${key} AS ${name}`).join(", ")} FROM ${source} ` +
+    `WHERE typeof(${quoted(index.column)}) <> 'null' AND ${index.condition} ` +
+    `ORDER BY ${DISTANCE[index.metric]}(${vectorOf(index)}, ${vector}) NULLS LAST, 1 LIMIT ${limit}`;
+}
+
+/** Turns a JSON array into a table with the column `walraft_rowid`. No user's table can hide `temp.json_each`. */
+export function candidateTable(rowids: string): string {
+  return `(SELECT value AS walraft_rowid FROM temp.json_each(${rowids}) AS ${FIND_CANDIDATES})`;
+}
+
+export function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
 }
 
 /** Returns the SQL for a row's vector. A blob of the right size needs no check. */
 function vectorOf({ table, column, key, dimensions }: VectorIndex): string {
   const value = quoted(column);
-  const row = `'${`${table}.${column} where ${key} = `.replaceAll("'", "''")}' || quote(${
-    quoted(table)
-  }.${key})`;
+  const row = `${literal(`${table}.${column} where ${key} = `)} || quote(${quoted(table)}.${key})`;
   return `CASE WHEN typeof(${value}) = 'blob' AND length(${value}) = ${dimensions * ELEMENT_BYTES} ` +
     `THEN ${value} ELSE ${READ_ROW}(${value}, ${dimensions}, ${row}) END`;
 }
@@ -166,7 +207,7 @@ export function checkSearch([name, vector = null, k, known]: readonly SqlValue[]
   return position;
 }
 
-function indexName(name: string): string {
+export function indexName(name: string): string {
   return foldCase(name).replace(/^main\./, "");
 }
 

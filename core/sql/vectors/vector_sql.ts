@@ -1,7 +1,7 @@
 import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import { missingFunction } from "../sql_errors.ts";
-import type { SchemaReader } from "../schema_reader.ts";
+import type { IndexSearches } from "./index_searches.ts";
 import { VECTOR_FUNCTIONS } from "./vector_functions.ts";
 import { translateCreateIndex } from "./vector_index.ts";
 import { translateSearches } from "./vector_search.ts";
@@ -17,15 +17,15 @@ const MISSING_SEARCH = /^no such table: (?:main\.)?vector_top_k$/i;
  * @throws SqliteError if the statement misuses a vector feature
  */
 export function translateVectorSql(
-  session: SchemaReader,
+  searches: IndexSearches,
   sql: string,
   error: SqliteError,
 ): string | undefined {
   const name = missingFunction(error)?.toLowerCase() ?? "";
   try {
     if (OTHER_CONSTRUCTOR.test(name)) throw new VectorError(`${name}() is not supported; use vector32()`);
-    if (name === "libsql_vector_idx") return translateCreateIndex(session, sql);
-    return MISSING_SEARCH.test(error.message) ? translateSearches(session, sql) : undefined;
+    if (name === "libsql_vector_idx") return translateCreateIndex(searches.session, sql);
+    return MISSING_SEARCH.test(error.message) ? translateSearches(searches, sql) : undefined;
   } catch (cause) {
     throw cause instanceof VectorError ? new SqliteError(ResultCode.error, cause.message, undefined) : cause;
   }

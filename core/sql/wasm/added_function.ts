@@ -1,5 +1,6 @@
+import { NodeError } from "../../base/errors.ts";
 import { messageOf } from "../../base/thrown.ts";
-import { type AddedAggregate, type AddedFunction, ResultCode, StorageClass } from "../engine.ts";
+import { type AddedAggregate, type AddedFunction, ResultCode, SqliteError, StorageClass } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
 import { toHalves, toInteger } from "./wasm_connection.ts";
@@ -15,8 +16,9 @@ const WORD_BYTES = 4;
 export function addedFunction(
   instance: ModuleSource,
   name: string,
-  { isDeterministic, argumentCount = -1, countsRows, run }: AddedFunction,
+  { isDeterministic, argumentCount = -1, countsRows, runsStatements, run }: AddedFunction,
   shouldStop: () => boolean,
+  onFailure: (error: unknown) => void,
 ): SqlFunction {
   return {
     name,
@@ -32,8 +34,12 @@ export function addedFunction(
         }
         giveResult(module, context, run(values, shouldStop));
       } catch (error) {
-        if (shouldStop()) module._sqlite3_result_error_code(context, ResultCode.interrupt);
-        else giveError(module, context, messageOf(error));
+        const isStopped = shouldStop();
+        const isExpected = error instanceof SqliteError || (isStopped && error instanceof NodeError);
+        if (runsStatements && !isExpected) onFailure(error);
+        if (isStopped) return module._sqlite3_result_error_code(context, ResultCode.interrupt);
+        giveError(module, context, messageOf(error));
+        if (error instanceof SqliteError) module._sqlite3_result_error_code(context, error.resultCode);
       }
     },
   };

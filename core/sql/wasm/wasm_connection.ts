@@ -37,7 +37,7 @@ export class WasmConnection implements EngineConnection {
   readonly #arena: BindingArena;
   /** Three words of memory for output parameters. */
   readonly #scratch: number;
-  #authorizerFailure: unknown = undefined;
+  #callbackFailure: unknown = undefined;
   /**
    * After `setChanges`, the SQL function `changes()` returns `value`. This override ends when SQLite's total
    * change count exceeds `total`.
@@ -63,7 +63,7 @@ export class WasmConnection implements EngineConnection {
   }
 
   get failure(): unknown {
-    return this.#bridge.failure ?? this.#authorizerFailure;
+    return this.#bridge.failure ?? this.#callbackFailure;
   }
 
   prepare(sql: string, persistent: boolean): PreparedText {
@@ -176,7 +176,7 @@ export class WasmConnection implements EngineConnection {
         const second = action === PRAGMA_ACTION && b !== 0 ? text(b) || "''" : text(b);
         return VERDICTS[authorizer(action, text(a), second, text(c), text(d))];
       } catch (error) {
-        this.#authorizerFailure ??= error ?? new Error("Unknown failure in the authorizer");
+        this.#callbackFailure ??= error ?? new Error("Unknown failure in the authorizer");
         return VERDICTS.deny;
       }
     };
@@ -189,7 +189,7 @@ export class WasmConnection implements EngineConnection {
       try {
         return shouldStop() ? 1 : 0;
       } catch (error) {
-        this.#authorizerFailure ??= error ?? new Error("Unknown failure in the progress handler");
+        this.#callbackFailure ??= error ?? new Error("Unknown failure in the progress handler");
         return 1;
       }
     };
@@ -213,7 +213,7 @@ export class WasmConnection implements EngineConnection {
       try {
         watcher(ROW_CHANGES[operation]!, names.at(table), names.at(schema));
       } catch (error) {
-        this.#authorizerFailure ??= error ?? new Error("Unknown failure in the row watcher");
+        this.#callbackFailure ??= error ?? new Error("Unknown failure in the row watcher");
       }
     });
     instance.setRowHook(this.#db, hook);
@@ -231,7 +231,7 @@ export class WasmConnection implements EngineConnection {
         ? vectorDistance(this.#instance, name, added.metric)
         : "start" in added
         ? addedAggregate(this.#instance, name, added)
-        : addedFunction(this.#instance, name, added, shouldStop),
+        : addedFunction(this.#instance, name, added, shouldStop, (error) => this.#callbackFailure ??= error),
     );
     assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);
   }

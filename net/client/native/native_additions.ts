@@ -5,7 +5,7 @@ import {
   ResultCode,
   SqliteError,
 } from "../../../core/sql/engine.ts";
-import type { SchemaReader } from "../../../core/sql/schema_reader.ts";
+import { IndexSearches } from "../../../core/sql/vectors/index_searches.ts";
 import { REPORT_NAME, REPORT_REJECTION } from "../../../core/sql/vectors/vector_check.ts";
 import { VECTOR_FUNCTIONS } from "../../../core/sql/vectors/vector_functions.ts";
 import { rejectStoredVectorCall, translateVectorSql } from "../../../core/sql/vectors/vector_sql.ts";
@@ -56,7 +56,7 @@ export class NativeAdditions {
     } catch (error) {
       const [missing = ""] = MISSING.exec(messageOf(error)) ?? [];
       const translated = translateVectorSql(
-        this.#schema,
+        this.#searches,
         sql,
         new SqliteError(ResultCode.error, missing, undefined),
       );
@@ -128,7 +128,7 @@ export class NativeAdditions {
     });
   }
 
-  readonly #schema: SchemaReader = {
+  readonly #searches = new IndexSearches({
     examine: (sql, parameters, read) =>
       rowsOf(this.#db, sql, parameters).map((row) =>
         read({
@@ -136,7 +136,7 @@ export class NativeAdditions {
           columnInteger: (at) => Number(row[at]),
         })
       ),
-  };
+  });
 }
 
 /** A node passes an integer as a bigint only if a number cannot hold it. */

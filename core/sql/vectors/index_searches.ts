@@ -1,0 +1,77 @@
+import { foldCase } from "../../base/sql_tokens.ts";
+import type { AddedFunction } from "../engine.ts";
+import type { SchemaReader } from "../schema_reader.ts";
+import type { SqlValue } from "../values.ts";
+import type { VectorCandidates } from "./vector_candidates.ts";
+import { type VectorIndex, vectorIndexes } from "./vector_index.ts";
+import { FIND_CANDIDATES, indexName } from "./vector_search.ts";
+import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
+
+interface SearchedSession extends SchemaReader {
+  readonly vectorCandidates?: VectorCandidates | undefined;
+}
+
+/**
+ * The SQL functions that search one connection's vector indexes. Users can call them too, so an argument only
+ * selects an index from the schema and never becomes SQL.
+ */
+export class IndexSearches {
+  readonly session: SearchedSession;
+  #indexes: readonly VectorIndex[] | undefined;
+
+  constructor(session: SearchedSession) {
+    this.session = session;
+  }
+
+  /** Only readers have candidates, and only readers call `forgetSchema` immediately after every schema change. */
+  get hasCandidates(): boolean {
+    return this.session.vectorCandidates !== undefined;
+  }
+
+  forgetSchema(): void {
+    this.#indexes = undefined;
+  }
+
+  /** Returns the vector index with this lowercase name, or all vector indexes. */
+  indexes(name?: string): readonly VectorIndex[] {
+    if (!this.hasCandidates) return vectorIndexes(this.session, name);
+    this.#indexes ??= vectorIndexes(this.session, undefined);
+    return this.#indexes.filter((index) => name === undefined || foldCase(index.name) === name);
+  }
+
+  functionNamed(name: string): AddedFunction | undefined {
+    const common = { isDeterministic: true, runsStatements: true };
+    if (name !== FIND_CANDIDATES) return undefined;
+    return { ...common, argumentCount: 6, run: (values) => this.#candidates(values) };
+  }
+
+  /**
+   * Returns the candidates' rowids as an ascending JSON array, or NULL if the table must be scanned. Invalid
+   * arguments also return NULL, so that the scan reports its usual error.
+   */
+  #candidates([name, metric, vector = null, limit, offset, skipsNulls]: readonly SqlValue[]): string | null {
+    const source = this.session.vectorCandidates;
+    if (source === undefined || !isCount(limit) || !isCount(offset) || limit === 0) return null;
+    const [index] = this.indexes(indexName(String(name)));
+    metric ??= index?.metric;
+    if (!index?.hasRowid || (metric !== "cosine" && metric !== "l2")) return null;
+    const query = validVector(vector);
+    if (query?.length !== index.dimensions * ELEMENT_BYTES) return null;
+    const found = source.find({ ...index, metric }, query, limit + offset);
+    if (found === undefined || (found.hasNulls && !skipsNulls)) return null;
+    return `[${[...found.rowids].sort((a, b) => a < b ? -1 : 1).join()}]`;
+  }
+}
+
+function isCount(value: SqlValue | undefined): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
+}
+
+function validVector(value: SqlValue): Uint8Array | undefined {
+  try {
+    return toVector(value);
+  } catch (error) {
+    if (error instanceof VectorError) return undefined;
+    throw error;
+  }
+}

@@ -10,10 +10,11 @@ import type { LiveListener, LiveRequest } from "../../service/live.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import { CpuShare } from "./cpu_share.ts";
+import { LiveMemory } from "./dependencies.ts";
 import { LiveDatabase, type LiveDatabaseDeps, type LiveTotals } from "./live_database.ts";
 import { entryBytes, LiveEntry, type Subscriber } from "./live_entry.ts";
 
-interface LiveQueriesDeps extends Omit<LiveDatabaseDeps, "share" | "totals" | "reads"> {
+interface LiveQueriesDeps extends Omit<LiveDatabaseDeps, "share" | "liveMemory" | "totals" | "reads"> {
   readonly reads: ReadPath;
   readonly quarantine: Pick<Quarantine, "has" | "isEmpty">;
   readonly readerCount: number;
@@ -30,6 +31,8 @@ interface Unused {
 }
 
 const UNUSED_MS_MAX = 5_000;
+/** The memory that one tick frees. Removing an entry from the index takes time in proportion to its size. */
+const FREED_BYTES_MAX = 1024 * 1024;
 
 /** Implements `Live.live`: admits subscriptions, enforces their limits, and shares entries among them. */
 export class LiveQueries {
@@ -48,8 +51,8 @@ export class LiveQueries {
 
   constructor(deps: LiveQueriesDeps) {
     const share = new CpuShare(deps.readerCount * LIMITS.liveCpuPercentMax / 100);
-    this.#deps = { ...deps, share, totals: this.totals };
     this.budget = byteBudget(bufferLimits(deps.memory), "liveQueriesBytesMax");
+    this.#deps = { ...deps, share, liveMemory: new LiveMemory(this.budget), totals: this.totals };
   }
 
   subscribe(request: LiveRequest, listener: LiveListener): () => void {
@@ -70,7 +73,7 @@ export class LiveQueries {
       await this.#reach(request);
       if (isEnded) return;
       const { minIndex = this.#deps.store.publishedIndex } = request;
-      this.#join(request, { minIndex, hash: request.hash, isNew: true, send }, releases);
+      this.#join(request, { minIndex, hash: request.hash, send }, releases);
     };
     start().catch((error) => send(fromErrorRecord(toErrorRecord(error))));
     return stop;
@@ -80,7 +83,7 @@ export class LiveQueries {
   tick(): void {
     if (this.#databases.size === 0) return;
     const { clock, reads } = this.#deps;
-    this.#removeUnused(clock.nowMs() - UNUSED_MS_MAX);
+    this.#removeUnused(clock.nowMs() - UNUSED_MS_MAX, this.budget.bytes - FREED_BYTES_MAX);
     if (reads.age.ms <= LIMITS.liveStaleMsMax) return;
     const message = "Cannot keep the query up to date: this node has not caught up with a leader for " +
       `${LIMITS.liveStaleMsMax} ms; subscribe again on another node`;
@@ -158,6 +161,7 @@ export class LiveQueries {
     this.#unused.delete(entry);
     releases.push(() => {
       entry.subscribers.delete(subscriber);
+      entry.newSubscribers.delete(subscriber);
       if (entry.subscribers.size > 0) return;
       this.#unused.set(entry, { database: name, key, sinceMs: this.#deps.clock.nowMs() });
     });
@@ -172,8 +176,8 @@ export class LiveQueries {
 
   #requireSpace(bytes: number): void {
     const { budget } = this;
-    if (budget.bytes + bytes > budget.bytesMax) this.#removeUnused(Infinity);
-    if (budget.bytes + bytes <= budget.bytesMax) return;
+    this.#removeUnused(Infinity, budget.bytesMax - bytes);
+    if (this.#deps.liveMemory.makeSpace(bytes)) return;
     throw new NodeError(
       "queue_full",
       `Cannot subscribe: live queries on this node have reached their limit of ${budget.bytesMax} bytes; ` +
@@ -189,9 +193,9 @@ export class LiveQueries {
     }
   }
 
-  #removeUnused(untilMs: Milliseconds): void {
+  #removeUnused(untilMs: Milliseconds, targetBytes: number): void {
     for (const [entry, { database, key, sinceMs }] of this.#unused) {
-      if (sinceMs > untilMs) return;
+      if (sinceMs > untilMs || this.budget.bytes <= targetBytes) return;
       this.#remove(entry, database, key);
     }
   }

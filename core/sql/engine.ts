@@ -30,6 +30,7 @@ export const ResultCode = {
   readOnly: 8,
   interrupt: 9,
   ioError: 10,
+  corrupt: 11,
   notFound: 12,
   full: 13,
   cannotOpen: 14,

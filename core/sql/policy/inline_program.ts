@@ -103,6 +103,6 @@ function isInlineOperation(opcode: string, operand: string): boolean {
   return AGGREGATE_OPERATIONS.has(opcode) && INLINE_AGGREGATES.has(functionName);
 }
 
-function words(text: string): ReadonlySet<string> {
+export function words(text: string): ReadonlySet<string> {
   return new Set(text.trim().split(/\s+/));
 }

@@ -19,27 +19,42 @@ export function newMarkKey(random: Random): MarkKey {
 
 /** The page type, the child pointer and the length of the left key. */
 const PREFIX_BYTES = 7;
-/** The hash's input. Both cells come from one page of at most 64 KiB. */
-const input = new Uint8Array(PREFIX_BYTES + 65_536);
+/** The hash's input. Each of its two cells is smaller than the largest page. */
+const input = new Uint8Array(PREFIX_BYTES + 2 * 65_536);
 const prefix = new DataView(input.buffer);
+const range = { start: 0, end: 0 };
 
 export function markOf(page: BtreePage, slot: number, key: MarkKey): number {
-  const { bytes, isLeaf, cellCount } = page;
-  const ranges = slot === 0 ? [0, 0] : [];
-  if (slot > 0) page.locate(slot - 1, true, ranges);
-  if (slot < cellCount) page.locate(slot, false, ranges);
-  prefix.setUint8(0, bytes[0]!);
-  prefix.setUint32(1, isLeaf ? 0 : page.child(slot));
-  prefix.setUint16(5, ranges[1]! - ranges[0]!);
-  let length = PREFIX_BYTES;
-  for (let range = 0; range < ranges.length; range += 2) {
-    for (let at = ranges[range]!; at < ranges[range + 1]!; at++) input[length++] = bytes[at]!;
-  }
-  return sipHash53(key, input, length) || 1;
+  return hashInput(fillInput(page, slot), key);
 }
 
+/** A free or malformed page may have overlapping cells. Hashing stops after more bytes than a valid page needs. */
 export function marksOf(page: BtreePage, key: MarkKey): Set<number> {
   const marks = new Set<number>();
-  for (let slot = 0; slot <= page.cellCount; slot++) marks.add(markOf(page, slot, key));
+  for (let slot = 0, hashed = 0; slot <= page.cellCount && hashed < 3 * page.bytes.length; slot++) {
+    const length = fillInput(page, slot);
+    marks.add(hashInput(length, key));
+    hashed += length;
+  }
   return marks;
+}
+
+/** Returns the input's length. */
+function fillInput(page: BtreePage, slot: number): number {
+  const leftEnd = slot === 0 ? PREFIX_BYTES : appendCell(page, slot - 1, true, PREFIX_BYTES);
+  prefix.setUint8(0, page.bytes[0]!);
+  prefix.setUint32(1, page.isLeaf ? 0 : page.child(slot));
+  prefix.setUint16(5, leftEnd - PREFIX_BYTES);
+  return slot === page.cellCount ? leftEnd : appendCell(page, slot, false, leftEnd);
+}
+
+function appendCell(page: BtreePage, cell: number, isKey: boolean, offset: number): number {
+  page.locate(cell, isKey, range);
+  const { start, end } = range;
+  for (let i = 0; i < end - start; i++) input[offset + i] = page.bytes[start + i]!;
+  return offset + end - start;
+}
+
+function hashInput(length: number, key: MarkKey): number {
+  return Math.max(WHOLE_PAGE + 1, sipHash53(key, input, length));
 }

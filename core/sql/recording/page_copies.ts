@@ -14,20 +14,18 @@ export class PageCopies {
   #source: ViewSource | undefined;
   #index: LogIndex = 0;
 
-  /** Equivalent to `source.readPage`. */
-  readPage(source: ViewSource, pageNumber: PageNumber, into: Uint8Array): boolean {
+  /** The result is valid until another page is requested. A page that does not exist reads as zeros. */
+  page(source: ViewSource, pageNumber: PageNumber): Uint8Array {
     if (source !== this.#source || source.at !== this.#index) this.#moveTo(source);
-    const copy = this.#pages.get(pageNumber);
-    if (copy !== undefined) {
-      into.set(copy);
-      return true;
-    }
-    if (!source.readPage(pageNumber, into)) return false;
-    if (this.#usedBytes + into.length > COPIES_BYTES) this.#clear();
+    let copy = this.#pages.get(pageNumber);
+    if (copy !== undefined) return copy;
+    if (this.#usedBytes + source.pageSize > COPIES_BYTES) this.#clear();
     const memory = this.#memory ??= new Uint8Array(COPIES_BYTES);
-    memory.set(into, this.#usedBytes);
-    this.#pages.set(pageNumber, memory.subarray(this.#usedBytes, this.#usedBytes += into.length));
-    return true;
+    copy = memory.subarray(this.#usedBytes, this.#usedBytes + source.pageSize);
+    if (!source.readPage(pageNumber, copy)) return copy.fill(0);
+    this.#usedBytes += copy.length;
+    this.#pages.set(pageNumber, copy);
+    return copy;
   }
 
   #moveTo(source: ViewSource): void {

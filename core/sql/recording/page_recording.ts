@@ -1,167 +1,154 @@
-/**
- * Records which cells a query reads. SQLite asks the file only for pages, so each leaf is presented as an
- * interior page whose children, called parts, hold one cell each. The parts that SQLite then reads are the key
- * ranges that its cursors visited, including the empty ones.
- */
+/** Serves and records the page reads of one query. See the README for why the result is sufficient. */
 import type { PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type MarkKey, markOf, WHOLE_PAGE } from "./cell_marks.ts";
 import { BtreePage, PageType } from "../changes/btree_file.ts";
-import type { PageCopies } from "./page_copies.ts";
 import type { ViewSource } from "../page_source.ts";
+import { type MarkKey, markOf, WHOLE_PAGE } from "./cell_marks.ts";
+import type { PageCopies } from "./page_copies.ts";
+import { LEAF_PARTS_MAX, partCountOf, slotsOf, writeParent, writePart } from "./split_leaf.ts";
 
 /** In a smaller file, no overflow page starts like a b-tree page. Parts are numbered from here. */
 export const FIRST_PART = 2 ** 25;
-/** After this many parts or split leaves, further leaves stay whole. This bounds the cost for a scan. */
-const SPLITS_MAX = 256;
-/** More than the cells in any page. */
-const STRIDE = 11_003;
-export const SPLIT_PAGE_COUNT = FIRST_PART + SPLITS_MAX * STRIDE;
+/** A query that reads more pages and parts counts as a scan. This allows for 100 rows found through an index. */
+const READS_MAX = 320;
+/** So does a query that reads more consecutive parts. It uses most of each leaf, so marks would gain little. */
+const CONSECUTIVE_MAX = 32;
+/** The page numbers per split leaf. An odd number spreads the parts over SQLite's hash table. */
+const STRIDE = LEAF_PARTS_MAX + 1;
+/** The size that the file must appear to have while it contains parts. */
+export const SPLIT_PAGE_COUNT = FIRST_PART + READS_MAX * STRIDE;
+const NO_MARKS = new Float64Array();
 
-/** What a result depends on: `marks[i]` must stay in `pages[i]`. The pages ascend, and can repeat. */
+/** A result stays valid while each `marks[i]` stays in `pages[i]`. */
 export interface ReadSet {
+  /** In ascending order. A page appears once for each of its marks. */
   readonly pages: Uint32Array;
+  /** May be empty, which means that every page counts as a whole. */
   readonly marks: Float64Array;
 }
 
 export class PageRecording {
-  /** The first byte of each page that SQLite read. */
-  readonly #types = new Map<PageNumber, number>();
-  /** The leaves that were split, with the parts that SQLite read. */
-  readonly #splits = new Map<PageNumber, { readonly first: PageNumber; readonly parts: Set<number> }>();
-  readonly #splitOrder: PageNumber[] = [];
   readonly #source: ViewSource;
   readonly #copies: PageCopies;
-  readonly #scratch: Uint8Array;
-  readonly #key: MarkKey | undefined;
-  readonly isSplitting: boolean;
-  #partCount = 0;
+  /** Undefined once the query depends on whole pages. */
+  #key: MarkKey | undefined;
+  /** The real pages that were read. It stops growing after `livePagesMax`. */
+  readonly #pages = new Set<PageNumber>();
+  /** In the order of their parts' page numbers. A leaf appears again if SQLite evicts and rereads it. */
+  readonly #splitLeaves: PageNumber[] = [];
+  /** The parts that were read, by leaf. */
+  readonly #parts = new Map<PageNumber, number[]>();
+  #readCount = 0;
+  #consecutiveCount = 0;
+  #lastPart: PageNumber = 0;
+  #wasAtEdge = false;
+  /** Set this if a statement may have stopped at an interior index entry. Index pages then count as a whole. */
+  hasProbed = false;
 
+  /** @param key without it, no leaf is split */
   constructor(source: ViewSource, copies: PageCopies, key: MarkKey | undefined) {
     this.#source = source;
     this.#copies = copies;
-    this.#scratch = new Uint8Array(source.pageSize);
     this.#key = key;
-    this.isSplitting = key !== undefined;
   }
 
-  /** Equivalent to `source.readPage` for any page but the first. */
+  get isSplitting(): boolean {
+    return this.#key !== undefined;
+  }
+
+  get pageCount(): number {
+    return this.#pages.size;
+  }
+
+  /** Makes every page count as a whole. SQLite can still read the parts of leaves that are already split. */
+  stopSplitting(): void {
+    this.#key = undefined;
+  }
+
+  /** Adds pages that were used without SQLite. They must include the pages that lead to them from the root. */
+  addPages(pages: Iterable<PageNumber>): void {
+    this.stopSplitting();
+    for (const pageNumber of pages) if (this.#pages.add(pageNumber).size > LIMITS.livePagesMax) return;
+  }
+
+  /** Like `source.readPage`, for any page but the first. */
   readPage(pageNumber: PageNumber, into: Uint8Array): boolean {
-    if (this.isSplitting && pageNumber >= FIRST_PART) return this.#readPart(pageNumber, into);
-    if (this.#types.size > LIMITS.livePagesMax) return this.#source.readPage(pageNumber, into);
-    const isFound = this.#copies.readPage(this.#source, pageNumber, into);
-    const type = isFound ? into[0]! : 0;
-    this.#types.set(pageNumber, type);
-    const isLeaf = type === PageType.tableLeaf || type === PageType.indexLeaf;
-    const isAffordable = Math.max(this.#partCount, this.#splits.size) < SPLITS_MAX;
-    if (this.isSplitting && isLeaf && isAffordable) this.#split(pageNumber, into);
-    // A leaf that SQLite evicted and now reads whole must count as a whole.
-    else this.#splits.get(pageNumber)?.parts.add(-1);
-    return isFound;
-  }
-
-  #split(pageNumber: PageNumber, into: Uint8Array): void {
-    const leaf = this.#page(pageNumber);
-    const count = partCount(leaf);
-    if (count < 2) return;
-    const first = this.#splits.get(pageNumber)?.first ?? FIRST_PART + this.#splitOrder.length * STRIDE;
-    // A table's divider repeats the rowid to its left. An index's divider is an entry of its own.
-    const dividers: number[] = [];
-    for (let part = 0; part < count - 1; part++) {
-      leaf.locate(leaf.hasRowids ? part : 2 * part + 1, true, dividers);
-    }
-    const type = leaf.hasRowids ? PageType.tableInterior : PageType.indexInterior;
-    if (!this.#write(into, type, dividers, first)) return into.set(this.#scratch);
-    if (this.#splits.has(pageNumber)) return;
-    this.#splits.set(pageNumber, { first, parts: new Set() });
-    this.#splitOrder.push(pageNumber);
-  }
-
-  #readPart(partNumber: PageNumber, into: Uint8Array): boolean {
-    const pageNumber = this.#splitOrder[Math.floor((partNumber - FIRST_PART) / STRIDE)];
-    if (pageNumber === undefined) return false;
-    const [leaf, part] = [this.#page(pageNumber), (partNumber - FIRST_PART) % STRIDE];
-    this.#splits.get(pageNumber)!.parts.add(part);
-    this.#partCount++;
-    const cells: number[] = [];
-    for (const at of cellsOf(leaf, part)) leaf.locate(at, false, cells);
-    return this.#write(into, leaf.bytes[0]!, cells);
-  }
-
-  /**
-   * Builds a b-tree page from ranges of the last leaf. Returns false if the cells do not fit.
-   * @param firstChild for an interior page, the first of its consecutively numbered children
-   */
-  #write(into: Uint8Array, type: number, ranges: readonly number[], firstChild?: PageNumber): boolean {
-    const [leaf, count, childBytes] = [this.#scratch, ranges.length / 2, firstChild === undefined ? 0 : 4];
-    const view = new DataView(into.buffer, into.byteOffset, into.length);
-    let start = into.length;
-    for (let at = 0; at < count; at++) {
-      const from = ranges[2 * at]!;
-      const length = ranges[2 * at + 1]! - from;
-      start -= Math.max(4, childBytes + length);
-      if (start < 8 + childBytes + 2 * count) return false;
-      view.setUint16(8 + childBytes + 2 * at, start);
-      if (firstChild !== undefined) view.setUint32(start, firstChild + at);
-      for (let i = 0; i < length; i++) into[start + childBytes + i] = leaf[from + i]!;
-    }
-    into.fill(0, 0, 8)[0] = type;
-    view.setUint16(3, count);
-    view.setUint16(5, start);
-    if (firstChild !== undefined) view.setUint32(8, firstChild + count);
+    if (++this.#readCount > READS_MAX) this.stopSplitting();
+    if (pageNumber >= FIRST_PART && this.#splitLeaves.length > 0) return this.#readPart(pageNumber, into);
+    if (this.#pages.size > LIMITS.livePagesMax) return this.#source.readPage(pageNumber, into);
+    this.#pages.add(pageNumber);
+    const bytes = this.#copies.page(this.#source, pageNumber);
+    const isLeaf = bytes[0] === PageType.tableLeaf || bytes[0] === PageType.indexLeaf;
+    if (!(this.isSplitting && isLeaf && this.#split(pageNumber, into))) into.set(bytes);
     return true;
   }
 
-  /** The result is valid until the next call. */
+  #split(pageNumber: PageNumber, into: Uint8Array): boolean {
+    if (!writeParent(this.#page(pageNumber), FIRST_PART + this.#splitLeaves.length * STRIDE, into)) {
+      this.#detectScan(pageNumber, true);
+      return false;
+    }
+    this.#splitLeaves.push(pageNumber);
+    if (!this.#parts.has(pageNumber)) this.#parts.set(pageNumber, []);
+    return true;
+  }
+
+  #readPart(partNumber: PageNumber, into: Uint8Array): boolean {
+    const pageNumber = this.#splitLeaves[Math.floor((partNumber - FIRST_PART) / STRIDE)];
+    if (pageNumber === undefined) return false;
+    const leaf = this.#page(pageNumber);
+    const part = (partNumber - FIRST_PART) % STRIDE;
+    if (this.isSplitting) {
+      const parts = this.#parts.get(pageNumber)!;
+      if (!parts.includes(part)) parts.push(part);
+      this.#detectScan(partNumber, part === 0 || part === partCountOf(leaf) - 1);
+    }
+    return writePart(leaf, part, into);
+  }
+
+  /** A scan moves to a neighboring part, or from the edge of one leaf to the edge of another. */
+  #detectScan(partNumber: PageNumber, isAtEdge: boolean): void {
+    const isNext = Math.abs(partNumber - this.#lastPart) === 1 || (isAtEdge && this.#wasAtEdge);
+    this.#consecutiveCount = isNext ? this.#consecutiveCount + 1 : 1;
+    this.#lastPart = partNumber;
+    this.#wasAtEdge = isAtEdge;
+    if (this.#consecutiveCount > CONSECUTIVE_MAX) this.stopSplitting();
+  }
+
+  /** The result is valid until another page is read. */
   #page(pageNumber: PageNumber): BtreePage {
-    this.#copies.readPage(this.#source, pageNumber, this.#scratch);
-    return new BtreePage(pageNumber, this.#scratch, this.#scratch.length);
+    return new BtreePage(pageNumber, this.#copies.page(this.#source, pageNumber), this.#source.pageSize);
   }
 
-  /**
-   * Returns undefined if the query read too many pages.
-   * @param mayProbe see `mayProbe`; index pages then count as a whole
-   */
-  finish(mayProbe: boolean): ReadSet | undefined {
-    if (this.#types.size > LIMITS.livePagesMax) return undefined;
-    const [pages, marks]: [PageNumber[], number[]] = [[], []];
-    for (const pageNumber of Uint32Array.from(this.#types.keys()).sort()) {
-      const found = this.#marksIn(pageNumber, mayProbe);
-      for (const mark of found.length === 0 ? [WHOLE_PAGE] : found) {
-        pages.push(pageNumber);
-        marks.push(mark);
-      }
+  /** Returns undefined if the query read too many pages. */
+  finish(): ReadSet | undefined {
+    if (this.#pages.size > LIMITS.livePagesMax) return undefined;
+    const sorted = new Uint32Array([...this.#pages]).sort();
+    if (this.#key === undefined) return { pages: sorted, marks: NO_MARKS };
+    const pages: PageNumber[] = [];
+    const marks: number[] = [];
+    for (const pageNumber of sorted) {
+      this.#addMarks(pageNumber, this.#key, marks);
+      if (marks.length === pages.length) marks.push(WHOLE_PAGE);
+      while (pages.length < marks.length) pages.push(pageNumber);
     }
-    return { pages: Uint32Array.from(pages), marks: Float64Array.from(marks) };
+    return { pages: new Uint32Array(pages), marks: new Float64Array(marks) };
   }
 
-  /** Returns no marks if the query depends on the whole page. */
-  #marksIn(pageNumber: PageNumber, mayProbe: boolean): number[] {
-    const [type, parts] = [this.#types.get(pageNumber), this.#splits.get(pageNumber)?.parts];
-    const isInterior = type === PageType.tableInterior || type === PageType.indexInterior;
-    if (!this.isSplitting || (!isInterior && parts?.has(-1) !== false)) return [];
+  /** Adds no marks if the query depends on the whole page. */
+  #addMarks(pageNumber: PageNumber, key: MarkKey, marks: number[]): void {
+    const parts = this.#parts.get(pageNumber);
+    const type = this.#copies.page(this.#source, pageNumber)[0];
+    if (parts === undefined && type !== PageType.tableInterior && type !== PageType.indexInterior) return;
     const page = this.#page(pageNumber);
-    if (mayProbe && !page.hasRowids) return [];
-    const slots: number[] = [];
-    for (let at = 0; isInterior && at <= page.cellCount; at++) {
-      if (this.#types.has(page.child(at))) slots.push(at);
-    }
+    if (this.hasProbed && !page.hasRowids) return;
     for (const part of parts ?? []) {
-      const cells = cellsOf(page, part);
-      const next = cells.at(-1)! + 1;
-      for (const at of cells) slots.push(at);
-      // A table's part ends at its own rowid, unless it is the last one.
-      if (!page.hasRowids || next === page.cellCount) slots.push(next);
+      const { first, last } = slotsOf(page, part);
+      for (let slot = first; slot <= last; slot++) marks.push(markOf(page, slot, key));
     }
-    return slots.map((slot) => markOf(page, slot, this.#key!));
+    if (page.isLeaf) return;
+    for (let slot = 0; slot <= page.cellCount; slot++) {
+      if (this.#pages.has(page.child(slot))) marks.push(markOf(page, slot, key));
+    }
   }
-}
-
-function partCount({ hasRowids, cellCount }: BtreePage): number {
-  return hasRowids ? cellCount : Math.ceil(cellCount / 2);
-}
-
-/** In an index, parts alternate with dividers, and the last part also takes a cell that is left over. */
-function cellsOf({ hasRowids, cellCount }: BtreePage, part: number): number[] {
-  return hasRowids ? [part] : 2 * part + 2 === cellCount ? [2 * part, 2 * part + 1] : [2 * part];
 }

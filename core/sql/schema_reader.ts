@@ -7,5 +7,9 @@ export type SchemaRow = Pick<EngineStatement, "columnText" | "columnInteger">;
  * the CLI and in the client's `local()`.
  */
 export interface SchemaReader {
-  examine<T>(sql: string, parameters: readonly (string | null)[], read: (row: SchemaRow) => T): T[];
+  examine<T>(
+    sql: string,
+    parameters: readonly (string | Uint8Array | null)[],
+    read: (row: SchemaRow) => T,
+  ): T[];
 }

@@ -22,15 +22,22 @@ const UTF8 = new TextEncoder();
  * | `column` | column name | declared type, or NULL |
  */
 export function describeStatement(session: SqlSession, sql: string, target: ResponseTarget): EncodedFields {
-  if (!isCall(sql)) return session.use(sql, (compiled) => describe(compiled, compiled.isReadOnly, target));
+  if (!isCall(sql)) {
+    return session.use(sql, (compiled) => describe(sql, compiled, compiled.isReadOnly, target));
+  }
   // Describe a CALL by compiling its argument, which contains all of its parameters. Report the CALL as a
   // write, because only the module knows whether the procedure is read-only.
   const argument = parseCall(sql)?.argument ?? "()";
   const row = `SELECT ${/^\(\s*\)$/.test(argument) ? "NULL" : argument} AS result, NULL AS printed`;
-  return session.use(row, (compiled) => describe(compiled, false, target));
+  return session.use(row, (compiled) => describe(row, compiled, false, target));
 }
 
-function describe(compiled: CompiledStatement, isReadOnly: boolean, target: ResponseTarget): EncodedFields {
+function describe(
+  sql: string,
+  compiled: CompiledStatement,
+  isReadOnly: boolean,
+  target: ResponseTarget,
+): EncodedFields {
   const { writer, format } = target;
   const { engine } = compiled;
   const text = (value: string | undefined): void => {
@@ -42,10 +49,13 @@ function describe(compiled: CompiledStatement, isReadOnly: boolean, target: Resp
   text("statement");
   writer.integer(isReadOnly ? 1 : 0);
   writer.integer(engine.isExplain ? 1 : 0);
+  // The rewrite of a vector search numbers anonymous parameters, which must still be reported without a name.
+  const numbered = new Set(sql.match(/\?\d+/g));
   for (let parameter = 0; parameter < engine.parameterCount; parameter += 1) {
     writer.startRow();
     text("parameter");
-    text(engine.parameterName(parameter) || undefined);
+    const name = engine.parameterName(parameter);
+    text(/^[^?]/.test(name) || numbered.has(name) ? name : undefined);
     writer.null();
   }
   const columns = compiled.columns();

@@ -8,6 +8,7 @@ import { createConnection } from "mysql2/promise";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
 import { connect, sql } from "../../net/client/mod.ts";
 import { eventually, ProcessCluster, STABLE_LEADER } from "../cluster/process_cluster.ts";
+import { CORRELATED_SEARCHES, CORRELATED_SETUP, formatResult } from "../support/correlated_searches.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { hasProgram } from "./foreign_programs.ts";
 import { startProxy } from "./haproxy.ts";
@@ -122,6 +123,19 @@ for (const engine of ENGINE_NAMES) {
     libsql.close();
   });
 }
+
+Deno.test("the expected results of correlated searches are libSQL's", () => {
+  const libsql = new Libsql(":memory:");
+  for (const text of CORRELATED_SETUP) libsql.exec(text);
+  for (const [text, expected] of CORRELATED_SEARCHES) {
+    // libSQL can plan a lateral call only if the join order is fixed, and the call comes after its table.
+    if (/^SELECT \S+ FROM vector_top_k/.test(text)) continue;
+    const statement = libsql.prepare(text.replace(/(?:,|(?<= s) JOIN) (?=vector_top_k)/g, " CROSS JOIN "));
+    const columns = statement.columns().map(({ name }) => name);
+    strictEqual(formatResult({ columns, rows: statement.raw().all() }), expected, text);
+  }
+  libsql.close();
+});
 
 async function useMastra(url: string, authToken: string): Promise<void> {
   const store = new LibSQLVector({ id: "test", url, authToken });

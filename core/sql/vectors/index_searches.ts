@@ -1,11 +1,14 @@
 import { foldCase } from "../../base/sql_tokens.ts";
-import type { AddedFunction } from "../engine.ts";
+import { type AddedFunction, ResultCode, SqliteError } from "../engine.ts";
 import type { SchemaReader } from "../schema_reader.ts";
 import type { SqlValue } from "../values.ts";
+import { ENCODED_KEY, FIND_KEYS } from "./correlated_search.ts";
 import type { VectorCandidates } from "./vector_candidates.ts";
 import { type VectorIndex, vectorIndexes } from "./vector_index.ts";
-import { FIND_CANDIDATES, indexName } from "./vector_search.ts";
+import { checkSearch, describeIndexes, FIND_CANDIDATES, indexName, rankingOf } from "./vector_search.ts";
 import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
+
+const UTF8 = new TextDecoder();
 
 interface SearchedSession extends SchemaReader {
   readonly vectorCandidates?: VectorCandidates | undefined;
@@ -41,8 +44,30 @@ export class IndexSearches {
 
   functionNamed(name: string): AddedFunction | undefined {
     const common = { isDeterministic: true, runsStatements: true };
+    if (name === FIND_KEYS) return { ...common, argumentCount: 3, run: (values) => this.#keys(values) };
     if (name !== FIND_CANDIDATES) return undefined;
     return { ...common, argumentCount: 6, run: (values) => this.#candidates(values) };
+  }
+
+  /** Runs `vector_top_k`, and returns the keys as a JSON array. */
+  #keys([name = null, vector = null, k = null]: readonly SqlValue[]): string {
+    const indexes = this.indexes(indexName(String(name)));
+    try {
+      checkSearch([name, vector, k, describeIndexes(indexes)]);
+    } catch (error) {
+      throw error instanceof VectorError
+        ? new SqliteError(ResultCode.error, error.message, undefined)
+        : error;
+    }
+    const query = toVector(vector);
+    const rowids = this.#candidates([name, null, query, k, 0, 1]);
+    const ranking = rankingOf(indexes[0]!, ["id"], "?", String(k), rowids === null ? undefined : "?");
+    const keys = this.session.examine(
+      `SELECT ${ENCODED_KEY} FROM (${ranking})`,
+      rowids === null ? [query] : [rowids, query],
+      (row) => UTF8.decode(row.columnText(0)),
+    );
+    return `[${keys.join()}]`;
   }
 
   /**

@@ -1,30 +1,62 @@
-import { type PreparedText, SqliteError } from "../engine.ts";
-import type { SqlSession } from "../sql_session.ts";
-import { translateVectorSql } from "./vector_sql.ts";
+import { withoutBlank } from "../../base/blank_text.ts";
+import { type EngineStatement, type PreparedText, ResultCode, SqliteError } from "../engine.ts";
+import type { IndexSearches } from "./index_searches.ts";
+import { type Inspect, withCandidates } from "./nearest_rewrite.ts";
+import { compileTranslation } from "./vector_sql.ts";
+
+type Prepare = (sql: string, isCacheable: boolean) => PreparedText;
+
+const DISTANCE_CALL = /vector_distance_/i;
 
 /**
  * Compiles a user's statement. libSQL's vector index syntax is translated only after SQLite has rejected it, so
  * that other statements pay nothing. A translation depends on the schema, so writers do not cache it.
  */
 export function prepareWithVectors(
-  session: SqlSession,
+  searches: IndexSearches,
   sql: string,
   isCacheable: boolean,
-  prepare: (sql: string, isCacheable: boolean) => PreparedText,
+  prepare: Prepare,
 ): PreparedText & { readonly isCacheable: boolean } {
-  let translated: string | undefined;
-  try {
-    const { statement, rest } = prepare(sql, isCacheable);
+  const mayRewrite = searches.hasCandidates && DISTANCE_CALL.test(sql) && searches.indexes().length > 0;
+  const compile = (text: string, isCacheable: boolean) => {
+    let { statement, rest } = prepare(text, isCacheable);
+    if (mayRewrite && statement?.isReadOnly && withoutBlank(rest) === "") {
+      statement.finalize();
+      ({ statement, rest } = prepare(
+        withCandidates(text, searches.indexes(), inspector(prepare)),
+        isCacheable,
+      ));
+    }
     return { statement, rest, isCacheable };
-  } catch (error) {
-    if (error instanceof SqliteError) translated = translateVectorSql(session.vectorSearches, sql, error);
-    if (translated === undefined) throw error;
-  }
-  isCacheable &&= session.vectorSearches.hasCandidates;
+  };
   try {
-    return { ...prepare(translated, isCacheable), isCacheable };
+    return compile(sql, isCacheable);
   } catch (error) {
-    // The offset would refer to SQL that the client has never seen.
-    throw error instanceof SqliteError ? new SqliteError(error.resultCode, error.message, undefined) : error;
+    if (!(error instanceof SqliteError)) throw error;
+    return compileTranslation(
+      searches,
+      sql,
+      error,
+      (text) => compile(text, isCacheable && searches.hasCandidates),
+    );
   }
+}
+
+function inspector(prepare: Prepare): Inspect {
+  return (sql, read) => {
+    let statement: EngineStatement | undefined;
+    try {
+      statement = prepare(sql, false).statement;
+      const result = statement && read(statement);
+      statement?.finalize();
+      return result;
+    } catch (error) {
+      if (!(error instanceof SqliteError)) throw error;
+      statement?.finalize();
+      // A timeout must not leave the slow form in the statement cache.
+      if (error.primaryCode !== ResultCode.error && error.primaryCode !== ResultCode.tooBig) throw error;
+      return undefined;
+    }
+  };
 }

@@ -1,8 +1,10 @@
-/** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that scans the table. */
+/** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that ranks the rows. */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
+import { asSubquery, correlatedEdits, type SearchCall, selectAs } from "./correlated_search.ts";
 import type { IndexSearches } from "./index_searches.ts";
+import { edited, identifierOf, literal } from "./select_text.ts";
 import { closingOf, type VectorIndex } from "./vector_index.ts";
 import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
 
@@ -20,17 +22,12 @@ const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
 const AFTER_TABLE =
   /^(?:cross|except|full|group|having|inner|intersect|join|left|limit|natural|on|order|returning|right|union|using|where|window)$/;
 
-interface Edit {
-  readonly start: number;
-  readonly end: number;
-  readonly text: string;
-}
-
 /**
  * Replaces every call in `sql`. The arguments stay in place and appear once, so parameters keep their numbers.
+ * @param isCorrelated whether the arguments may use columns of other tables
  * @throws VectorError
  */
-export function translateSearches(searches: IndexSearches, sql: string): string {
+export function translateSearches(searches: IndexSearches, sql: string, isCorrelated: boolean): string {
   const tokens = [...tokensOf(sql)];
   const words = tokens.map((token) => token.text.startsWith("'") ? "'" : foldCase(nameOf(token)));
   const calls = words.flatMap((word, at) => word === "vector_top_k" && words[at + 1] === "(" ? [at] : []);
@@ -38,18 +35,38 @@ export function translateSearches(searches: IndexSearches, sql: string): string 
     throw invalid("call vector_top_k(index, vector, k) directly, not in a view or trigger");
   }
   if (calls.length > CALLS_MAX) throw invalid(`a statement can call vector_top_k at most ${CALLS_MAX} times`);
-  const edits = calls.flatMap((at) => editsOf(searches, tokens, words, at)).sort((a, b) => a.start - b.start);
-  return edits.map(({ start, text }, at) => sql.slice(edits[at - 1]?.end ?? 0, start) + text).join("") +
-    sql.slice(edits.at(-1)!.end);
+  const parsed = calls.map((at) => callAt(searches, tokens, words, at));
+  const correlated = isCorrelated
+    ? parsed.filter(({ open, close }) => mayUseColumn(tokens.slice(open, close)))
+    : [];
+  const edits = parsed.filter((call) => !correlated.includes(call)).flatMap((call) =>
+    asSubquery(
+      tokens,
+      call,
+      "WITH walraft_arguments (name, vector, k) AS MATERIALIZED (SELECT ",
+      `), ${searchOf(call, searches.hasCandidates)}`,
+    )
+  );
+  return edited(
+    sql,
+    tokens,
+    isCorrelated ? [...edits, ...correlatedEdits(searches.session, tokens, correlated)] : edits,
+  );
+}
+
+function mayUseColumn(tokens: readonly SqlToken[]): boolean {
+  return tokens.some((token, at) =>
+    identifierOf(token) !== undefined && tokens[at + 1]?.text !== "(" && !/^[:@]$/.test(tokens[at - 1]!.text)
+  );
 }
 
 /** @param words the tokens in lowercase and without quotes */
-function editsOf(
+function callAt(
   searches: IndexSearches,
   tokens: readonly SqlToken[],
   words: readonly string[],
   at: number,
-): Edit[] {
+): SearchCall {
   const close = closingOf(tokens, at + 1);
   const inside = tokens.slice(at + 2, close);
   const commas = inside.filter(({ text, depth }) => text === "," && depth === tokens[at]!.depth + 1);
@@ -60,25 +77,18 @@ function editsOf(
   const isLiteral = words[at + 2] === "'" && inside[1] === commas[0];
   const indexes = searches.indexes(isLiteral ? indexName(nameOf(inside[0]!)) : undefined);
   const first = words[at - 1] === "." ? at - 2 : at;
-  const isList = words[first - 1] === "in";
-  const alias = aliasAt(tokens, close + 1);
-  const rowids = isList ? [] : usedRowids(tokens, words, at, alias ?? "vector_top_k");
-  const search = searchOf(indexes, ["id", ...rowids], searches.hasCandidates);
-  return [
-    {
-      start: tokens[first]!.start,
-      end: tokens[at + 1]!.end,
-      text: "(WITH walraft_arguments (name, vector, k) AS MATERIALIZED (SELECT ",
-    },
-    { ...tokens[close]!, text: `), ${search})${isList || alias !== undefined ? "" : " AS vector_top_k"} ` },
-  ];
+  const call = { first, open: at + 1, close, indexes };
+  if (words[first - 1] === "in") return { ...call, last: close, alias: undefined, columns: ["id"] };
+  const last = close + aliasLength(tokens[close + 1]);
+  const alias = last === close ? "vector_top_k" : foldCase(nameOf(tokens[last] ?? tokens[at]!));
+  return { ...call, last, alias, columns: ["id", ...usedRowids(tokens, words, at, alias)] };
 }
 
-function aliasAt(tokens: readonly SqlToken[], at: number): string | undefined {
-  const word = foldCase(tokens[at]?.text ?? ";");
-  if (/^[,;)]$/.test(word) || AFTER_TABLE.test(word)) return undefined;
-  const alias = tokens[word === "as" ? at + 1 : at];
-  return alias && foldCase(nameOf(alias));
+/** Returns the number of tokens in the alias that starts with `token`. */
+function aliasLength(token: SqlToken | undefined): number {
+  const word = foldCase(token?.text ?? ";");
+  if (/^[,;)]$/.test(word) || AFTER_TABLE.test(word)) return 0;
+  return word === "as" ? 2 : 1;
 }
 
 /**
@@ -108,28 +118,35 @@ function usedRowids(
  * Builds one scan per index, and one ranking of its candidates. All but one of them get `LIMIT 0`, which reads
  * nothing.
  */
-function searchOf(
-  indexes: readonly VectorIndex[],
-  columns: readonly string[],
-  hasCandidates: boolean,
-): string {
-  const known = JSON.stringify(indexes.map(({ name, dimensions }) => [foldCase(name), dimensions]));
+function searchOf({ indexes, columns }: SearchCall, hasCandidates: boolean): string {
   const argument = (value: string): string => `(SELECT ${value} FROM walraft_search)`;
   const rankings = indexes.flatMap((index, position) => {
     const rank = (test: string, rowids?: string): string => {
       const limit = argument(`iif(chosen = ${position} AND rowids ${test}, k, 0)`);
       return `SELECT * FROM (${rankingOf(index, columns, argument("vector"), limit, rowids)})`;
     };
+    if (!hasCandidates || !index.hasRowid) return [rank("IS NULL")];
+    // The hint keeps the scan's row estimate, which determines the join order and so the outer query's row order.
+    // The scan comes last, because the last part of a compound subquery supplies the declared types.
     return [
+      `${rank("IS NOT NULL", argument("rowids"))} WHERE likelihood(id = id, 0.000001)`,
       rank("IS NULL"),
-      ...hasCandidates && index.hasRowid ? [rank("IS NOT NULL", argument("rowids"))] : [],
     ];
   });
   const rowids = hasCandidates ? `${FIND_CANDIDATES}(name, NULL, vector, k, 0, 1)` : "NULL";
-  const none = `SELECT ${columns.map((name) => `chosen AS ${name}`).join(", ")} FROM walraft_search`;
+  const none = `${selectAs("chosen", columns)} FROM walraft_search`;
+  // OFFSET keeps SQLite from running the outer query once for each ranking.
+  const offset = hasCandidates ? " LIMIT -1 OFFSET 0" : "";
   return "walraft_search (chosen, vector, k, rowids) AS MATERIALIZED (" +
-    `SELECT ${CHECK_SEARCH}(name, vector, k, ${literal(known)}), vector32(vector), k, ${rowids} ` +
-    `FROM walraft_arguments) ${rankings.join(" UNION ALL ") || none}`;
+    `SELECT ${CHECK_SEARCH}(name, vector, k, ${
+      literal(describeIndexes(indexes))
+    }), vector32(vector), k, ${rowids} ` +
+    `FROM walraft_arguments) ${rankings.join(" UNION ALL ") || none}${offset}`;
+}
+
+/** Returns the fourth argument of `checkSearch`. */
+export function describeIndexes(indexes: readonly VectorIndex[]): string {
+  return JSON.stringify(indexes.map(({ name, dimensions }) => [foldCase(name), dimensions]));
 }
 
 /**
@@ -145,21 +162,20 @@ export function rankingOf(
 ): string {
   const table = quoted(index.table);
   const key = `${table}.${index.key}`;
-  const source = rowids === undefined
-    ? `main.${table}`
-    : `${candidateTable(rowids)} CROSS JOIN main.${table} NOT INDEXED ON ${key} = walraft_rowid`;
-  return `SELECT ${columns.map((name) => `${key} AS ${name}`).join(", ")} FROM ${source} ` +
-    `WHERE typeof(${quoted(index.column)}) <> 'null' AND ${index.condition} ` +
-    `ORDER BY ${DISTANCE[index.metric]}(${vectorOf(index)}, ${vector}) NULLS LAST, 1 LIMIT ${limit}`;
+  const rows = `FROM main.${table} WHERE typeof(${quoted(index.column)}) <> 'null' AND ${index.condition}`;
+  const distance = `${DISTANCE[index.metric]}(${vectorOf(index)}, ${vector})`;
+  const ending = `NULLS LAST, 1 LIMIT ${limit}`;
+  if (rowids === undefined) return `${selectAs(key, columns)} ${rows} ORDER BY ${distance} ${ending}`;
+  // Unlike a join, a subquery looks up the rowid whatever the table's statistics are.
+  const lookUp = (value: string): string => `(SELECT ${value} ${rows} AND ${key} = walraft_rowid)`;
+  return `${selectAs("CAST(walraft_rowid AS INTEGER)", columns)} FROM ${candidateTable(rowids)} ` +
+    `WHERE ${lookUp("1")} ORDER BY ${lookUp(distance)} ${ending}`;
 }
 
 /** Turns a JSON array into a table with the column `walraft_rowid`. No user's table can hide `temp.json_each`. */
-export function candidateTable(rowids: string): string {
-  return `(SELECT value AS walraft_rowid FROM temp.json_each(${rowids}) AS ${FIND_CANDIDATES})`;
-}
-
-export function literal(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
+export function candidateTable(rowids: string, otherColumns: readonly string[] = []): string {
+  const columns = ["value AS walraft_rowid", ...otherColumns].join(", ");
+  return `(SELECT ${columns} FROM temp.json_each(${rowids}) AS ${FIND_CANDIDATES})`;
 }
 
 /** Returns the SQL for a row's vector. A blob of the right size needs no check. */

@@ -1,33 +1,61 @@
 import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
-import { missingFunction } from "../sql_errors.ts";
 import type { IndexSearches } from "./index_searches.ts";
 import { VECTOR_FUNCTIONS } from "./vector_functions.ts";
 import { translateCreateIndex } from "./vector_index.ts";
 import { translateSearches } from "./vector_search.ts";
 import { VectorError } from "./vector_values.ts";
 
-const OTHER_CONSTRUCTOR = /^vector(?:64|16|b16|8|1bit)$/;
-const MISSING_SEARCH = /^no such table: (?:main\.)?vector_top_k$/i;
+/** These patterns match the start of SQLite's message, because Deno's driver appends the statement. */
+const OTHER_CONSTRUCTOR = /^no such function: (vector(?:64|16|b16|8|1bit))(?: |$)/i;
+const MISSING_INDEX = /^no such function: libsql_vector_idx(?: |$)/i;
+const MISSING_SEARCH = /^no such table: (?:main\.)?vector_top_k(?: |$)/i;
+const MISSING_COLUMN = /^no such column: /;
+const JOIN_ADVICE =
+  "if it is an argument of vector_top_k from a joined table, put the call after that table " +
+  "in a SELECT, and join it with a comma or ON, without parentheses";
 
 /**
- * Returns plain SQL for a statement that failed to compile because it creates or searches a vector index.
+ * Passes plain SQL to `compile` for a statement that failed to compile because it creates or searches a vector index.
  *
- * @returns undefined if `error` has another cause
- * @throws SqliteError if the statement misuses a vector feature
+ * @throws `error` if it has another cause, or SqliteError if the statement misuses a vector feature
  */
-export function translateVectorSql(
+export function compileTranslation<T>(
   searches: IndexSearches,
   sql: string,
-  error: SqliteError,
-): string | undefined {
-  const name = missingFunction(error)?.toLowerCase() ?? "";
+  error: unknown,
+  compile: (sql: string) => T,
+): T {
+  const message = messageOf(error);
+  const other = OTHER_CONSTRUCTOR.exec(message)?.[1]?.toLowerCase();
   try {
-    if (OTHER_CONSTRUCTOR.test(name)) throw new VectorError(`${name}() is not supported; use vector32()`);
-    if (name === "libsql_vector_idx") return translateCreateIndex(searches.session, sql);
-    return MISSING_SEARCH.test(error.message) ? translateSearches(searches, sql) : undefined;
+    if (other !== undefined) throw new VectorError(`${other}() is not supported; use vector32()`);
+    if (MISSING_INDEX.test(message)) return compile(translateCreateIndex(searches.session, sql));
+    if (MISSING_SEARCH.test(message)) return compileSearches(searches, sql, compile);
   } catch (cause) {
-    throw cause instanceof VectorError ? new SqliteError(ResultCode.error, cause.message, undefined) : cause;
+    if (cause instanceof VectorError) throw new SqliteError(ResultCode.error, cause.message, undefined);
+    // The offset would refer to SQL that the client has never seen.
+    throw cause instanceof SqliteError ? new SqliteError(cause.resultCode, cause.message, undefined) : cause;
+  }
+  throw error;
+}
+
+/** Only SQLite can resolve names, so arguments count as correlated after it has reported a missing column. */
+function compileSearches<T>(searches: IndexSearches, sql: string, compile: (sql: string) => T): T {
+  const plain = translateSearches(searches, sql, false);
+  let correlated = plain;
+  try {
+    return compile(plain);
+  } catch (error) {
+    if (MISSING_COLUMN.test(messageOf(error))) correlated = translateSearches(searches, sql, true);
+    if (correlated === plain) throw error;
+  }
+  try {
+    return compile(correlated);
+  } catch (error) {
+    const message = messageOf(error);
+    throw MISSING_COLUMN.test(message) ? new VectorError(`${message}; ${JOIN_ADVICE}`) : error;
   }
 }
 

@@ -18,7 +18,7 @@ export function addedFunction(
   name: string,
   { isDeterministic, argumentCount = -1, countsRows, runsStatements, run }: AddedFunction,
   shouldStop: () => boolean,
-  onFailure: (error: unknown) => void,
+  onFailure?: (error: unknown) => void,
 ): SqlFunction {
   return {
     name,
@@ -36,7 +36,7 @@ export function addedFunction(
       } catch (error) {
         const isStopped = shouldStop();
         const isExpected = error instanceof SqliteError || (isStopped && error instanceof NodeError);
-        if (runsStatements && !isExpected) onFailure(error);
+        if (runsStatements && !isExpected) onFailure?.(error);
         if (isStopped) return module._sqlite3_result_error_code(context, ResultCode.interrupt);
         giveError(module, context, messageOf(error));
         if (error instanceof SqliteError) module._sqlite3_result_error_code(context, error.resultCode);

@@ -1,14 +1,9 @@
-import { messageOf } from "../../../core/base/thrown.ts";
-import {
-  type AddedFunction,
-  type AddedFunctions,
-  ResultCode,
-  SqliteError,
-} from "../../../core/sql/engine.ts";
+import type { AddedFunction, AddedFunctions } from "../../../core/sql/engine.ts";
+import { FIND_KEYS } from "../../../core/sql/vectors/correlated_search.ts";
 import { IndexSearches } from "../../../core/sql/vectors/index_searches.ts";
 import { REPORT_NAME, REPORT_REJECTION } from "../../../core/sql/vectors/vector_check.ts";
 import { VECTOR_FUNCTIONS } from "../../../core/sql/vectors/vector_functions.ts";
-import { rejectStoredVectorCall, translateVectorSql } from "../../../core/sql/vectors/vector_sql.ts";
+import { compileTranslation, rejectStoredVectorCall } from "../../../core/sql/vectors/vector_sql.ts";
 import {
   differentLengths,
   toVector,
@@ -21,8 +16,6 @@ import { MATH_FUNCTIONS, percentile, PERCENTILE_FUNCTIONS, type PercentileRow } 
 import { rowsOf, type Sqlite, type SqliteValue } from "./native_sqlite.ts";
 
 const PURE = { deterministic: true, useBigIntArguments: true };
-/** Matches the start of SQLite's message, to which Deno appends the statement. */
-const MISSING = /^no such (?:function|table): [\w.]+/;
 
 /** Gives a `node:sqlite` connection the SQL functions and vector indexes that a node has. */
 export class NativeAdditions {
@@ -37,6 +30,7 @@ export class NativeAdditions {
     for (const [name, compute] of MATH_FUNCTIONS) if (!builtIn.has(name)) db.function(name, PURE, compute);
     for (const name of PERCENTILE_FUNCTIONS) if (!builtIn.has(name)) this.#addPercentile(name);
     this.#addFunction(REPORT_NAME, REPORT_REJECTION, false);
+    this.#addFunction(FIND_KEYS, this.#searches.functionNamed(FIND_KEYS)!);
     for (const [name, added] of [...VECTOR_FUNCTIONS, ...functions]) {
       if ("metric" in added) this.#addDistance(name, added.metric);
       // The driver supports neither collations nor the state that a row counter needs.
@@ -54,14 +48,7 @@ export class NativeAdditions {
     try {
       return this.#attempt(sql, work);
     } catch (error) {
-      const [missing = ""] = MISSING.exec(messageOf(error)) ?? [];
-      const translated = translateVectorSql(
-        this.#searches,
-        sql,
-        new SqliteError(ResultCode.error, missing, undefined),
-      );
-      if (translated === undefined) throw error;
-      return this.#attempt(translated, work);
+      return compileTranslation(this.#searches, sql, error, (text) => this.#attempt(text, work));
     }
   }
 
@@ -82,7 +69,7 @@ export class NativeAdditions {
     try {
       return compute();
     } catch (error) {
-      this.#failure = error;
+      this.#failure ??= error;
       return {};
     }
   }

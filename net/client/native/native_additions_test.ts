@@ -1,4 +1,9 @@
 import { deepEqual, throws } from "node:assert/strict";
+import {
+  CORRELATED_SEARCHES,
+  CORRELATED_SETUP,
+  formatResult,
+} from "../../../tests/support/correlated_searches.ts";
 import { SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { LocalSqlite } from "../procedures/local/sqlite.ts";
 import { MATH_FUNCTIONS } from "./math_functions.ts";
@@ -40,5 +45,15 @@ Deno.test("native SQLite has a node's functions and returns the same results", a
   throws(() => native.run({ sql: "SELECT median(x) FROM n" }), /input to median\(\) is not/);
   throws(() => native.run({ sql: "ALTER TABLE doc ADD w AS (vector32(v))" }), /unsafe use of vector32/);
   node.close();
+  native.close();
+});
+
+Deno.test("native SQLite runs correlated vector searches", () => {
+  const native = new LocalSqlite(":memory:");
+  for (const sql of CORRELATED_SETUP) native.run({ sql });
+  for (const [sql, expected] of CORRELATED_SEARCHES) {
+    deepEqual(formatResult(native.run({ sql })), expected, sql);
+  }
+  throws(() => native.run({ sql: "SELECT * FROM probe, vector_top_k(name, at, 1)" }), /got NULL/);
   native.close();
 });

@@ -1,0 +1,88 @@
+/** Finds and edits the parts of a SELECT. SQLite has already checked the statement's syntax. */
+import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
+import { quoted } from "../writer/stored_table.ts";
+
+export type Tokens = readonly SqlToken[];
+
+/** Replaces a range of the SQL, which may be empty. */
+export interface Edit {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
+}
+
+const CLAUSE = /^(?:from|where|group|having|order|limit)$/;
+const SELECT_END = /^(?:;|union|intersect|except|returning)$/;
+
+/** Returns the token in lowercase. It keeps its quotes, so a quoted name never equals a keyword. */
+export function wordOf(token: SqlToken | undefined): string {
+  return foldCase(token?.text ?? "");
+}
+
+/** Returns a name or keyword in lowercase and without quotes, or undefined for any other token. */
+export function identifierOf(token: SqlToken | undefined): string | undefined {
+  return token && /^(?!x')[a-z_"`[\u0080-\uffff]/i.test(token.text) ? foldCase(nameOf(token)) : undefined;
+}
+
+export function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
+}
+
+/** Splits at the separators that are outside parentheses. */
+export function split(tokens: Tokens, ...separators: string[]): Tokens[] {
+  const parts: SqlToken[][] = [[]];
+  for (const token of tokens) {
+    if (token.depth === tokens[0]!.depth && separators.includes(wordOf(token))) parts.push([]);
+    else parts.at(-1)!.push(token);
+  }
+  return parts;
+}
+
+export function withoutParentheses(tokens: Tokens): Tokens {
+  const inner = tokens.slice(1, -1);
+  const isEnclosed = tokens[0]?.text === "(" && inner.every(({ depth }) => depth > tokens[0]!.depth);
+  return isEnclosed ? withoutParentheses(inner) : tokens;
+}
+
+/** Returns the clauses of the simple SELECT at `start`, each under its first keyword and without that keyword. */
+export function clausesOf(tokens: Tokens, start: number): ReadonlyMap<string, Tokens> {
+  const { depth } = tokens[start]!;
+  let clause: SqlToken[] = [];
+  const clauses = new Map([["select", clause]]);
+  for (let at = start + 1; at < tokens.length && tokens[at]!.depth >= depth; at++) {
+    const word = tokens[at]!.depth === depth ? wordOf(tokens[at]) : "";
+    if (SELECT_END.test(word)) break;
+    // WINDOW can also be a name, and FROM is also part of IS DISTINCT FROM.
+    const isWindow = word === "window" && wordOf(tokens[at + 2]) === "as";
+    if (isWindow || (CLAUSE.test(word) && wordOf(tokens[at - 1]) !== "distinct")) {
+      clauses.set(word, clause = []);
+    } else clause.push(tokens[at]!);
+  }
+  return clauses;
+}
+
+export function resultColumnsOf(clauses: ReadonlyMap<string, Tokens>): Tokens[] {
+  const list = clauses.get("select")!;
+  return split(/^(?:all|distinct)$/.test(wordOf(list[0])) ? list.slice(1) : list, ",");
+}
+
+export function insertion(offset: number, text: string): Edit {
+  return { start: offset, end: offset, text };
+}
+
+/**
+ * Applies edits that do not overlap. SQLite names a result column after its text, so an edited subquery in the
+ * result gets its original text as an alias.
+ */
+export function edited(sql: string, tokens: Tokens, edits: readonly Edit[]): string {
+  const select = tokens.findIndex((token) => token.depth === 0 && wordOf(token) === "select");
+  const aliases = (select < 0 ? [] : resultColumnsOf(clausesOf(tokens, select))).flatMap((column) => {
+    if (column.at(-1)?.text !== ")") return [];
+    const [start, end] = [column[0]!.start, column.at(-1)!.end];
+    const isEdited = edits.some((edit) => edit.start >= start && edit.start < end);
+    return isEdited ? [insertion(end, ` AS ${quoted(sql.slice(start, end))}`)] : [];
+  });
+  const all = [...edits, ...aliases].sort((a, b) => a.start - b.start || a.end - b.end);
+  return all.map(({ start, text }, at) => sql.slice(all[at - 1]?.end ?? 0, start) + text).join("") +
+    sql.slice(all.at(-1)?.end ?? 0);
+}

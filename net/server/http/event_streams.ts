@@ -38,6 +38,8 @@ const HEADERS = [
 ];
 /** The interval between checks of each stream's token and of the node's readiness. */
 const TICK_MS = 1_000;
+/** The streams that one turn of the event loop checks. Each may write a keepalive to its socket. */
+const TICKS_PER_TURN_MAX = 128;
 const UTF8 = new TextEncoder();
 const [LF, CR, SPACE] = [0x0a, 0x0d, 0x20];
 const KEEPALIVE = ":\n\n";
@@ -80,9 +82,14 @@ export class EventStreams {
     if (this.#streams.size === 0) return;
     this.#stopTimer ??= this.#clock.after(TICK_MS, () => {
       this.#stopTimer = undefined;
-      for (const stream of this.#streams) stream.tick();
+      this.#tick([...this.#streams]);
       this.#schedule();
     });
+  }
+
+  #tick(due: EventStream[]): void {
+    for (const stream of due.splice(-TICKS_PER_TURN_MAX)) if (this.#streams.has(stream)) stream.tick();
+    if (due.length > 0) this.#clock.after(0, () => this.#tick(due));
   }
 
   #remove(stream: EventStream): void {

@@ -30,7 +30,7 @@ function open(httpRequest: HttpRequest = request({})) {
     const { value } = await chunks.next();
     return value && new TextDecoder().decode(value);
   };
-  return { clock, metrics, node, state, pulls, streams, response, chunks, read };
+  return { clock, metrics, node, state, pulls, streams, exchange, response, chunks, read };
 }
 
 Deno.test("an event stream pulls events only after the previous ones were written", async () => {
@@ -59,6 +59,16 @@ Deno.test("an idle event stream sends comments without pulling twice", async () 
     assert.equal(await comment, ":\n\n");
   }
   assert.equal(pulls.length, 1);
+});
+
+Deno.test("many event streams are checked over several turns", () => {
+  const { streams, exchange, node, clock } = open();
+  for (let i = 1; i < 300; i++) streams.respond(exchange, { next: () => Promise.resolve([]), close() {} });
+  let [checks, firstChecks] = [0, 0];
+  node.isReady = () => ++checks > 0;
+  clock.after(1_000, () => firstChecks = checks);
+  clock.advance(1_010);
+  assert.deepEqual([firstChecks, checks], [128, 300]);
 });
 
 const ENDINGS: Readonly<Record<string, readonly [string, (stream: ReturnType<typeof open>) => void]>> = {

@@ -110,11 +110,11 @@ export class Dependencies<T extends Dependent> {
     const changed = changes.takeNew();
     for (const [page, change] of changed ?? []) {
       const marks = this.#index.hasMarks(page) ? changes.marksOf(change) : undefined;
-      yield STEP_US.visit + (marks === undefined ? 0 : changes.pageSize * STEP_US.hashedByte);
       for (const result of this.#index.readersLosing(page, marks)) {
         if (change.index > result.index) onAffected(result);
         yield STEP_US.visit;
       }
+      yield STEP_US.visit + (marks === undefined ? 0 : changes.pageSize * STEP_US.hashedByte);
     }
     // The unindexed results come last, because a result can leave the index between two steps.
     for (const results of [changed === undefined ? this.#indexed : late, this.#unindexed]) {

@@ -10,6 +10,7 @@ import { fromBytes, toBytes } from "../../codec/frames.ts";
 import type { PoolQuery } from "../../executor/job.ts";
 import type { LiveOutcomes } from "../../executor/live_job.ts";
 import type { LiveRequest } from "../../service/live.ts";
+import { LiveEntry } from "./live_entry.ts";
 
 /** A cluster with the tables `a` and `b`. Subscriptions go to its last node. */
 class LiveCluster extends NodeCluster {
@@ -39,6 +40,18 @@ class LiveCluster extends NodeCluster {
     await this.advance(150);
   }
 
+  /** Inserts the rows 0 to 999 into `a`, and subscribes to the first `count` of them. */
+  async subscribeToRows(count: number): Promise<Subscription[]> {
+    await this.change(`WITH RECURSIVE n(i) AS (VALUES (0) UNION ALL SELECT i + 1 FROM n LIMIT 1000)
+      INSERT INTO a SELECT i, 'old' FROM n`);
+    const all = Array.from(
+      { length: count },
+      (_, id) => this.subscribe("SELECT v FROM a WHERE id = ?", { parameters: [id] }),
+    );
+    await this.until(() => all.every(({ hasStarted }) => hasStarted));
+    return all;
+  }
+
   async deploy(procedures: string, reads: string[]): Promise<void> {
     const statements = [{ sql: "CALL modules.deploy(?)", parameters: [deployment("m", procedures, reads)] }];
     await this.finish(this.write(1, "", { statements }));
@@ -61,6 +74,63 @@ Deno.test("a live query reruns only when a page that it read changes, even with 
   strictEqual(cluster.metric("runs_total"), 2);
   await cluster.change("UPDATE a SET id = 2");
   deepStrictEqual([cluster.metric("runs_total"), live.updates.length], [3, 2]);
+  await cluster.close();
+});
+
+/** Returns the number of times that any field of any entry is read, while three writes are handled. */
+async function entryReadsWith(count: number): Promise<number> {
+  const cluster = await LiveCluster.open();
+  const entries = new Set<LiveEntry>();
+  const { nextQuery } = LiveEntry.prototype;
+  LiveEntry.prototype.nextQuery = function () {
+    entries.add(this);
+    return nextQuery.call(this);
+  };
+  const all = await cluster.subscribeToRows(count).finally(() => LiveEntry.prototype.nextQuery = nextQuery);
+  await cluster.change("INSERT INTO b VALUES (1, 1)");
+  let reads = 0;
+  for (const entry of entries) {
+    for (let [name, value] of Object.entries(entry)) {
+      Object.defineProperty(entry, name, { get: () => (reads++, value), set: (next) => value = next });
+    }
+  }
+  await cluster.change("UPDATE a SET v = 'new' WHERE id = 3");
+  // This row adds a leaf, and so changes the root page that every query read.
+  await cluster.change("INSERT INTO a VALUES (5000, zeroblob(4000))");
+  await cluster.change("DELETE FROM b");
+  deepStrictEqual([entries.size, all[3]!.rows], [count, [["new"]]]);
+  const result = reads;
+  await cluster.close();
+  return result;
+}
+
+Deno.test("the work for a write does not depend on the number of subscriptions", async () => {
+  strictEqual(await entryReadsWith(500), await entryReadsWith(10));
+});
+
+Deno.test("a result with many subscribers is sent over several turns", async () => {
+  const cluster = await LiveCluster.open();
+  const all = Array.from({ length: 500 }, () => cluster.subscribe("SELECT v FROM a"));
+  await cluster.change();
+  const updatedCount = () => all.filter(({ updates }) => updates.length === 2).length;
+  let firstCount = 0;
+  // A microtask runs as soon as the node stops sending.
+  all[0]!.updates.push = () => (queueMicrotask(() => firstCount = updatedCount()), 0);
+  await cluster.change("INSERT INTO a VALUES (1, 1)");
+  ok(firstCount > 0 && firstCount < 200, String(firstCount));
+  strictEqual(updatedCount(), 499);
+  await cluster.close();
+});
+
+Deno.test("the index gives up its memory before a subscription is rejected", async () => {
+  const cluster = await LiveCluster.open(1, { memory: divideMemory(MEMORY_BYTES_MIN, 2) });
+  const all = await cluster.subscribeToRows(300);
+  const { budget } = cluster.node(1).member.group.live;
+  const parameters = ["x".repeat((budget.bytesMax - budget.bytes + 10_000) / 2)];
+  strictEqual((await cluster.started("SELECT length(?)", { parameters })).error, undefined);
+  await cluster.execute("UPDATE a SET v = 'new'");
+  await cluster.until(() => all.every(({ rows }) => rows![0]![0] === "new"));
+  ok(budget.bytes <= budget.bytesMax);
   await cluster.close();
 });
 

@@ -47,11 +47,11 @@ export class ReadIndex<T extends object> {
 
   /** Yields the readers that need the whole page, or a mark that is not in `marks`. A reader can repeat. */
   *readersLosing(page: PageNumber, marks: ReadonlySet<number> | undefined): Generator<T> {
-    const lost = [this.#wholePages.get(page)];
-    this.#marks.get(page)?.forEach((readers, mark) => {
-      if (!marks?.has(mark)) lost.push(readers);
-    });
-    for (const readers of lost) {
+    const lost = [WHOLE_PAGE];
+    for (const mark of this.#marks.get(page)?.keys() ?? []) if (!marks?.has(mark)) lost.push(mark);
+    for (const mark of lost) {
+      // The index can change between two readers.
+      const readers = mark === WHOLE_PAGE ? this.#wholePages.get(page) : this.#marks.get(page)?.get(mark);
       if (readers instanceof Set) yield* readers;
       else if (readers !== undefined) yield readers;
     }

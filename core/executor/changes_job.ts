@@ -40,7 +40,11 @@ export function runChangesJob(
     before: olderIndex === undefined ? undefined : stateAt(olderIndex),
     after: stateAt(viewIndex),
     changedPages: (countMax: number) =>
-      readers.withPages(databaseId, viewIndex, (pages) => pages.writtenSince(olderIndex!, countMax)),
+      readers.withPages(
+        databaseId,
+        viewIndex,
+        (pages) => pages.writtenBetween(olderIndex!, viewIndex, countMax),
+      ),
     isChanged: (page: PageNumber) =>
       readers.withPages(databaseId, viewIndex, (pages) => pages.isWrittenSince(olderIndex!, page)),
   };

@@ -48,6 +48,7 @@ import { OpenWriters } from "./open_writers.ts";
 import { SeenSql } from "./seen_sql.ts";
 import { type CpuCounters, StatementCpu } from "./statement_cpu.ts";
 import { failedStep, type StepResults } from "./transaction_step.ts";
+import { VectorCopies } from "../sql/vectors/copy/vector_copies.ts";
 
 export interface ExecutorCoreOptions {
   readonly engineFor: EngineFor;
@@ -122,6 +123,7 @@ export class ExecutorCore {
   readonly #code = new SharedCode();
   readonly #counts = new CallCounts();
   #runningJobId = 0;
+  readonly #vectorCopies: VectorCopies | undefined;
   /** The number of times that the running job has polled `#cancel`. */
   #checkCount = 0;
   /**
@@ -137,6 +139,7 @@ export class ExecutorCore {
       this.#held.sendLate(nowMs);
       this.#returnWaiting(nowMs);
       this.#cpu.check(nowMs);
+      this.#options.keeper?.check(nowMs);
       if (this.#live.isOverdue) return true;
       return this.#runningJobId !== 0 && this.#options.jobToStop(nowMs) === this.#runningJobId;
     },
@@ -160,6 +163,17 @@ export class ExecutorCore {
       (cpuMs) => this.#live.onSlow() || post({ kind: "cpu_used", cpuMs }),
     );
     this.#live = new LiveRunner(options.clock, this.#cpu);
+    if (options.shared !== undefined) return;
+    let jobId = 0;
+    this.#vectorCopies = new VectorCopies({
+      clock: options.clock,
+      bytesMax: options.keeper?.lentBytesMax ?? options.sessionBytesMax ?? SESSION_BYTES_DEFAULT,
+      building: (build) => this.#cpu.without(build),
+      onUsed: () => {
+        if (jobId !== this.#runningJobId) post({ kind: "copy_used", jobId: jobId = this.#runningJobId });
+      },
+    });
+    options.keeper?.lendTo(this.#vectorCopies);
   }
 
   #openGroup(groupId: GroupId): OpenGroup {
@@ -180,6 +194,7 @@ export class ExecutorCore {
       segments,
       openFiles: this.#openFiles,
       sessions: this.#sessions,
+      vectorCopies: this.#vectorCopies,
       onCorruption,
       stopsAtPages: shared !== undefined,
     };

@@ -15,6 +15,8 @@ export interface ExecutorBudget {
   readonly heapBytesMax: number;
   /** The memory that the process may keep between statements, in addition to what it used at startup. */
   readonly keptBytesMax: number;
+  /** The share of the running statement. Vector copies borrow from it while no statement needs it. */
+  readonly statementBytes: number;
 }
 
 export function executorBudget(shares: MemoryShares): ExecutorBudget {
@@ -37,6 +39,7 @@ export function executorBudget(shares: MemoryShares): ExecutorBudget {
     scripts: { memoryBytesMax: part(1 / 2, 24 * MIB, LIMITS.procedureMemoryBytesMax) },
     heapBytesMax: executorBytes + statementBytes,
     keptBytesMax: executorBytes + openBytes,
+    statementBytes,
   };
 }
 
@@ -61,6 +64,14 @@ export interface ProcessMemory {
   collectGarbage(): void;
 }
 
+/** A cache that uses part of the running statement's share. */
+interface Borrower {
+  readonly memoryBytes: number;
+  clear(): void;
+}
+
+/** The part of the statement's share that can be borrowed. The rest is enough for most statements. */
+const LENT_FRACTION = 2 / 3;
 /** A measurement takes about 35 µs, and a process cannot grow by more than a few MiB in this time. */
 const MEASURE_EVERY_MS = 2;
 /** A cleanup must get below this fraction of the limit. Otherwise, the next one would be due almost immediately. */
@@ -73,12 +84,39 @@ const CLEAN_FRACTION = 0.85;
 export class MemoryKeeper {
   readonly #memory: ProcessMemory;
   readonly #keptBytesMax: number;
+  readonly #statementBytes: number;
+  #borrower: Borrower | undefined;
+  #checkedMs: Milliseconds = -Infinity;
   #measuredMs: Milliseconds = -Infinity;
   #hasGivenUp = false;
 
-  constructor(memory: ProcessMemory, keptBytesMax: number) {
+  constructor(memory: ProcessMemory, keptBytesMax: number, statementBytes = 0) {
+    this.#statementBytes = statementBytes;
     this.#memory = memory;
     this.#keptBytesMax = keptBytesMax;
+  }
+
+  get lentBytesMax(): number {
+    return this.#statementBytes * LENT_FRACTION;
+  }
+
+  lendTo(borrower: Borrower): void {
+    this.#borrower = borrower;
+  }
+
+  get #lentBytes(): number {
+    return this.#borrower?.memoryBytes ?? 0;
+  }
+
+  /** Takes back the lent memory if the running statement needs it. Call it often while a statement runs. */
+  check(nowMs: Milliseconds): void {
+    if (nowMs - this.#checkedMs < MEASURE_EVERY_MS) return;
+    this.#checkedMs = nowMs;
+    if (this.#lentBytes === 0 || this.#memory.grownBytes() <= this.#keptBytesMax + this.#statementBytes) {
+      return;
+    }
+    this.#borrower?.clear();
+    this.#memory.collectGarbage();
   }
 
   /**
@@ -88,7 +126,7 @@ export class MemoryKeeper {
   trim(nowMs: Milliseconds, closeSessions: () => void): boolean {
     if (nowMs - this.#measuredMs < MEASURE_EVERY_MS) return false;
     this.#measuredMs = nowMs;
-    if (this.#hasGivenUp || this.#memory.grownBytes() <= this.#keptBytesMax || this.#collect()) return false;
+    if (this.#hasGivenUp || this.#keptBytes() <= this.#keptBytesMax || this.#collect()) return false;
     closeSessions();
     return this.#hasGivenUp = !this.#collect();
   }
@@ -96,6 +134,10 @@ export class MemoryKeeper {
   /** @returns whether the process is now small enough */
   #collect(): boolean {
     this.#memory.collectGarbage();
-    return this.#memory.grownBytes() <= this.#keptBytesMax * CLEAN_FRACTION;
+    return this.#keptBytes() <= this.#keptBytesMax * CLEAN_FRACTION;
+  }
+
+  #keptBytes(): number {
+    return this.#memory.grownBytes() - this.#lentBytes;
   }
 }

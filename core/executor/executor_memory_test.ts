@@ -41,6 +41,20 @@ Deno.test("MemoryKeeper collects garbage, then closes sessions, and only then as
   deepStrictEqual(trim({ garbage: 0, sessions: 0, stuck: 101 }), ["collect", "close", "collect", "replace"]);
 });
 
+Deno.test("MemoryKeeper lets vector copies use the statement's share until a statement needs it", () => {
+  const copies = { memoryBytes: 200, clear: () => void (copies.memoryBytes = 0) };
+  let otherBytes = 100;
+  const memory = { grownBytes: () => otherBytes + copies.memoryBytes, collectGarbage: () => {} };
+  const keeper = new MemoryKeeper(memory, 100, 300);
+  keeper.lendTo(copies);
+  deepStrictEqual([keeper.lentBytesMax, keeper.trim(0, () => {})], [200, false]);
+  for (const [bytes, expected] of [[200, 200], [201, 0]] as const) {
+    otherBytes = bytes;
+    keeper.check(10 * bytes);
+    strictEqual(copies.memoryBytes, expected);
+  }
+});
+
 Deno.test("under a budget, slow queries wait for each other and leave an executor for faster ones", async () => {
   const bench = smallPool();
   for (const [sql, cpuMs] of [["medium", 20], ["slow", 500]] as const) {

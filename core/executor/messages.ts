@@ -369,6 +369,12 @@ export interface Spilled {
   readonly bytes: number;
 }
 
+/** Reports, before its result, that a query used one of its database's vector copies. */
+interface CopyUsed {
+  readonly kind: "copy_used";
+  readonly jobId: number;
+}
+
 /** Reports that the executor holds more memory than its budget allows, and cannot release it. */
 interface ExecutorOversized {
   readonly kind: "oversized";
@@ -390,6 +396,7 @@ export type MessageFromExecutor =
   & (
     | ReadResults
     | ReadsReturned
+    | CopyUsed
     | WriterClosed
     | WriteResults
     | TransactionResults

@@ -18,6 +18,7 @@ import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 import type { SpillOptions } from "../sql/spill_space.ts";
+import type { VectorCopies } from "../sql/vectors/copy/vector_copies.ts";
 
 interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
   readonly engineFor: EngineFor;
@@ -32,6 +33,7 @@ interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
   readonly segments: SegmentReader;
   readonly openFiles: OpenFiles;
   readonly sessions: OpenSessions;
+  readonly vectorCopies?: VectorCopies | undefined;
   /** Called for each corrupt page before the query that read it fails. */
   readonly onCorruption: (databaseId: DatabaseId, corruption: PageCorruption) => void;
 }
@@ -76,8 +78,13 @@ export class OpenReaders {
 
   update(update: FeedUpdate): void {
     const reader = this.#readers.get(update.databaseId);
-    if (reader !== undefined) reader.source.update(update);
-    else this.#readers.set(update.databaseId, new OpenReader(this.newSource(update)));
+    if (reader === undefined) {
+      return void this.#readers.set(update.databaseId, new OpenReader(this.newSource(update)));
+    }
+    const { vectorCopies } = this.#options;
+    if (update.hasGap) vectorCopies?.forget(reader.source);
+    else if (update.file !== undefined) vectorCopies?.beforeCheckpoint(reader.source, update.file.index);
+    reader.source.update(update);
   }
 
   /** Returns the database's session if it is open and has not crashed. This may close other sessions. */
@@ -162,6 +169,7 @@ export class OpenReaders {
     this.#readers.delete(databaseId);
     if (reader === undefined) return;
     this.#options.sessions.remove(reader);
+    this.#options.vectorCopies?.forget(reader.source);
     reader.close();
   }
 

@@ -345,6 +345,7 @@ export class SqlPool {
   /** Copies page versions into a `.db` file. */
   checkpoint(order: CheckpointOrder): Promise<FileSize> {
     if (this.#stopped) return Promise.reject(stopping());
+    this.#readers.holders.beforeCheckpoint(order);
     return this.#files.run({ kind: "checkpoint", ...order, jobId: this.#newJobId() });
   }
 
@@ -379,11 +380,12 @@ export class SqlPool {
   tick(): void {
     const now = this.#options.clock.nowMs();
     this.#readers.rejectLate(now);
+    this.#readers.holders.expire(now);
     this.#shares.rejectLate(now);
     this.#writers.recallBlocked(now);
     for (const slot of this.#slots) {
       if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", "hung");
-      else if (slot.idleMs(now) > this.#idleMsMax(slot)) this.#retire(slot);
+      else if (slot.idleMs(now) > this.#idleMsMax(slot) && slot.copies.size === 0) this.#retire(slot);
     }
     const surplus = this.#isolation?.resize();
     if (surplus !== undefined) this.#retire(surplus);
@@ -511,6 +513,8 @@ export class SqlPool {
         else job.reject(fromErrorRecord(outcome.error));
         return;
       }
+      case "copy_used":
+        return this.#readers.holders.onUsed(slot, message.jobId, this.#options.clock.nowMs());
       case "loading":
         slot.isLoading = message.isLoading;
         if (!slot.isLoading) slot.checkCount = 0;

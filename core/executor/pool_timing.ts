@@ -7,6 +7,8 @@ export const IDLE_MS_MAX = 30_000;
  * have used a lot of memory, which is released only when the process exits.
  */
 export const IDLE_SLOW_MS_MAX = 5_000;
+/** How long vector copies, and their executor, are kept after the last search. Rebuilding costs about one scan. */
+export const IDLE_COPY_MS_MAX = 15 * 60_000;
 /** Under a memory budget, the idle timeout for the executors that handle branches, uploads and restores. */
 export const IDLE_FILES_MS_MAX = 1_000;
 

@@ -13,6 +13,7 @@ import type { SlowStatements } from "./slow_statements.ts";
 import { statementSize } from "../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../sql/values.ts";
 import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
+import { CopyHolders } from "./copy_holders.ts";
 
 interface ReaderPoolDeps {
   readonly clock: Clock;
@@ -39,6 +40,7 @@ const GATHER_MS = 1;
 
 /** Queues queries and sends them to executors in batches, grouped by expected duration. */
 export class ReaderPool {
+  readonly holders: CopyHolders;
   readonly #deps: ReaderPoolDeps;
   readonly #slots: ExecutorSlots;
   readonly #costs: QueryCosts;
@@ -56,6 +58,7 @@ export class ReaderPool {
     this.#deps = deps;
     this.#slots = slots;
     this.#costs = costs;
+    this.holders = new CopyHolders(slots, deps.sessionBytesMax);
   }
 
   get waitingCount(): number {
@@ -283,7 +286,9 @@ export class ReaderPool {
   #dispatch(lane: ReadLane, free: () => ExecutorSlot[], nowMs: Milliseconds): void {
     const { isolation } = this.#deps;
     while (this.#waiting.lengthOf(lane) > 0) {
-      const [slot, count] = isolation === undefined ? [free()[0]] : this.#nextTurn(lane, isolation, free());
+      const [slot, count] = isolation === undefined
+        ? [this.holders.choose(this.#waiting.oldest(lane, 1)[0]!, free())[0]]
+        : this.#nextTurn(lane, isolation, free());
       if (slot === undefined) return;
       this.#send(slot, lane, nowMs, count);
     }
@@ -301,7 +306,7 @@ export class ReaderPool {
       if (rejected !== undefined && isAlike(read, rejected)) continue;
       const [slot] = read.job.kind === "pages" && free.length > 0
         ? free
-        : isolation.choose(claimOf(read), free);
+        : isolation.choose(claimOf(read), this.holders.choose(read, free));
       if (slot !== undefined) {
         this.#turns.set(read.view.database, ++this.#turnCount);
         return [slot, this.#waiting.promote(lane, (other) => isAlike(read, other))];

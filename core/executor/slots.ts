@@ -92,6 +92,8 @@ export class ExecutorSlot {
   readonly transactions = new Set<Database>();
   /** The subset of those whose commit is being sent in parts. New work could delay the commit or get it killed. */
   readonly senders = new Set<Database>();
+  /** The databases whose vector copies are in this executor, with their last use, oldest first. */
+  readonly copies = new Map<Database, Milliseconds>();
   /** Whether the executor has reported significant CPU time for the current message. */
   hasUsedCpu = false;
   /** The number of periodic checks since the current message began. */
@@ -168,6 +170,7 @@ export class ExecutorSlot {
   forget(database: Database): void {
     const { groupId, id: databaseId } = database;
     this.#indexBytes -= this.#cursors.get(database)?.bytes ?? 0;
+    this.copies.delete(database);
     if (!this.#cursors.delete(database)) return;
     this.post({ kind: "close", groupId, databaseId, session: "reader" });
   }

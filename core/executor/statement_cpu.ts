@@ -48,6 +48,19 @@ export class StatementCpu {
     this.#checkAtMs = Infinity;
   }
 
+  /** Runs one-time work whose CPU time does not count toward the running statement. */
+  without<T>(work: () => T): T {
+    const [usedMs, nextReportMs] = [this.usedMs(), this.#nextReportMs];
+    this.suspend();
+    try {
+      return work();
+    } finally {
+      this.start();
+      this.#processStartMs -= usedMs;
+      this.#nextReportMs = nextReportMs;
+    }
+  }
+
   usedMs(): Milliseconds {
     const { processMs, threadMs, sleptMs } = this.#counters;
     let cpuMs = processMs() - this.#processStartMs;

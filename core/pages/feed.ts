@@ -284,6 +284,8 @@ export interface FeedUpdate {
    * versions through `file.index`.
    */
   readonly file?: DatabaseFile;
+  /** Set with `file` if it supersedes page versions that this consumer never received. */
+  readonly hasGap?: true;
   /** The new page versions, in log order. */
   readonly versions: FeedChunk;
   /** The oldest index that can still be read. Versions needed only for older states can be discarded. */
@@ -328,11 +330,12 @@ export class FeedCursor {
     const { id: databaseId, feed, checkpoint } = database;
     // Skip versions that were checkpointed in the meantime.
     const from = Math.max(this.#next, feed.begin);
+    const hasGap = from > this.#next;
     const versions = feed.readChunk(from, this.#end);
     this.#next = from + versionCount(versions);
     const keepFrom = this.#reads === "tip" ? database.tip : database.releaseHistory();
     if (this.#fileIndex === checkpoint.index) return { databaseId, versions, keepFrom };
     this.#fileIndex = checkpoint.index;
-    return { databaseId, file: database.file, versions, keepFrom };
+    return { databaseId, file: database.file, versions, keepFrom, ...hasGap && { hasGap } };
   }
 }

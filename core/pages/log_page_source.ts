@@ -71,10 +71,11 @@ export class LogPageSource implements FileHolder {
     return this.#recent.between(one, other);
   }
 
-  /** Returns the pages that were written after an earlier readable index, up to `at`. See `writtenBetween`. */
-  writtenSince(index: LogIndex, countMax: number): PageNumber[] | undefined {
-    const recent = this.#recent.between(index, this.at);
-    return recent === undefined ? this.#pages.writtenBetween(index, this.at, countMax) : [...new Set(recent)];
+  /** See `PageIndex.writtenBetween`. The indexes can be given in either order. */
+  writtenBetween(one: LogIndex, other: LogIndex, countMax: number): PageNumber[] | undefined {
+    const recent = this.#recent.between(one, other);
+    if (recent !== undefined) return [...new Set(recent)];
+    return this.#pages.writtenBetween(Math.min(one, other), Math.max(one, other), countMax);
   }
 
   /** Whether the page has another version at `at` than at an earlier readable index. */

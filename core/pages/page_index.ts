@@ -138,7 +138,8 @@ export class PageIndex {
 
   /**
    * Returns the pages that have a version after `from` and at or before `to`, or undefined if there are more than
-   * `countMax`. Both indexes must be readable.
+   * `countMax`. `from` must not precede the checkpoint. If `to` is no longer readable, a page is omitted when a
+   * later version has replaced the one in the range.
    */
   writtenBetween(from: LogIndex, to: LogIndex, countMax = Infinity): PageNumber[] | undefined {
     const large = this.#large.filter(({ index }) => index > from && index <= to).map(({ runs }) => runs);

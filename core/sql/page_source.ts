@@ -42,6 +42,11 @@ export interface ViewSource extends PageSource {
    * page may differ.
    */
   changedBetween?(one: LogIndex, other: LogIndex): PageNumber[] | undefined;
+  /**
+   * Returns the pages that were written between two indexes, given in either order, or undefined if there are
+   * more than `countMax`. Unlike `changedBetween`, it reaches back to the last checkpoint.
+   */
+  writtenBetween?(one: LogIndex, other: LogIndex, countMax: number): PageNumber[] | undefined;
 }
 
 /** Reads pages from a plain `.db` file. The pages are the same at every index. */

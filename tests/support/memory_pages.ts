@@ -65,6 +65,8 @@ export class MemoryPages {
       pageSize: this.pageSize,
       at: Infinity,
       pageCount: () => this.pageCountAt(source.at),
+      writtenBetween: (one, other) =>
+        [...this.#pages.keys()].filter((page) => this.pageAt(page, one) !== this.pageAt(page, other)),
       readPage: (pageNumber, into) => {
         this.reads += 1;
         const bytes = pageNumber > source.pageCount() ? undefined : this.pageAt(pageNumber, source.at);

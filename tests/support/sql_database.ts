@@ -12,6 +12,7 @@ import { type WriteBatch, type WriteJob, WriterSession } from "../../core/sql/wr
 import { ManualClock } from "./manual_clock.ts";
 import { MemoryPages } from "./memory_pages.ts";
 import { SeededRandom } from "./seeded_random.ts";
+import type { VectorCopies } from "../../core/sql/vectors/copy/vector_copies.ts";
 
 const scripts = scriptsOf();
 
@@ -86,6 +87,11 @@ export class SqlDatabase {
 
   openReader(limits: Partial<SessionLimits> = this.limits, engine?: EngineName): Promise<ReaderSession> {
     return ReaderSession.open({ ...this.#ports(engine), limits, source: this.pages.source() });
+  }
+
+  /** Opens a reader whose vector searches use 8-bit copies. */
+  openSearcher(vectorCopies: VectorCopies): Promise<ReaderSession> {
+    return ReaderSession.open({ ...this.#ports(), vectorCopies, source: this.pages.source() });
   }
 
   #ports(engine = this.engine) {

@@ -64,7 +64,7 @@ export async function runExecutor(
     jobToStop: stopWord.look,
     limits: given.limits,
     sessionBytesMax: given.sessionBytesMax,
-    keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax),
+    keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax, budget.statementBytes),
     scripts,
     ...protocols,
     post,

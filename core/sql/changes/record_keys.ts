@@ -10,19 +10,31 @@ export type StoredValue = null | number | bigint | { readonly text: Uint8Array }
 /** The sizes of the serial types below 12. Type 7 is a REAL, and types 8 and 9 are the integers 0 and 1. */
 const FIXED_BYTES = [0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0];
 
-/** Returns the record's values at the given positions. A missing value is NULL. */
-export function storedValues(file: BtreeFile, cell: Cell, positions: readonly number[]): StoredValue[] {
+/** A value's serial type, and its range in the record. */
+interface Field {
+  readonly type: number;
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Returns a record's fields through position `last`. A row that is older than a column lacks its field. */
+export function fieldsOf(file: BtreeFile, cell: Cell, last: number): Field[] {
   const start = new Varints(cell.local, 0);
   const headerBytes = Math.min(start.next(), cell.size);
   const header = new Varints(file.record(cell, headerBytes), start.at);
-  const fields: { type: number; from: number; to: number }[] = [];
-  const last = positions.reduce((a, b) => Math.max(a, b), 0);
+  const fields: Field[] = [];
   let end = headerBytes;
   while (header.at < headerBytes && fields.length <= last) {
     const type = header.next();
-    fields.push({ type, from: end, to: end += FIXED_BYTES[type] ?? Math.floor((type - 12) / 2) });
+    fields.push({ type, from: end, to: end += type < 12 ? FIXED_BYTES[type]! : Math.floor((type - 12) / 2) });
   }
-  const record = file.record(cell, end);
+  return fields;
+}
+
+/** Returns the record's values at the given positions. A missing value is NULL. */
+export function storedValues(file: BtreeFile, cell: Cell, positions: readonly number[]): StoredValue[] {
+  const fields = fieldsOf(file, cell, positions.reduce((a, b) => Math.max(a, b), 0));
+  const record = file.record(cell, fields.at(-1)?.to ?? 0);
   return positions.map((position) => {
     const field = fields[position];
     if (field === undefined || field.to > record.length) return null;

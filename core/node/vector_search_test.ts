@@ -1,0 +1,137 @@
+/** Vector copies in a node's executors. `sql/vectors/copy` tests them without checkpoints and scheduling. */
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deployment } from "../../tests/support/module_text.ts";
+import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
+import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import { Subscription } from "../../tests/support/subscription.ts";
+import { VectorWorkload } from "../../tests/support/vector_workload.ts";
+import { CopyHolders } from "../executor/copy_holders.ts";
+import { IDLE_COPY_MS_MAX } from "../executor/pool_timing.ts";
+import { VectorTable } from "../sql/vectors/copy/vector_table.ts";
+
+const RETAIN_MS = 2_000;
+const NEAREST = "SELECT id FROM vector_top_k('near', '[1,0]', 1)";
+
+/** Counts the leaves that copies read. */
+function countLeaves() {
+  const { read } = VectorTable.prototype;
+  let count = 0;
+  VectorTable.prototype.read = function (leaf) {
+    count++;
+    return read.call(this, leaf);
+  };
+  return {
+    take: () => [count, count = 0][0]!,
+    [Symbol.dispose]: () => void (VectorTable.prototype.read = read),
+  };
+}
+
+/** The table has 100 leaves, and row 1 is the nearest. */
+async function startDocs(size: number): Promise<NodeCluster> {
+  const cluster = await NodeCluster.start(size, { retainMs: 0 });
+  await cluster.execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, padding, e F32_BLOB(2))");
+  await cluster.execute("CREATE INDEX near ON doc (libsql_vector_idx(e))");
+  await cluster.execute(`WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 200)
+    INSERT INTO doc SELECT i, zeroblob(1500), vector32(json_array(1, i)) FROM n`);
+  return cluster;
+}
+
+const moveNear = (id: number) => `UPDATE doc SET e = vector32('[1,${1 / id}]') WHERE id = ${id}`;
+
+Deno.test("a copy survives idle minutes and checkpoints, and is released when searches stop", async () => {
+  using leaves = countLeaves();
+  const cluster = await startDocs(1);
+  await cluster.rows(1, NEAREST);
+  ok(leaves.take() >= 100);
+  for (const id of [50, 100, 150]) {
+    const { index } = await cluster.execute(moveNear(id));
+    await cluster.advance(60_000, 2_000);
+    ok((await cluster.checkpoint(1)).index >= index);
+    deepStrictEqual([await cluster.rows(1, NEAREST), leaves.take()], [[[id]], 1]);
+  }
+  await cluster.advance(IDLE_COPY_MS_MAX + 20_000, 10_000);
+  await cluster.rows(1, NEAREST);
+  ok(leaves.take() >= 100);
+  await cluster.close();
+});
+
+Deno.test("a copy that missed checkpointed versions is rebuilt", async () => {
+  const cluster = await startDocs(1);
+  const { beforeCheckpoint } = CopyHolders.prototype;
+  CopyHolders.prototype.beforeCheckpoint = () => {};
+  try {
+    await cluster.rows(1, NEAREST);
+    await cluster.execute(moveNear(100));
+    await cluster.checkpoint(1);
+    deepStrictEqual(await cluster.rows(1, NEAREST), [[100]]);
+  } finally {
+    CopyHolders.prototype.beforeCheckpoint = beforeCheckpoint;
+  }
+  await cluster.close();
+});
+
+for (const sql of [NEAREST, "CALL m.nearest()"]) {
+  Deno.test(`a live search on a follower uses the copy, and reruns only for its table: ${sql}`, async () => {
+    using leaves = countLeaves();
+    const cluster = await startDocs(2);
+    const module = deployment("m", `nearest: () => ask("${NEAREST}")[0].id`, ["nearest"]);
+    const statements = [{ sql: "CALL modules.deploy(?)", parameters: [module] }];
+    await cluster.finish(cluster.write(1, "", { statements }));
+    await cluster.execute("CREATE TABLE other (x)");
+    await cluster.advance(200);
+    const live = new Subscription(cluster.node(2), sql, {});
+    await cluster.until(() => live.hasStarted);
+    ok(leaves.take() >= 100);
+    await cluster.execute(moveNear(100));
+    await cluster.advance(200);
+    strictEqual(String(live.rows![0]![0]), "100");
+    const runs = metric(cluster.node(2), "live_runs_total");
+    await cluster.execute("INSERT INTO other VALUES (1)");
+    await cluster.advance(200);
+    strictEqual(metric(cluster.node(2), "live_runs_total"), runs);
+    await cluster.close();
+  });
+}
+
+for (const seed of [1, 2]) {
+  Deno.test(`searches equal the scan across checkpoints, history and rollbacks (seed ${seed})`, async () => {
+    using leaves = countLeaves();
+    const random = new SeededRandom(seed);
+    const workload = new VectorWorkload(random, 384);
+    const cluster = await NodeCluster.start(1, { retainMs: RETAIN_MS }, seed);
+    let indexes: number[] = [];
+    const write = async (texts: string[]) => {
+      const statements = texts.map((sql) => ({ sql, parameters: [] }));
+      const kind = texts.length > 1 ? "batch" : "execute";
+      indexes.push((await cluster.finish(cluster.write(1, "", { kind, statements }))).index);
+    };
+    await write(workload.create(250));
+    for (let step = 0; step < 60; step++) {
+      await write(workload.change());
+      if (step % 20 === 10) {
+        const target = { index: indexes.at(-1)! };
+        await write(["DELETE FROM doc WHERE id % 2"]);
+        await cluster.rows(1, workload.searches()[0]!);
+        const options = { target, keepAs: `undone${step}`, timeoutMs: 10_000 };
+        indexes = [(await cluster.finish(cluster.node(1).rollback("main", options))).index];
+      } else if (random.chance(0.25)) {
+        await cluster.advance(2 * RETAIN_MS, 500);
+        await cluster.checkpoint(1);
+        indexes = indexes.slice(-1);
+      }
+      const options = random.chance(0.3)
+        ? { level: "as_of", asOf: { index: random.pick(indexes) } } as const
+        : {};
+      const query = workload.query();
+      const scan =
+        `SELECT id FROM doc WHERE length(e) ORDER BY 0 + vector_distance_l2(e, ${query}), id LIMIT 5`;
+      deepStrictEqual(
+        await cluster.rows(1, `SELECT id FROM vector_top_k('by_distance', ${query}, 5)`, options),
+        await cluster.rows(1, scan, options),
+        `step ${step}`,
+      );
+    }
+    ok(leaves.take() > 500);
+    await cluster.close();
+  });
+}

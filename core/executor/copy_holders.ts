@@ -4,6 +4,8 @@ import type { CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { QueryJob } from "./job.ts";
 import { IDLE_COPY_MS_MAX } from "./pool_timing.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
+import type { Database } from "../pages/database.ts";
+import type { ReadLane } from "./costs.ts";
 
 const SEARCH = /vector_(?:top_k|distance)/i;
 /** These limits on the remembered statements bound their memory at about 250 KB. */
@@ -29,6 +31,16 @@ export class CopyHolders {
     if (read.job.sql.length <= CALLS.lengthMax) this.#calls.set(read.job.sql, true);
   }
 
+  #isSearch(sql: string): boolean {
+    return this.#calls.get(sql) ?? SEARCH.test(sql);
+  }
+
+  /** Short queries go to any executor, but a search is short only where its copy is. */
+  laneOf(database: Database, sql: string, lane: ReadLane): ReadLane {
+    const isHeld = lane === "short" && this.#slots.all.some(({ copies }) => copies.has(database));
+    return isHeld && this.#isSearch(sql) ? "unknown" : lane;
+  }
+
   /**
    * Returns the executors for a query, best first. A search prefers one that has its database's copies, or else
    * one that other copies already keep alive. Other queries avoid them, because a slow one demotes its executor.
@@ -39,7 +51,7 @@ export class CopyHolders {
     free: readonly ExecutorSlot[],
   ): readonly ExecutorSlot[] {
     if (!this.#slots.all.some(({ copies }) => copies.size > 0)) return free;
-    if (!this.#calls.get(sql) && !SEARCH.test(sql)) {
+    if (!this.#isSearch(sql)) {
       const isAvoided = ({ copies, isSlow }: ExecutorSlot): number => Number(copies.size > 0 && !isSlow);
       return free.toSorted((a, b) => isAvoided(a) - isAvoided(b));
     }

@@ -104,7 +104,7 @@ export class ReaderPool {
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
-        lane,
+        lane: this.holders.laneOf(view.database, query.sql, lane),
         expectedMs: isEstimated ? this.#costs.estimateMs(query.sql) : undefined,
         job,
         tokenId,

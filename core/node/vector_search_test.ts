@@ -47,6 +47,8 @@ Deno.test("a copy survives idle minutes and checkpoints, and is released when se
     const { index } = await cluster.execute(moveNear(id));
     await cluster.advance(60_000, 2_000);
     ok((await cluster.checkpoint(1)).index >= index);
+    // Later versions make the page index discard the checkpointed ones.
+    await cluster.execute(`CREATE TABLE later${id} AS SELECT zeroblob(1e6)`);
     deepStrictEqual([await cluster.rows(1, NEAREST), leaves.take()], [[[id]], 1]);
   }
   await cluster.advance(IDLE_COPY_MS_MAX + 20_000, 10_000);

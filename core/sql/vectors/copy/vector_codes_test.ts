@@ -59,6 +59,14 @@ for (const [name, distribution] of Object.entries(DISTRIBUTIONS)) {
   });
 }
 
+Deno.test("the bounds cover the query's rounding when all of its errors favor the wrong row", () => {
+  // Of the small elements, 63 round to 0 and one stays at -28. Their sum changes from positive to negative.
+  const query = blob([32_767, -28, ...new Array(63).fill(0.49)]);
+  const rows = [1, -1].map((sign) => blob([0, ...new Array(64).fill(sign)]));
+  ok(distance("cosine", rows[0]!, query) < distance("cosine", rows[1]!, query));
+  ok(codesOf(rows).candidates(query, "cosine", 1, 9)!.includes(0));
+});
+
 Deno.test("the bounds rule out almost every row", () => {
   const random = new SeededRandom(2);
   const draw = () => blob(Array.from({ length: 384 }, () => random.next() - 0.5));

@@ -84,6 +84,15 @@ Deno.test("the first search reads the table once, and later ones only the candid
   }
 });
 
+Deno.test("a row that is appended in a new leaf is found, although no known leaf changes", async () => {
+  const { database, copies } = await openTables();
+  const reader = await database.openSearcher(copies);
+  const sql = "SELECT id FROM a ORDER BY vector_distance_l2(e, '[5,5]') LIMIT 1";
+  outcomeOf(reader, sql, database.pages.tip);
+  database.execute("INSERT INTO a VALUES (1001, zeroblob(1500), vector32('[5,5]'))");
+  deepStrictEqual(outcomeOf(reader, sql, database.pages.tip), [[1001]]);
+});
+
 Deno.test("an index that does not fit is scanned until another copy falls out of use", async () => {
   const { database, copies, reads } = await openTables(130_000);
   reads("a");

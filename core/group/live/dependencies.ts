@@ -16,6 +16,8 @@ export interface Dependent {
 
 /** A longer read set is indexed only in the first half of the budget, so that scans leave space for others. */
 const SHORT_READS_MAX = 256;
+/** The memory that tracks one indexed result, in addition to its items. */
+const INDEXED_BYTES = 512;
 const NO_MARKS = new Float64Array();
 
 /**
@@ -81,6 +83,7 @@ export class Dependencies<T extends Dependent> {
       this.#index.update(result, wasIndexed ? result.reads : undefined, reads);
       this.#unindexed.delete(result);
       this.#indexed.add(result);
+      if (!wasIndexed) memory.budget.bytes += INDEXED_BYTES;
       memory.indexed.set(result, this.#unindex.bind(this, result));
     } else this.#unindex(result);
     this.#setReads(result, reads);
@@ -127,7 +130,10 @@ export class Dependencies<T extends Dependent> {
   }
 
   #unindex(result: T): void {
-    if (this.#indexed.delete(result)) this.#index.update(result, result.reads, undefined);
+    if (this.#indexed.delete(result)) {
+      this.#index.update(result, result.reads, undefined);
+      this.#memory.budget.bytes -= INDEXED_BYTES;
+    }
     this.#memory.indexed.delete(result);
     this.#unindexed.add(result);
   }

@@ -73,8 +73,8 @@ for (const [seed, bytesMax] of [1e9, 12_000, 1_500].entries()) {
     // A later write can restore a mark that a scan has already found missing.
     const everAffected = new Set<Dependent>();
     const running = new Set<Result>();
-    const finishSome = (): void => {
-      for (const result of [...running].filter(() => random.chance(0.1))) {
+    const finishSome = (chance = 0.1): void => {
+      for (const result of [...running].filter(() => random.chance(chance))) {
         dependencies.record(result, result.run!.index, result.run!.reads);
         result.isCurrent = running.delete(result);
         ok(memory.fits(0));
@@ -98,6 +98,7 @@ for (const [seed, bytesMax] of [1e9, 12_000, 1_500].entries()) {
         result.run = await run(result.sql);
         running.add(result);
       }
+      if (random.chance(0.3)) finishSome(1);
       // Runs end and a write arrives between the steps of this scan.
       const steps = scan();
       for (let count = random.integer(0, 8); count > 0 && !steps.next().done; count--) finishSome();

@@ -193,6 +193,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       purpose: "any",
       timeoutMs: timeoutMs + waitMs,
       patienceMs: PATIENCE_MS,
+      waits,
       signal,
     });
     return toBatch(response, integers === "bigint") as unknown as ChangeBatch<Tables>;

@@ -26,7 +26,7 @@ class Board {
     return board;
   }
 
-  /** Records every response body through the browser's debugging protocol, including unfinished streams. */
+  /** Records every response body through the browser's debugging protocol, including WebSocket messages. */
   async #record(): Promise<void> {
     const session = await this.tab.page.createCDPSession();
     const streamed = new Map<string, Buffer[]>();
@@ -35,7 +35,6 @@ class Board {
     });
     session.on("Network.responseReceived", ({ requestId, type, response }) => {
       if (type === "Preflight") return;
-      if (response.mimeType === "text/event-stream") this.node = new URL(response.url).origin;
       const chunks: Buffer[] = [];
       streamed.set(requestId, chunks);
       const start = session.send("Network.streamResourceContent", { requestId }).then(
@@ -48,6 +47,14 @@ class Board {
           ),
       );
       this.#bodies.push(start.then((first) => (chunks.unshift(first), chunks)));
+    });
+    const origins = new Map<string, string>();
+    session.on("Network.webSocketCreated", ({ requestId, url }) => {
+      origins.set(requestId, `http://${new URL(url).host}`);
+    });
+    session.on("Network.webSocketFrameReceived", ({ requestId, response: { opcode, payloadData } }) => {
+      this.node = origins.get(requestId)!;
+      this.#bodies.push(Promise.resolve([Buffer.from(payloadData, opcode === 1 ? "utf8" : "base64")]));
     });
     await session.send("Network.enable");
   }

@@ -33,9 +33,9 @@ export const PROTOCOL_LIMITS = {
   hranaStreamIdleMsMax: 60_000,
   /** How long each lost `PRAGMA foreign_keys = OFF` of an embedded replica needs its own `ON`. This covers a long migration. */
   hranaLostSettingMsMax: 3_600_000,
-  /** Maximum size of a libSQL (Hrana) WebSocket message before authentication, so that unauthenticated clients can hold little memory. */
+  /** Maximum size of a WebSocket message before authentication, so that unauthenticated clients can hold little memory. */
   hranaHelloBytesMax: 256 * KIB,
-  /** Time within which a libSQL (Hrana) WebSocket client must authenticate. */
+  /** Time within which a WebSocket client must authenticate. */
   hranaHelloMsMax: 10_000,
   /** Maximum number of pending requests per libSQL (Hrana) WebSocket. At this limit, the node stops reading from the socket. */
   hranaRequestsWaitingMax: 64,

@@ -45,6 +45,8 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
   /** The delay before the client checks whether the node is still alive. See `ProbeOptions`. */
   readonly patienceMs?: number;
+  /** Whether the call is an event stream or a long poll, which occupies its connection while nothing happens. */
+  readonly waits?: boolean;
 }
 
 export type Json = { readonly [name: string]: unknown };
@@ -89,18 +91,20 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   attempt.signal.addEventListener("abort", abort);
   const stopDeadline = runtime.startTimer(attempt.timeoutMs, () => {
     const message = `No response from ${attempt.url} within ${Math.round(attempt.timeoutMs)} ms`;
-    controller.abort(new AttemptEnded("timeout", message));
+    controller.abort(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));
   });
   const { url, probes, isReplaced } = attempt;
-  const onDead = () => controller.abort(new AttemptEnded("network_error", `${url} stopped responding`));
+  const onDead = () =>
+    controller.abort(
+      new AttemptEnded("network_error", `${url} stopped responding${connectionLimitHint(runtime)}`),
+    );
   const stopProbe = probes.watch({ url, isReplaced, onDead, patienceMs: attempt.call.patienceMs });
   let response: Response;
   let text: string;
   try {
-    response = await runtime.fetch(
-      attempt.url + attempt.call.path,
-      toInit(runtime, attempt, controller.signal),
-    );
+    const [target, init] = [url + attempt.call.path, toInit(runtime, attempt, controller.signal)];
+    const sockets = attempt.call.waits ? runtime.sockets : undefined;
+    response = await (sockets?.fetch(target, init, attempt.timeoutMs) ?? runtime.fetch(target, init));
     probes.onResponse(url);
     attempt.cluster.check(attempt.url, response);
     if (response.ok && attempt.wantsStream) return response;
@@ -119,6 +123,13 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     attempt.signal.removeEventListener("abort", abort);
   }
   return toResponse(attempt, response, text);
+}
+
+/** A browser queues requests beyond its connection limit, which looks like an unresponsive node. */
+export function connectionLimitHint({ pageOrigin }: Runtime): string {
+  if (pageOrigin === undefined) return "";
+  return "; if many tabs are open, live queries or long polls may occupy all six of the browser's connections to " +
+    "this host (allow WebSockets, use an HTTP/2 proxy or close tabs)";
 }
 
 function toInit(

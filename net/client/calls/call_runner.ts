@@ -2,7 +2,7 @@
  * Runs a call: picks a node, sends the request and retries when that is safe, up to a timeout and an attempt
  * limit.
  */
-import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
+import { type Attempt, type Call, connectionLimitHint, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
@@ -116,7 +116,7 @@ export class CallRunner {
   async *events(call: Call, staysOnNode = false): AsyncGenerator<ReceivedEvent, void, undefined> {
     const preferred = staysOnNode ? this.#streamUrl : undefined;
     this.#streamUrl = undefined;
-    const { url, response } = await this.#run({ ...call, accept: EVENTS, preferred }, true);
+    const { url, response } = await this.#run({ ...call, accept: EVENTS, waits: true, preferred }, true);
     this.#streamUrl = url;
     const { runtime } = this;
     try {
@@ -152,7 +152,7 @@ export class CallRunner {
       // A stream must know the other nodes before its own node fails.
       if (call.purpose === "leader" || call.accept === EVENTS) await this.#maybeDiscover(progress);
       const remainingMs = this.#remainingMs(progress);
-      if (remainingMs <= 0) throw timedOut(progress, this.#topology.urls);
+      if (remainingMs <= 0) throw timedOut(progress, this.#topology.urls, connectionLimitHint(this.runtime));
       const url = this.#nextNode(progress);
       progress.attempts++;
       progress.tried.add(url);
@@ -328,10 +328,11 @@ function cancelled({ call, signal, mayHaveCommitted }: Progress): WalraftError {
   });
 }
 
-function timedOut({ call, mayHaveCommitted }: Progress, urls: readonly string[]): WalraftError {
+function timedOut({ call, mayHaveCommitted }: Progress, urls: readonly string[], hint: string): WalraftError {
   return new WalraftError({
     code: "timeout",
-    message: `No response to ${call.method} ${call.path} within ${call.timeoutMs} ms from ${urls.join(", ")}`,
+    message:
+      `No response to ${call.method} ${call.path} within ${call.timeoutMs} ms from ${urls.join(", ")}` + hint,
     retry: mayHaveCommitted ? "with_key" : "safe",
     mayHaveCommitted,
     idempotencyKey: call.idempotencyKey,

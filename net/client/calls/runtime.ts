@@ -1,3 +1,5 @@
+import { RequestSockets } from "./request_sockets.ts";
+
 /**
  * The function that sends the client's HTTP requests. It need not use the network; for example, it can call a
  * node in the same process.
@@ -7,6 +9,8 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 /** The platform features that the client uses. All are web standards available in Deno, Node.js and browsers. */
 export interface Runtime {
   readonly fetch: Fetch;
+  /** Replaces `fetch` for requests that wait. It is set only in a browser, and never with a custom `fetch`. */
+  readonly sockets?: RequestSockets;
   /**
    * Whether `fetch` is Deno's, which silently resends a request if a reused connection breaks before the
    * response arrives. It does not resend a `Blob`.
@@ -44,7 +48,7 @@ export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
     const timer = setTimeout(callback, Math.min(ms, 2 ** 31 - 1));
     return () => clearTimeout(timer);
   };
-  return {
+  const runtime: Runtime = {
     // Browsers throw if `fetch` is called as a method of another object.
     fetch: (url, init) => fetch(url, init),
     resendsStrings: "Deno" in globalThis && fetch === globalThis.fetch,
@@ -65,4 +69,13 @@ export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
     random: () => Math.random(),
     newIdempotencyKey: newKey,
   };
+  return fetch === globalThis.fetch && isBrowser()
+    ? { ...runtime, sockets: new RequestSockets(runtime) }
+    : runtime;
+}
+
+/** Deno, and Node.js with a simulated DOM, can also have a `location`. */
+function isBrowser(): boolean {
+  const { process } = globalThis as { readonly process?: { readonly versions?: { readonly node?: string } } };
+  return "location" in globalThis && !("Deno" in globalThis) && process?.versions?.node === undefined;
 }

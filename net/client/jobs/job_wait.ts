@@ -32,6 +32,7 @@ export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
         purpose: "any",
         timeoutMs: WAIT_MS + RESPONSE_MS,
         patienceMs: PATIENCE_MS,
+        waits: true,
         signal,
       });
     } catch (error) {
@@ -58,6 +59,7 @@ export function waitingAcross(runner: CallRunner, databases: readonly string[]):
       purpose: "leader",
       timeoutMs: WAIT_MS + RESPONSE_MS,
       patienceMs: PATIENCE_MS,
+      waits: true,
       signal,
     });
     return response.databases as string[];

@@ -27,7 +27,7 @@ import { readCursor, readPipeline } from "./protobuf_requests.ts";
 import { joinJson } from "./stream.ts";
 import { rejectEndUser } from "../../server/service/end_users.ts";
 import type { Principal } from "../../common/principal.ts";
-import { ReceivedMessages } from "./received_messages.ts";
+import { ReceivedMessages } from "../../server/http/received_messages.ts";
 import type { HranaMessage, HranaService } from "./service.ts";
 
 /**
@@ -85,8 +85,8 @@ export class HranaHttp implements HttpExtension {
       headers: [],
       body: [],
       upgrade: async (connection) => {
-        const { acceptWebSocket } = await import("./websocket.ts");
-        const { HranaConnection } = await import("./ws_connection.ts");
+        const { acceptWebSocket } = await import("../../server/http/websocket.ts");
+        const { HranaConnection, PROTOCOLS } = await import("./ws_connection.ts");
         const received = new ReceivedMessages(this.#service.memory);
         await acceptWebSocket(
           request,
@@ -99,6 +99,7 @@ export class HranaHttp implements HttpExtension {
               onKnown();
               return principal;
             }),
+          PROTOCOLS,
         );
       },
     };

@@ -7,10 +7,10 @@ import { openAccess } from "../../../tests/support/open_access.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { Principal } from "../../common/principal.ts";
 import { PipelineRequest } from "./messages.ts";
-import { ReceivedMessages } from "./received_messages.ts";
+import { ReceivedMessages } from "../../server/http/received_messages.ts";
 import { HranaService } from "./service.ts";
 import { joinJson } from "./stream.ts";
-import type { WebSocket } from "./websocket.ts";
+import type { WebSocket } from "../../server/http/websocket.ts";
 import { HranaConnection } from "./ws_connection.ts";
 
 const WHO = `me: (_, caller) => "<" + (caller ? caller.user?.id ?? "none" : "unknown") + ">"`;

@@ -8,10 +8,10 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { request, serverFixture, within } from "../../../tests/support/http_fixture.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import type { UpgradedConnection } from "../../server/http/http_message.ts";
-import { ReceivedMessages } from "./received_messages.ts";
+import { ReceivedMessages } from "../../server/http/received_messages.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { HranaService } from "./service.ts";
-import { acceptWebSocket, type WebSocket } from "./websocket.ts";
+import { acceptWebSocket, type WebSocket } from "../../server/http/websocket.ts";
 import { HranaConnection } from "./ws_connection.ts";
 
 const WebSocketClient = globalThis.WebSocket;

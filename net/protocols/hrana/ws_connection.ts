@@ -10,10 +10,14 @@ import type { AdmitClient } from "../../server/http/http_message.ts";
 import type { Principal } from "../../common/principal.ts";
 import { joinJson, type Json } from "./stream.ts";
 import { StoredSql } from "./stored_sql.ts";
-import type { ReceivedMessages } from "./received_messages.ts";
+import type { ReceivedMessages } from "../../server/http/received_messages.ts";
 import { writeSocketResponse, writeSocketResult } from "./protobuf_responses.ts";
 import { readSocketMessage } from "./protobuf_requests.ts";
-import { PROTOBUF_PROTOCOL, type WebSocket } from "./websocket.ts";
+import type { WebSocket } from "../../server/http/websocket.ts";
+
+/** The subprotocol that uses Protocol Buffers instead of JSON. */
+const PROTOBUF_PROTOCOL = "hrana3-protobuf";
+export const PROTOCOLS: readonly string[] = [PROTOBUF_PROTOCOL, "hrana3", "hrana2", "hrana1"];
 
 const id = z.int32();
 const onStream = { stream_id: id };

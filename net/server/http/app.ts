@@ -53,6 +53,7 @@ import { batch, execute, outcome } from "./handlers/write.ts";
 import type { HttpExtension, HttpHandler, HttpRequest, HttpResponse } from "./http_message.ts";
 import { HttpMetrics, type RouteLabel } from "./metrics.ts";
 import { BodySpace } from "./read_body.ts";
+import { upgradeToRequests } from "./request_socket.ts";
 import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
 import { andThen, attempt, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 
@@ -84,7 +85,7 @@ export interface AppOptions {
 }
 
 interface ExtensionMatch {
-  readonly extension: HttpExtension;
+  readonly extension: Pick<HttpExtension, "name">;
   readonly response: Promise<HttpResponse>;
 }
 
@@ -272,6 +273,8 @@ class App {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return undefined;
     if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
     this.#crossOrigin.requireOwnPage(request);
+    const own = upgradeToRequests(request, (each) => this.handle(each), this.#deps.metrics);
+    if (own !== undefined) return { extension: { name: "websocket" }, response: Promise.resolve(own) };
     const admit = async (token: string | undefined): Promise<Principal> => {
       const principal = await this.#access.admitProgram(token);
       request.admit?.();

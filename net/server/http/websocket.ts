@@ -3,15 +3,11 @@ import { Duplex } from "node:stream";
 // @ts-types="npm:@types/ws@8.18.2"
 import { type WebSocket, WebSocketServer } from "ws";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { HttpRequest, UpgradedConnection } from "../../server/http/http_message.ts";
-
+import type { HttpRequest, UpgradedConnection } from "./http_message.ts";
 import type { CloseReason, ReceivedMessages } from "./received_messages.ts";
 
 export type { WebSocket };
 
-/** The subprotocol that uses Protocol Buffers instead of JSON. */
-export const PROTOBUF_PROTOCOL = "hrana3-protobuf";
-const PROTOCOLS = [PROTOBUF_PROTOCOL, "hrana3", "hrana2", "hrana1"];
 /** The ping interval. A client that has not responded by the next ping is disconnected. */
 const PING_MS = 30_000;
 
@@ -71,23 +67,24 @@ class SocketStream extends Duplex {
   }
 }
 
-const server = new WebSocketServer({
-  noServer: true,
-  maxPayload: LIMITS.requestBodyBytesMax,
-  perMessageDeflate: false,
-  handleProtocols: (offered) => PROTOCOLS.find((name) => offered.has(name)) ?? false,
-});
-
 /**
  * Completes the WebSocket handshake and passes the socket to `serve`. Resolves when the socket closes.
  * `serve` must call `onKnown` once the client has authenticated.
+ * @param protocols the supported subprotocols, in order of preference
  */
 export function acceptWebSocket(
   request: HttpRequest,
   connection: UpgradedConnection,
   received: ReceivedMessages,
   serve: (socket: WebSocket, onKnown: () => void) => void,
+  protocols: readonly string[] = [],
 ): Promise<void> {
+  const server = new WebSocketServer({
+    noServer: true,
+    maxPayload: LIMITS.requestBodyBytesMax,
+    perMessageDeflate: false,
+    handleProtocols: (offered) => protocols.find((name) => offered.has(name)) ?? false,
+  });
   const stream = new SocketStream(connection, received);
   const closed = new Promise<void>((resolve) => stream.once("close", resolve));
   stream.on("error", () => {});

@@ -45,6 +45,7 @@ import {
 import { toTraffic, type Traffic } from "./cluster/traffic_types.ts";
 import { toNodeUrl, Topology } from "./calls/topology.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
+import { type Statistics, toStatistics } from "./cluster/statistics_types.ts";
 
 export interface ClientOptions {
   /**
@@ -310,6 +311,11 @@ export class Client {
   /** Returns the load on each node and database over the last 15 minutes. Any node can serve this call. */
   async traffic(options: CallOptions = {}): Promise<Traffic> {
     return toTraffic(await this.#runner.run(this.#readOf("/v1/cluster/traffic", options, "any")));
+  }
+
+  /** Returns the top statements, and recent slow and failed ones, of all databases that the token may read. */
+  async statistics(options: CallOptions = {}): Promise<Statistics> {
+    return toStatistics(await this.#runner.run(this.#readOf("/v1/cluster/statistics", options, "any")));
   }
 
   /** Adds a node to the cluster. Nodes started with `--join` add themselves. */

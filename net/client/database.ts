@@ -62,6 +62,7 @@ import type {
 import { write } from "./write_calls.ts";
 import { runTransaction, type Transaction } from "./transactions/transaction.ts";
 import { invalidArgument, isWalraftError, toWalraftError, type WalraftError } from "./walraft_error.ts";
+import { type Statistics, toStatistics } from "./cluster/statistics_types.ts";
 
 /**
  * The contents of a `.db` file. In a browser, a `Blob` for a local file is streamed from disk. A stream can
@@ -424,6 +425,11 @@ export class Database {
       signal: options.signal,
     });
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
+  }
+
+  /** Returns statistics for each statement and procedure on all nodes, and recent slow and failed runs. */
+  async statistics(options: CallOptions = {}): Promise<Statistics> {
+    return toStatistics(await this.#ask("GET", `${this.#path}/statistics`, options));
   }
 
   /** Lists running and waiting statements and transactions on all nodes, oldest first, and what blocks each. */

@@ -45,6 +45,14 @@ export {
   type WalraftErrorFields,
 } from "./walraft_error.ts";
 export type { Activity, ActivityEntry, CancelOutcome } from "./cluster/activity_types.ts";
+export type {
+  DatabaseStatistics,
+  RecentStatement,
+  StatementIdentity,
+  StatementStatistics,
+  StatementTotals,
+  Statistics,
+} from "./cluster/statistics_types.ts";
 export type { CallSeries, DatabaseTraffic, MemberTraffic, Traffic } from "./cluster/traffic_types.ts";
 export type { Grant, Me, NewToken, TokenInfo } from "./cluster/token_types.ts";
 export type {

@@ -16,6 +16,7 @@ const SCHEMA = "SELECT name FROM sqlite_schema ORDER BY name";
 const BLOBS = "SELECT length(x) FROM blobs ORDER BY rowid";
 const TABLE_QUERIES = [
   LIST,
+  `${LIST} DESC LIMIT 2`,
   "SELECT value FROM kv WHERE key = 'k1'",
   "SELECT count(*), sum(length(filler)), (SELECT max(item) FROM once) FROM groups",
 ];

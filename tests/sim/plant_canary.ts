@@ -43,17 +43,27 @@ export async function searchCanary(canary: Canary, from = 1): Promise<RecordedRu
   return seed === undefined ? undefined : { seed, found: canary.name, plan: planOf(seed) };
 }
 
-/**
- * Runs the simulator on a copy of the source code that contains the canary. Calls must not overlap, because
- * they share the copy.
- *
- * @throws Error if the canary's edits no longer apply, or if the simulator does not start
- */
+/** @throws Error if the canary's edits no longer apply, or if the simulator does not start */
 async function failingSeed(
   canary: Canary,
   seeds: readonly string[],
   plan?: Plan,
 ): Promise<number | undefined> {
+  const options = plan === undefined ? seeds : [...seeds, `--plan=${JSON.stringify(plan)}`];
+  const args = ["run", "-A", "--no-check", "tests/sim/main.ts", ...options];
+  const { code, stderr } = await runWithCanary(canary, args);
+  if (code === 0) return undefined;
+  const text = new TextDecoder().decode(stderr);
+  const seed = /^Seed (\d+) failed after/m.exec(text)?.[1];
+  if (seed === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
+  return Number(seed);
+}
+
+/**
+ * Runs Deno on a copy of the source code that contains the canary. Calls must not overlap, because they share
+ * the copy.
+ */
+export async function runWithCanary(canary: Canary, args: string[]): Promise<Deno.CommandOutput> {
   const directory = await (sourceCopy ??= copySource());
   const originals = new Map<string, string>();
   try {
@@ -63,20 +73,8 @@ async function failingSeed(
       if (!originals.has(path)) originals.set(path, text);
       await Deno.writeTextFile(path, editedSource(text, edit));
     }
-    const options = plan === undefined ? seeds : [...seeds, `--plan=${JSON.stringify(plan)}`];
-    const { code, stderr } = await new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", "--no-check", "tests/sim/main.ts", ...options],
-      cwd: directory,
-      stdin: "null",
-      stdout: "null",
-      stderr: "piped",
-      env: { NO_COLOR: "1" },
-    }).output();
-    if (code === 0) return undefined;
-    const text = new TextDecoder().decode(stderr);
-    const seed = /^Seed (\d+) failed after/m.exec(text)?.[1];
-    if (seed === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
-    return Number(seed);
+    const options = { args, cwd: directory, stdin: "null", env: { NO_COLOR: "1" } } as const;
+    return await new Deno.Command(Deno.execPath(), options).output();
   } finally {
     for (const [path, text] of originals) await Deno.writeTextFile(path, text);
   }

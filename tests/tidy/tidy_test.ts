@@ -4,6 +4,7 @@ import project from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { PLANTED_BUGS } from "../explore/planted_bugs.ts";
 import { CANARIES } from "../sim/canaries.ts";
+import { RECORDING_CANARIES } from "../sim/recording_canaries.ts";
 import { canaryRuns } from "../sim/plant_canary.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
@@ -172,7 +173,8 @@ Deno.test("tidy: pure.json checks as strictly as deno.json", () => {
 
 Deno.test("tidy: the planted bugs still apply to the source code", async () => {
   const files = await filesOnce;
-  const edits = [...CANARIES.flatMap((canary) => canary.edits), ...PLANTED_BUGS.map(({ edit }) => edit)];
+  const canaries = [...CANARIES, ...RECORDING_CANARIES];
+  const edits = [...canaries.flatMap((canary) => canary.edits), ...PLANTED_BUGS.map(({ edit }) => edit)];
   for (const edit of edits) editedSource(files.get(edit.file) ?? "", edit);
 });
 

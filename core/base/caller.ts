@@ -4,6 +4,8 @@ export interface Identity {
   readonly subject: string;
   /** All of the token's claims as a JSON object, at most `LIMITS.claimsLengthMax` characters long. */
   readonly claims: string;
+  /** The claim value that selected the called database. Older nodes ignore it. */
+  readonly tenant?: string;
 }
 
 /**
@@ -42,8 +44,9 @@ const LONG_INTEGER = /[:,[]\s*-?\d{16}/;
  * A module's `JSON.parse` would round large integers, so they are sent as strings, and `bigints` lists their
  * paths. A module from an older version ignores the list, but still gets every digit.
  */
-function userFields({ subject, claims }: Identity): string {
-  const user = (json: string): string => `"user":{"id":${JSON.stringify(subject)},"claims":${json}}`;
+function userFields({ subject, claims, tenant }: Identity): string {
+  const more = tenant === undefined ? "" : `,"tenant":${JSON.stringify(tenant)}`;
+  const user = (json: string): string => `"user":{"id":${JSON.stringify(subject)},"claims":${json}${more}}`;
   if (!LONG_INTEGER.test(claims)) return user(claims);
   const exact = decodeClaims(claims);
   const json = JSON.stringify(exact, (_, value) => typeof value === "bigint" ? String(value) : value);

@@ -9,6 +9,7 @@ import type { DatabaseId, LogIndex, NodeId, PageNumber } from "../base/ids.ts";
 import type { CatalogDatabase } from "../pages/catalog.ts";
 import type { SnapshotMetadata } from "../raft/message.ts";
 import type { ArchiveStatus } from "../service/cluster.ts";
+import type { FirstUseLimits } from "../base/first_use.ts";
 
 /** The archive report that the leader sends to each node. */
 export interface ArchiveReport {
@@ -42,8 +43,12 @@ export interface BranchRequest {
   readonly from: string;
   readonly name: string;
   readonly idempotencyKey: string;
-  /** See `BranchOptions`. Only the `copy_template` call sets it. */
+  /** See `BranchOptions`. The `branch` call never sets it. */
   readonly isTemplate?: boolean;
+}
+
+export interface FirstUseRequest extends BranchRequest {
+  readonly firstUse: FirstUseLimits;
 }
 
 /** The progress of one node's copy of a branch. */

@@ -15,6 +15,7 @@ import type {
   ArchiveResponse,
   BranchRequest,
   CopyState,
+  FirstUseRequest,
   RollbackNames,
   SnapshotOffer,
   SnapshotPages,
@@ -76,6 +77,8 @@ export interface GroupMethods extends WriteMethods {
   branch: { request: BranchRequest; response: RestoreAsOfResponse | null };
   /** Creates a database from a template. It is a separate method because older nodes would ignore `isTemplate`. */
   copy_template: { request: BranchRequest; response: RestoreAsOfResponse | null };
+  /** Like `copy_template`, but older nodes would ignore `firstUse`. */
+  copy_on_first_use: { request: FirstUseRequest; response: RestoreAsOfResponse | null };
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
   /** Returns the node's free disk space, or null if it is unknown. */
   free_bytes: { request: Record<string, never>; response: number | null };

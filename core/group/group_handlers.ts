@@ -26,7 +26,6 @@ export function groupHandlers(group: Group): GroupHandlers {
     ...Object.fromEntries(WRITE_METHODS.map((method) => [method, write])) as Pick<GroupHandlers, WriteMethod>,
     create_database: (request, timeoutMs) =>
       catalog.create(request.name, request.mustBeNew, until(timeoutMs)),
-    drop_database: (request, timeoutMs) => group.retirement.drop(request, until(timeoutMs)),
     import_begin: (request, timeoutMs) =>
       catalog.beginImport(request.name, request.pageSize, until(timeoutMs)),
     import_pages: (request, timeoutMs) =>
@@ -38,10 +37,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
     ...branchHandlers(group),
     rollback_check: (names, timeoutMs) => writes.rollbacks.check(names, until(timeoutMs)).then(() => null),
-    rollback: ({ databaseId, ...names }, timeoutMs) => {
-      const findStaged = databaseId === undefined ? undefined : () => catalog.stagedOrThrow(databaseId);
-      return writes.rollbacks.swap(names, until(timeoutMs), findStaged);
-    },
+    ...freeingHandlers(group),
     members: () => Promise.resolve(admin.members()),
     add_member: async (request, timeoutMs) => ({ id: (await admin.add(request, until(timeoutMs))).id }),
     remove_member: async (request, timeoutMs) => {
@@ -188,12 +184,35 @@ export function requireLeadership(driver: Driver, what: string): void {
   throw new NodeError("not_leader", `Cannot ${what}: this node is not the leader`, details);
 }
 
-function branchHandlers(group: Group): Pick<GroupHandlers, "branch" | "copy_template" | "branch_state"> {
+/** Returns the handlers for the changes that can free a database name. */
+function freeingHandlers(group: Group): Pick<GroupHandlers, "drop_database" | "rollback"> {
+  const { firstUse, retirement, writes, options: { clock } } = group;
+  return {
+    drop_database(request, timeoutMs) {
+      const deadlineMs = clock.nowMs() + timeoutMs;
+      return firstUse.freeing(request.name, deadlineMs, () => retirement.drop(request, deadlineMs));
+    },
+    rollback({ databaseId, ...names }, timeoutMs) {
+      const deadlineMs = clock.nowMs() + timeoutMs;
+      const findStaged = databaseId === undefined
+        ? undefined
+        : () => writes.catalog.stagedOrThrow(databaseId);
+      const swap = () => writes.rollbacks.swap(names, deadlineMs, findStaged);
+      return names.to === undefined ? swap() : firstUse.freeing(names.to, deadlineMs, swap);
+    },
+  };
+}
+
+function branchHandlers(
+  group: Group,
+): Pick<GroupHandlers, "branch" | "copy_template" | "copy_on_first_use" | "branch_state"> {
   const branch: GroupHandlers["branch"] = (request, timeoutMs) =>
     group.branches.make(request, group.options.clock.nowMs() + timeoutMs);
   return {
     branch,
     copy_template: branch,
+    copy_on_first_use: (request, timeoutMs) =>
+      group.firstUse.create(request, group.options.clock.nowMs() + timeoutMs),
     branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
   };
 }

@@ -14,6 +14,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   // Events that are useful only for troubleshooting.
   append_malformed: "debug",
   became_follower: "debug",
+  call_forbidden: "debug",
   campaign_started: "debug",
   checkpoint_done: "debug",
   log_append_resumed: "debug",
@@ -103,6 +104,10 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   certificate_expires: "warn",
   certificate_unusable: "warn",
   token_file_unusable: "warn",
+  jwks_database_repeated: "warn",
+  database_created: "info",
+  database_not_created: "warn",
+  name_not_recorded: "warn",
   jwks_loaded: "info",
   jwks_unavailable: "warn",
   log_tail_cut: "warn",

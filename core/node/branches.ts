@@ -58,18 +58,18 @@ export class Branches {
     const { calls, clock, random } = this.#deps;
     // Always use an idempotency key, so that the call can be retried if the leader fails.
     const { name, timeoutMs, idempotencyKey = random.bytes(KEY_BYTES).toHex() } = options;
-    const { isTemplate } = options;
+    const { isTemplate, firstUse } = options;
     const request = { from, name, idempotencyKey, ...isTemplate && { isTemplate } };
+    const deadlineMs = clock.nowMs() + timeoutMs;
     try {
-      return await calls.atLeader(
-        isTemplate ? "copy_template" : "branch",
-        request,
-        clock.nowMs() + timeoutMs,
-      );
+      return firstUse === undefined
+        ? await calls.atLeader(isTemplate ? "copy_template" : "branch", request, deadlineMs)
+        : await calls.atLeader("copy_on_first_use", { ...request, firstUse }, deadlineMs);
     } catch (error) {
       if (!isUnknownCall(error)) throw error;
       if (!isTemplate) return null;
-      const reason = "the leader runs an older version of walraft, which has no templates; upgrade it";
+      const feature = firstUse === undefined ? "templates" : "automatically created databases";
+      const reason = `the leader runs an older version of walraft, which has no ${feature}; upgrade it`;
       throw new NodeError("statement_refused", `${failureOf(request)}: ${reason}`);
     }
   }

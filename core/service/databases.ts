@@ -1,4 +1,5 @@
 import type { NodeError } from "../base/errors.ts";
+import type { FirstUseLimits } from "../base/first_use.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { NameRange } from "../base/name_range.ts";
 import type { CancelSignal } from "../base/ports.ts";
@@ -135,6 +136,11 @@ export interface BranchOptions {
    * timers are rescheduled. This option cannot be combined with `asOf`.
    */
   readonly isTemplate?: boolean;
+  /**
+   * With `isTemplate`, marks an automatic creation. It is subject to these limits, and fails with
+   * `database_not_found` if a database with this name was dropped.
+   */
+  readonly firstUse?: FirstUseLimits;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
   readonly timeoutMs: Milliseconds;

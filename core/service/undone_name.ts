@@ -20,6 +20,11 @@ export function isUndoneNameOf(name: string, keepAs: string): boolean {
   return suffix !== undefined && keepAs === withSuffix(name, suffix);
 }
 
+/** Whether the name has the form that `undoneName` returns for any database. */
+export function isUndoneName(name: string): boolean {
+  return SUFFIX.test(name);
+}
+
 function withSuffix(name: string, suffix: string): string {
   return name.slice(0, LIMITS.databaseNameLengthMax - suffix.length) + suffix;
 }

@@ -44,6 +44,7 @@ export function parseCommandLine(
 ): ParsedCommand | string {
   const printed: string[] = [];
   let found: { command: Command; words: readonly string[]; flags: Record<string, unknown> } | undefined;
+  const occurrences: Record<string, string[]> = {};
   const program = newProgram(version, printed);
   // Register only the command that was named, because registering all of them would take most of the parsing
   // time.
@@ -51,7 +52,7 @@ export function parseCommandLine(
   for (const [heading, commands] of COMMAND_GROUPS) {
     program.commandsGroup(heading);
     for (const command of commands.filter(({ name }) => !isNamed || name === argv[0])) {
-      addCommand(program, command, (words, flags) => {
+      addCommand(program, command, occurrences, (words, flags) => {
         found = { command, words, flags };
       });
     }
@@ -79,6 +80,7 @@ export function parseCommandLine(
     words: named,
     allWords: words,
     flags,
+    occurrences,
     environment,
     config,
     readFile,
@@ -112,6 +114,7 @@ function newProgram(version: string, printed: string[]): Commander {
 function addCommand(
   program: Commander,
   definition: Command,
+  occurrences: Record<string, string[]>,
   onFound: (words: readonly string[], flags: Record<string, unknown>) => void,
 ): void {
   const command = program.command(definition.name).summary(definition.summary).usage(usageOf(definition));
@@ -123,7 +126,10 @@ function addCommand(
   const flags = groupedOptions(definition).flatMap(([heading, specs]) =>
     specs.flatMap(toCommanderOptions).map((option) => option.helpGroup(heading))
   );
-  for (const option of flags) command.addOption(option);
+  for (const option of flags) {
+    command.addOption(option);
+    command.on(`option:${option.name()}`, (value) => (occurrences[option.name()] ??= []).push(value));
+  }
   const valueOf = (option: Option): unknown => command.getOptionValue(option.attributeName());
   command.action(() =>
     onFound(command.args, Object.fromEntries(flags.map((option) => [option.name(), valueOf(option)])))

@@ -32,7 +32,8 @@ const NODE_GROUPS: OptionGroups = [
   ],
   [
     "Identity provider options:",
-    "jwks-url jwks-file jwks-issuer jwks-audience jwks-audience-claim jwks-database jwks-call",
+    "jwks-url jwks-file jwks-issuer jwks-audience jwks-audience-claim jwks-database jwks-call " +
+    "jwks-grant jwks-template jwks-create-max jwks-create-rate",
   ],
   [
     "Storage options:",

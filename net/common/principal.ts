@@ -4,6 +4,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
+import type { TenantTemplate } from "./identity_provider.ts";
 
 /**
  * Permissions in ascending order. Each permission includes all lower permissions. `schema` also allows
@@ -24,6 +25,13 @@ export interface Grant {
   readonly modules?: readonly string[] | undefined;
 }
 
+/** A grant, with the fields that only an identity provider's token can have. */
+export interface UserGrant extends Grant {
+  /** See `Identity.tenant`. */
+  readonly tenant?: string;
+  readonly template?: TenantTemplate | undefined;
+}
+
 /**
  * An `admin` can do everything. A `monitor` can see cluster status and database names and sizes, but no data.
  * A `client` can do what its grants allow.
@@ -37,7 +45,7 @@ export interface Principal {
   /** Identifies a token from `--jwt-key-file` for per-client limits. It grants nothing. */
   readonly claimsDigest?: string | undefined;
   readonly role: Role;
-  readonly grants: readonly Grant[];
+  readonly grants: readonly UserGrant[];
   /** The wall-clock expiry time, or undefined if the token never expires. */
   readonly expiresMs?: Milliseconds | undefined;
   /**
@@ -134,9 +142,9 @@ const WORDS: Readonly<Record<Right, string>> = {
  * could cause catastrophic backtracking.
  */
 export function matches(pattern: string, name: string): boolean {
+  if (!pattern.includes("*")) return pattern === name;
   const [first = "", ...others] = pattern.split("*");
-  const last = others.pop();
-  if (last === undefined) return pattern === name;
+  const last = others.pop()!;
   if (!name.startsWith(first)) return false;
   let at = first.length;
   for (const part of others) {

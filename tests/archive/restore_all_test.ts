@@ -160,6 +160,8 @@ Deno.test("restore from an archive directory", async (test) => {
     );
     const replaced = await restore(copy, ["--all", url, "--replace"]);
     match(replaced.out, /Databases: 3 restored, 1 dropped/, replaced.err);
+    const used = await client.database("_walraft").query("SELECT name FROM used_names ORDER BY name");
+    deepStrictEqual(used.rows.map(({ name }) => name), ["gone", "late"]);
     deepStrictEqual(await items(client, "a"), ["first", "second"]);
     deepStrictEqual(await namesIn(store), objects);
   });

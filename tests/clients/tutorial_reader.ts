@@ -72,8 +72,10 @@ export class TutorialReader {
     };
   }
 
-  static async create(): Promise<TutorialReader> {
-    return new TutorialReader(await NewUser.create(), await Deno.readTextFile(`${ROOT}docs/tutorial.md`));
+  /** @param sequel the text of a recipe that continues the tutorial */
+  static async create(sequel = ""): Promise<TutorialReader> {
+    const tutorial = await Deno.readTextFile(`${ROOT}docs/tutorial.md`);
+    return new TutorialReader(await NewUser.create(), tutorial + sequel);
   }
 
   /** Installs the package globally, and runs walraft once so that it downloads Deno. */

@@ -1,5 +1,5 @@
 /** Golden files for system tables created by released versions, and for the fork report. */
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { SELECT_QUOTAS } from "../../core/service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import { FORK_REPORT_PATH, readForkReport, writeForkReport } from "../../core/group/health/fork_report.ts";
@@ -116,5 +116,16 @@ Deno.test("v1/revoked_tokens.sql: a restore omits the revoked token", async () =
     node.restore(SETTINGS_DATABASE, ReadableStream.from([golden("v2/settings.db")]), 10_000),
   );
   deepEqual(await cluster.finish(new Tokens(node, cluster.network.clock, new SeededRandom(1)).list()), []);
+  await cluster.close();
+});
+
+Deno.test("v1/used_names.sql: a stored name is not created on first use", async () => {
+  const cluster = await NodeCluster.start(1);
+  for (const sql of new TextDecoder().decode(golden("v1/used_names.sql")).trim().split("\n")) {
+    await cluster.execute(sql, SETTINGS_DATABASE);
+  }
+  const firstUse = { prefix: "team-", suffix: "", countMax: 1, perMinuteMax: 1 };
+  const options = { name: "team-gone", isTemplate: true, firstUse, timeoutMs: 10_000 };
+  await rejects(cluster.finish(cluster.node(1).branch("main", options)), /was dropped/);
   await cluster.close();
 });

@@ -93,6 +93,8 @@ export const REQUEST_LIMITS = {
 
   /** Maximum length of a token's claims as JSON. The claims accompany every procedure call. */
   claimsLengthMax: 8 * KIB,
+  /** Maximum number of values in an array claim that selects databases. Every call searches the resulting grants. */
+  claimValuesMax: 100,
   /** Maximum size of an identity provider's key set. A key with its certificate takes about 2 KiB. */
   jwksBytesMax: 256 * KIB,
   /** Time limit for fetching an identity provider's keys. Requests may be waiting for them. */

@@ -19,6 +19,8 @@ export const READS_GATED_ENTRIES = 6;
 const HAS_SQL_ADDITIONS = 7;
 /** The first protocol version that sends correct snapshots when other entries come between a transaction's parts. */
 const INTERLEAVES_PARTS = 8;
+/** The first protocol version that records the names of dropped databases. */
+const RECORDS_DROPS = 8;
 /** The peer protocol version that `version7Rejection` requires. */
 const VERSION_7 = 7;
 
@@ -99,6 +101,11 @@ export class MemberVersions {
    */
   version7Rejection(features: string, isInUse = false): string | undefined {
     return this.#rejection(features, VERSION_7, isInUse);
+  }
+
+  /** Returns the reason why databases cannot be created on first use now. A node that is down is no reason. */
+  firstUseRejection(): string | undefined {
+    return this.#rejection("automatically created databases", RECORDS_DROPS, true);
   }
 
   /** Returns the reason why a transaction's parts must be consecutive, or undefined if they need not be. */

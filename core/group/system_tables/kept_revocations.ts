@@ -44,7 +44,7 @@ export async function keepRevocations(
 }
 
 /** Yields a query's rows in pages. It yields nothing if the database or the table does not exist. */
-async function* pagesOf<Row>(
+export async function* pagesOf<Row>(
   { pool, clock, store }: ModuleCodeDeps,
   database: Database | undefined,
   select: string,

@@ -4,6 +4,7 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows, toSettingsError } from "../../base/settings.ts";
+import { addUsedNames, USED_NAMES_TABLE, type UsedName } from "../../base/first_use.ts";
 import type { Database, View } from "../../pages/database.ts";
 import {
   CODE_PREFIX,
@@ -15,7 +16,7 @@ import { SELECT_SHARED } from "../../sql/procedures/shared_code.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
 import { SettingsReader } from "../settings_reader.ts";
-import { keepRevocations } from "./kept_revocations.ts";
+import { keepRevocations, pagesOf } from "./kept_revocations.ts";
 import { ModuleCode, type ModuleCodeDeps } from "./module_code.ts";
 
 const TABLE = "own_tables";
@@ -228,8 +229,9 @@ export class SystemTableList {
   }
 
   /**
-   * Copies the list, the module code and the token revocations into an upload that will replace the settings
-   * database. The copy happens before the upload becomes visible, so a leader crash cannot lose the data.
+   * Copies the list, the module code, the used names and the token revocations into an upload that will
+   * replace the settings database. The copy happens before the upload becomes visible, so a leader crash
+   * cannot lose the data.
    * @param activate makes the upload visible
    * @throws NodeError if the copy fails, in which case nothing was replaced
    */
@@ -240,6 +242,13 @@ export class SystemTableList {
       await this.#copyInto(upload);
       const write = (statements: readonly Statement[]) =>
         writeSettings(statements, clock.nowMs() + LIMITS.requestMsDefault, upload);
+      const current = this.#deps.store.find(SETTINGS_DATABASE);
+      const usedNames = pagesOf<UsedName>(
+        this.#deps,
+        current,
+        `SELECT name, created_ms FROM ${USED_NAMES_TABLE}`,
+      );
+      for await (const rows of usedNames) await write(addUsedNames(rows));
       const warning = await keepRevocations(this.#deps, upload, write);
       const activated = await activate();
       if (warning !== undefined) events.event("tokens_restored", { warning });

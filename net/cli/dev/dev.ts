@@ -1,6 +1,7 @@
 import { command } from "../command.ts";
 import { NODE_TUNING, tuningFlags } from "../node/node_options.ts";
 import { SERVE_OPTIONS } from "../node/serve.ts";
+import type { OptionReader } from "../options/option_reader.ts";
 import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { CONFIG } from "../options/shared_options.ts";
 import { moduleNameOf } from "../procedures/deploy.ts";
@@ -18,6 +19,8 @@ export interface ProjectFiles {
 }
 
 export interface DevOptions extends ProjectFiles {
+  /** Names and patterns of further databases to keep in sync. */
+  readonly databases: readonly string[];
   readonly data: string;
   readonly reset: boolean;
   readonly logLevel: string;
@@ -51,13 +54,19 @@ const OWN = [
     help: "database to migrate and deploy to",
   },
   {
+    kind: "list",
+    name: "databases",
+    value: "NAME",
+    help: "more databases, or patterns such as 'team-*'; without --database, the first name replaces main",
+  },
+  {
     kind: "text",
     name: "data",
     value: "DIR",
     default: ".walraft",
     help: "directory for the development data",
   },
-  { kind: "boolean", name: "reset", default: false, help: "drop the database first, with all its data" },
+  { kind: "boolean", name: "reset", default: false, help: "drop the databases first, with all their data" },
   {
     kind: "text",
     name: "log-level",
@@ -76,11 +85,12 @@ export const DEV = command({
   examples: [
     "walraft dev board.ts --migrations migrations --types db.ts",
     "walraft dev board.ts mail.ts --database team --cors-origin http://localhost:5173",
+    "walraft dev desk.ts --databases template 'team-*'",
   ],
   notes:
     `Whenever a migration, a module or a file that it imports changes, the command applies new migrations, deploys the
 modules and regenerates the types. If a step fails, it prints the error and waits for the next change. It also prints
-the console.log output and the errors of all procedures, including timers.
+the console.log output and the errors of all procedures, including timers, and why an end user's call was rejected.
 
 The command prints "ready URL" after the first pass. Signed tokens require an admin token, so if they are enabled
 without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
@@ -96,6 +106,7 @@ without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops th
     const flags = network.map((option) => `--${option.spec.name}=${optionText(option)}`);
     return {
       ...reader.valuesOf(OWN),
+      database: firstDatabase(reader),
       ...reader.tokens(),
       modules,
       flags: [...flags, ...tuningFlags(reader)],
@@ -103,3 +114,16 @@ without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops th
   },
   run: async (options, context) => await (await import("./run_dev.ts")).runDev(options, context),
 });
+
+/** Returns the database that receives each change first, and whose schema determines the types. */
+function firstDatabase(reader: OptionReader): string {
+  const { database, databases } = reader.valuesOf(OWN);
+  if (database.includes("*")) {
+    throw new UsageError(
+      `Cannot use the pattern ${database} for ${reader.origin("database")}: use --databases`,
+    );
+  }
+  // A config file or variable may list the databases for other commands, so only the flag replaces the default.
+  const isReplaced = reader.source("database") === "default" && reader.source("databases") === "flag";
+  return databases.find((name) => isReplaced && !name.includes("*")) ?? database;
+}

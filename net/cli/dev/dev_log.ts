@@ -34,6 +34,16 @@ export class DevLog {
     const { level, event, time: _, ...facts } = parsed;
     if (event === "started") this.#url.resolve(String(facts.url));
     if (event === "procedure_printed") return this.#write(`${facts.procedure} | `, String(facts.printed));
+    if (event === "call_forbidden") {
+      const { module, database, user, reason } = facts;
+      return this.#write(
+        `${module} ! `,
+        `the token of ${user} does not grant calls in ${database}: ${reason}`,
+      );
+    }
+    if (event === "database_created") {
+      return this.#write(`${facts.database}: `, `created from ${facts.template}`);
+    }
     if (event === "procedure_failed") {
       this.#lastFailure = facts.error;
       const error = String(facts.error).replace(`${facts.procedure}: `, "").replace(

@@ -18,10 +18,15 @@ import type { ProjectFiles } from "./dev.ts";
 
 interface ProjectDeps {
   readonly db: Database;
+  /** Lists the further databases that receive the changes that succeeded in `db`. */
+  readonly others: () => Promise<readonly Database[]>;
   readonly connection: ConnectionOptions;
   readonly output: Output;
   readonly signal: AbortSignal;
 }
+
+/** Changes a database. It adds its warnings to `notes`, and returns a description of its change, if any. */
+type Change = (db: Database, notes: string[]) => Promise<string | undefined>;
 
 const GENERATED = /^(?:\/\/ Row types for |\s*$)/;
 
@@ -33,6 +38,8 @@ export class Project {
   readonly #unbundled = new Set<string>();
   /** The errors and warnings that each step printed last. */
   readonly #problems = new Map<string, string>();
+  /** The further databases whose migrations failed in this sync. They receive no modules. */
+  readonly #unmigrated = new Set<string>();
   #isEdited = false;
 
   constructor(files: ProjectFiles, deps: ProjectDeps) {
@@ -59,8 +66,9 @@ export class Project {
   async sync(isEdited: boolean): Promise<void> {
     this.#isEdited = isEdited;
     const { migrations, modules, types } = this.#files;
+    this.#unmigrated.clear();
     const isMigrated = migrations === undefined ||
-      await this.#step(migrations, (notes) => this.#migrate(migrations, notes));
+      await this.#step(migrations, (notes) => this.#migrateAll(migrations, notes));
     for (const path of isMigrated ? modules : []) {
       await this.#step(path, (notes) => this.#deploy(path, notes));
     }
@@ -89,8 +97,30 @@ export class Project {
     return isDone;
   }
 
-  async #migrate(path: string, notes: string[]): Promise<string | undefined> {
-    const { db, output, signal } = this.#deps;
+  /** Applies a change to the first database and then to the others, whose errors are added to `notes`. */
+  async #changeAll(change: Change, notes: string[], failed?: Set<string>): Promise<string | undefined> {
+    const { db, others, signal } = this.#deps;
+    const changes = [await change(db, notes)];
+    // List the others only now, to include the databases that were just created from the old template.
+    for (const other of await others()) {
+      try {
+        // The warnings would repeat the first database's warnings.
+        if (!this.#unmigrated.has(other.name)) changes.push(await change(other, []));
+      } catch (error) {
+        signal.throwIfAborted();
+        failed?.add(other.name);
+        notes.push(`error: ${other.name}: ${describeError(error)}${adviceFor(error)}`);
+      }
+    }
+    return changes.filter((line) => line !== undefined).join("\n") || undefined;
+  }
+
+  #migrateAll(path: string, notes: string[]): Promise<string | undefined> {
+    return this.#changeAll((db, warnings) => this.#migrate(db, path, warnings), notes, this.#unmigrated);
+  }
+
+  async #migrate(db: Database, path: string, notes: string[]): Promise<string | undefined> {
+    const { output, signal } = this.#deps;
     const isEmpty = existsSync(`${path}/.`) && scriptsIn(path).length === 0;
     const onSkipped = (name: string, reason: string): void => void notes.push(`Skipped ${name}: ${reason}`);
     const options = { call: { signal }, mustExist: false, onNote: (note: string) => void notes.push(note) };
@@ -123,13 +153,15 @@ export class Project {
     this.#unbundled.delete(path);
     this.#sources.set(path, [path, ...sources]);
     const name = moduleNameOf(path);
-    const deployed = await deploying<Deployed>({ name, ...module }, { signal }, (lines) => notes.push(lines))(
-      db,
-    );
+    const changes = await this.#changeAll(async (target, warnings) => {
+      const deploy = deploying<Deployed>({ name, ...module }, { signal }, (lines) => warnings.push(lines));
+      const deployed = await deploy(target);
+      return deployed.changed ? `${target.name}: ${describeDeployed(name, deployed)}` : undefined;
+    }, notes);
     for (const note of await sqlWarnings(path, module, preparingIn(db.name, connection, signal))) {
       notes.push(note);
     }
-    return deployed.changed ? `${db.name}: ${describeDeployed(name, deployed)}` : undefined;
+    return changes;
   }
 
   async #writeTypes(path: string, notes: string[]): Promise<string | undefined> {

@@ -1,6 +1,9 @@
 /** Runs the node of `walraft dev` as a child process, and keeps its database in sync with the project. */
 import { existsSync } from "node:fs";
-import { isWalraftError } from "../../client/mod.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { USED_NAMES_TABLE } from "../../../core/base/first_use.ts";
+import { matchDatabases } from "../../client/database_patterns.ts";
+import { type Client, type Database, isWalraftError } from "../../client/mod.ts";
 import { ChildNode } from "../cluster/child_node.ts";
 import { nodeEnvironment } from "../cluster/cluster_plan.ts";
 import { type CommandContext, EXIT } from "../command.ts";
@@ -49,18 +52,31 @@ async function develop(url: string, options: DevOptions, { output, signal }: Com
   const { database, token } = options;
   const connection = { urls: [url], token, timeoutMs: REQUEST_MS };
   const client = openClient(connection, output, { discover: false });
-  if (options.reset) {
-    try {
-      await client.dropDatabase(database, { signal });
-      output.stdout(`${database}: dropped\n`);
-    } catch (error) {
-      if (!isWalraftError(error, "database_not_found")) throw error;
-    }
+  const patterns = [database, ...options.databases];
+  const existing = async (): Promise<string[]> =>
+    matchDatabases(await client.databases({ signal }), patterns).selected.map(({ name }) => name);
+  for (const name of options.reset ? await existing() : []) {
+    await reset(client, name, signal);
+    output.stdout(`${name}: dropped\n`);
   }
-  await client.createDatabase(database, { ifNotExists: true, signal });
-  const project = new Project(options, { db: client.database(database), connection, output, signal });
+  for (const name of patterns.filter((pattern) => !pattern.includes("*"))) {
+    await client.createDatabase(name, { ifNotExists: true, signal });
+  }
+  const others = async (): Promise<Database[]> =>
+    (await existing()).filter((name) => name !== database).map((name) => client.database(name));
+  const project = new Project(options, { db: client.database(database), others, connection, output, signal });
   const onReady = (): void => output.stdout(`ready ${url} (database ${database}, console ${url}/console/)\n`);
   await watchProject(project, onReady, signal);
+}
+
+/** Drops a database, and allows it to be created on first use again. */
+async function reset(client: Client, name: string, signal: AbortSignal): Promise<void> {
+  await client.dropDatabase(name, { signal });
+  const sql = `DELETE FROM ${USED_NAMES_TABLE} WHERE name = ?`;
+  await client.database(SETTINGS_DATABASE).execute(sql, [name], { signal }).catch((error) => {
+    // The table does not exist if no module was ever deployed.
+    if (!isWalraftError(error, "sql_error") && !isWalraftError(error, "database_not_found")) throw error;
+  });
 }
 
 function createDataDirectory(path: string): void {

@@ -338,7 +338,9 @@ export function tuningFlags(reader: OptionReader): string[] {
   const forwarded: readonly OptionSpec[] = [...PROVIDER, ...TUNING];
   const given = reader.given.filter(({ spec }) => forwarded.includes(spec));
   given.forEach(rejectStandardStream);
-  return given.map((option) => `--${option.spec.name}=${optionText(option)}`);
+  // The node warns about these values.
+  const overridden = reader.overridden("jwks-database").map((name) => `--jwks-database=${name}`);
+  return [...overridden, ...given.map((option) => `--${option.spec.name}=${optionText(option)}`)];
 }
 
 /** Checks an option that is passed to another process, whose standard streams are different. */

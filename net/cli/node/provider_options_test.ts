@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { assertRejected, options } from "../../../tests/support/parsed_line.ts";
+import { assertRejected, options, type parse } from "../../../tests/support/parsed_line.ts";
 import { CLUSTER } from "../cluster/cluster.ts";
 import { SERVE } from "./serve.ts";
 
@@ -13,8 +13,14 @@ Deno.test("serve and cluster accept an identity provider", () => {
     issuer: "https://login.example/",
     audiences: ["board"],
     audienceClaim: "aud",
-    database: { prefix: "team-", claim: "https://app.example/org", suffix: ".v1" },
-    modules: ["board", "chat"],
+    rules: [{
+      prefix: "team-",
+      claim: "https://app.example/org",
+      suffix: ".v1",
+      modules: ["board", "chat"],
+      isSingle: true,
+    }],
+    ignoredDatabases: [],
   });
   const { flags } = options(CLUSTER, `cluster ${line}`);
   const { provider } = options(SERVE, `serve --data d --token t ${flags.join(" ")}`);
@@ -41,6 +47,38 @@ Deno.test("unsafe or incomplete identity provider options are rejected", () => {
     [/users can often edit it/, `${LINE} --jwks-call board --jwks-database t-{nickname}`],
     [/your own modules/, `${LINE} --jwks-database main --jwks-call jobs`],
     [/your own modules/, `${LINE} --jwks-database main --jwks-call *`],
+    [/the form team-\{teams\}=desk\+chat/, `${LINE} --jwks-grant main=a,b`],
+    [/your own modules/, `${LINE} --jwks-grant main=a+jobs`],
+    [/at most one claim/, `${LINE} --jwks-grant t-{a}-{b}=m`],
+    [/add a prefix/, `${LINE} --jwks-grant {a}=m`],
+    [/cluster's settings/, `${LINE} --jwks-grant _walraft=m`],
+    [/the same database/, `${LINE} --jwks-grant t-{a}=m t-eu-{b}=n`],
+    [/the same database/, `${LINE} --jwks-grant t-{a}=m --jwks-database {b}.v1 --jwks-call n`],
+    [/appear in a --jwks-grant/, `${LINE} --jwks-grant t-{a}=m --jwks-template t-{b}=base`],
+    [/end users cannot call/, `${LINE} --jwks-grant t-{a}=m main=n --jwks-template t-{a}=main`],
+    [/already has a template/, `${LINE} --jwks-grant t-{a}=m --jwks-template t-{a}=x t-{a}=y`],
+    [/without a template/, `${LINE} --jwks-grant t-{a}=m --jwks-create-max 5`],
   ];
   for (const [message, line] of cases) assertRejected(message, `serve ${line}`);
+});
+
+Deno.test("--jwks-grant is the same as a flag, a variable and a config key", () => {
+  const grants = ["directory=people", "team-{teams}=desk+chat"];
+  const lines: Parameters<typeof parse>[] = [
+    [`serve ${LINE} --jwks-grant ${grants[0]} --jwks-grant ${grants[1]}`],
+    [`serve ${LINE}`, { WALRAFT_JWKS_GRANT: grants.join() }],
+    [`serve ${LINE} --config c`, {}, { c: JSON.stringify({ "jwks-grant": grants }) }],
+  ];
+  for (const line of lines) {
+    assert.deepEqual(options(SERVE, ...line).provider?.rules, [
+      { prefix: "directory", claim: undefined, suffix: "", modules: ["people"] },
+      { prefix: "team-", claim: "teams", suffix: "", modules: ["desk", "chat"] },
+    ]);
+  }
+});
+
+Deno.test("the last --jwks-database wins, and the node learns of the others", () => {
+  const { flags } = options(CLUSTER, `cluster ${LINE} --jwks-database a --jwks-database=b --jwks-call m`);
+  const { rules, ignoredDatabases } = options(SERVE, `serve --data d --token t ${flags.join(" ")}`).provider!;
+  assert.deepEqual([rules.map(({ prefix }) => prefix), ignoredDatabases], [["b"], ["a"]]);
 });

@@ -60,6 +60,11 @@ export class OptionReader {
     return this.#options.get(name)?.source;
   }
 
+  /** Returns the values of a single-valued flag that a later value overrode. */
+  overridden(name: string): readonly string[] {
+    return this.#sources.occurrences?.[name]?.slice(0, -1) ?? [];
+  }
+
   /** The options that were set explicitly, from any source. */
   get given(): GivenOption[] {
     return this.#specs.flatMap((spec) => {

@@ -85,6 +85,8 @@ export interface OptionSources {
   /** The positional arguments in order. */
   readonly allWords?: readonly string[];
   readonly flags: Readonly<Record<string, unknown>>;
+  /** All values of each flag in order, including the values that a repetition overrode. */
+  readonly occurrences?: Readonly<Record<string, readonly string[]>>;
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** The parsed config file. */
   readonly config?: Readonly<Record<string, unknown>>;

@@ -71,6 +71,8 @@ export interface User {
   readonly id: string;
   /** All of the token's claims. An integer beyond 2^53 is a `bigint`. */
   readonly claims: { readonly [name: string]: unknown };
+  /** The claim value with which a `--jwks-grant` selected this database, such as `red` in `team-red`. */
+  readonly tenant?: string;
 }
 
 /** One reason why an input did not match its schema. */

@@ -11,6 +11,7 @@ import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import type { ProviderTokens } from "./provider/provider_tokens.ts";
 import type { SignedTokens } from "./signed_tokens.ts";
+import { TenantCreation } from "./tenant_creation.ts";
 import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens } from "./tokens.ts";
 import { UserCalls } from "./user_calls.ts";
 
@@ -52,6 +53,8 @@ export class Access {
    */
   readonly #digests = new RecentMap<string, Uint8Array>(DIGESTS_MAX);
   readonly #userCalls = new UserCalls();
+  readonly #tenants: TenantCreation;
+  readonly #events: EventSink | undefined;
 
   constructor(node: NodeService, { clock, random, events, token, signed, provider, links }: AccessDeps) {
     this.tokens = new Tokens(node, clock, random);
@@ -64,6 +67,8 @@ export class Access {
     else if (token !== "") this.#admin = { digests: [digestOf(token)] };
     this.#signed = signed;
     this.#provider = provider;
+    this.#tenants = new TenantCreation(node, clock, events);
+    this.#events = events;
   }
 
   /** Whether authentication is off. */
@@ -127,8 +132,16 @@ export class Access {
   nodeFor(principal: Principal): NodeService {
     if (principal.id === ADMIN.id) return this.#node;
     const subject = endUserOf(principal);
-    const node = subject === undefined ? this.#node : this.#userCalls.limit(this.#node, subject);
-    return grantedNode(node, principal, () => this.confirm(principal));
+    const checkToken = () => this.confirm(principal);
+    if (subject === undefined) return grantedNode(this.#node, principal, checkToken);
+    const node = this.#userCalls.limit(this.#tenants.nodeFor(principal), subject);
+    return grantedNode(node, principal, checkToken, (module, database) => {
+      const reason = this.#provider?.rules.explain(principal, module, database);
+      if (reason !== undefined) {
+        this.#events?.event("call_forbidden", { user: subject, module, database, reason });
+      }
+      return reason;
+    });
   }
 
   #admit(token: string, digest: Uint8Array, id: string): Principal | Promise<Principal> {

@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import { type Caller, decodeClaims, encodeClaims, type Identity } from "../../../core/base/caller.ts";
 import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { CREATION_RATE_LIMIT } from "../../../core/base/first_use.ts";
 import { may, type Principal } from "../../common/principal.ts";
 
 /** Returns a verified JSON Web Token's claims as compact JSON, without rounding large integers. */
@@ -23,8 +24,12 @@ export function userOf(subject: unknown, claims: string): Identity | "unknown" |
 export function callerOf(principal: Principal, database: string): Caller {
   // An older node forwards the principal of a signed token without its user.
   const { id, user = id === undefined ? "unknown" : null } = principal;
+  const tenant = principal.grants.find((grant) => grant.tenant !== undefined && grant.database === database)
+    ?.tenant;
   return {
-    user: user ?? undefined,
+    user: tenant !== undefined && typeof user === "object" && user !== null
+      ? { ...user, tenant }
+      : user ?? undefined,
     mayRunInternal: may(principal, "write", database),
     seesDiagnostics: may(principal, "read", database),
   };
@@ -39,7 +44,7 @@ export function withoutDiagnostics(error: NodeError): NodeError {
   const { thrown: { stack, ...thrown } = {}, printed: _printed, leader: _leader, ...details } = error.details;
   // Errors about the state of the cluster may name addresses and files in their messages.
   const isAboutCluster = retry !== "never" || code === "internal" || code === "engine_failed";
-  const text = isAboutCluster
+  const text = isAboutCluster && details.limit?.name !== CREATION_RATE_LIMIT
     ? ERROR_CODES[code].meaning
     : stack === undefined
     ? message

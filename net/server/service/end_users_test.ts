@@ -45,8 +45,7 @@ async function board() {
     issuer: ISSUER,
     audiences: [AUDIENCE],
     audienceClaim: "aud",
-    database,
-    modules: ["board"],
+    rules: [{ ...database, modules: ["board"] }],
   };
   // The same key also verifies signed tokens, which would grant full access.
   const signed = new SignedTokens([createPublicKey({ format: "jwk", key: { ...key.jwk } })], clock);

@@ -12,6 +12,7 @@ import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import { changesOnlyTemporary, temporaryQualifier } from "./temporary_access.ts";
+import { templateOf } from "./tenant_creation.ts";
 import {
   forbidden,
   may,
@@ -27,6 +28,9 @@ import { keywordOf } from "../../common/sql_text.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
 type CheckToken = () => void | Promise<void>;
+
+/** Called when a procedure call is rejected. Returns the reason for the error message, if it is known. */
+type ExplainCall = (module: string, database: string) => string | undefined;
 
 /**
  * The access that a method requires:
@@ -282,8 +286,13 @@ const OVERRIDES: {
 };
 
 /** Returns the node, restricted to one client's permissions. Every call from every protocol is authorized here. */
-export function grantedNode(node: NodeService, principal: Principal, checkToken: CheckToken): NodeService {
-  return new GrantedNode(new Client(node, principal, checkToken)) as unknown as NodeService;
+export function grantedNode(
+  node: NodeService,
+  principal: Principal,
+  checkToken: CheckToken,
+  explain?: ExplainCall,
+): NodeService {
+  return new GrantedNode(new Client(node, principal, checkToken, explain)) as unknown as NodeService;
 }
 
 /**
@@ -321,11 +330,13 @@ class Client {
   readonly node: NodeService;
   readonly principal: Principal;
   readonly checkToken: CheckToken;
+  readonly #explain: ExplainCall | undefined;
 
-  constructor(node: NodeService, principal: Principal, checkToken: CheckToken) {
+  constructor(node: NodeService, principal: Principal, checkToken: CheckToken, explain?: ExplainCall) {
     this.node = node;
     this.principal = principal;
     this.checkToken = checkToken;
+    this.#explain = explain;
   }
 
   call(name: keyof NodeService, need: Need, given: readonly unknown[]): unknown {
@@ -421,7 +432,8 @@ class Client {
    */
   async preventImplicitCreate(database: string): Promise<void> {
     if (may(this.principal, "schema", database) || this.node.changeIndex(database) > 0) return;
-    await this.node.describeDatabase(database);
+    // `TenantCreation` handles a database that has a template.
+    if (templateOf(this.principal, database) === undefined) await this.node.describeDatabase(database);
   }
 
   /**
@@ -476,7 +488,10 @@ class Client {
     if (call.module === "modules" && call.procedure === "instantiate") {
       throw forbidden(`call ${name}`, "permission to call it; create a database from a template instead");
     }
-    if (!mayCall(principal, call.module, database)) throw forbidden(`call ${name}`, "permission to call it");
+    if (!mayCall(principal, call.module, database)) {
+      const reason = this.#explain?.(call.module, database);
+      throw forbidden(`call ${name}`, `permission to call it${reason === undefined ? "" : `; ${reason}`}`);
+    }
     if (may(principal, "read", database) || PLAIN_INPUT.test(call.argument)) return;
     throw forbidden(
       `call ${name} with an expression`,

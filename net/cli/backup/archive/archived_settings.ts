@@ -6,6 +6,7 @@
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/revoked_tokens.ts";
+import { USED_NAMES_TABLE } from "../../../../core/base/first_use.ts";
 import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -18,6 +19,7 @@ const ROWS_PER_BATCH = {
   module_code: 1,
   tokens: 500,
   [REVOKED_TABLE]: 500,
+  [USED_NAMES_TABLE]: 500,
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,

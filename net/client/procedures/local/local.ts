@@ -27,14 +27,17 @@ export class LocalDatabase extends Database {
    * Calls procedures as a user with a call-only token: `db.as("ann").module<typeof board>("board")`.
    * @param id the token's subject, or undefined for a token without one
    * @param claims the token's other claims
+   * @param tenant see `User.tenant`
    */
-  as(id: string | undefined, claims: User["claims"] = {}): Pick<Database, "module"> {
+  as(id: string | undefined, claims: User["claims"] = {}, tenant?: string): Pick<Database, "module"> {
     if (id !== undefined && (typeof id !== "string" || id === "")) {
       throw invalidArgument(
         `Cannot call as ${JSON.stringify(id)}: pass a user ID, as in db.as("ann", { role: "admin" })`,
       );
     }
-    const user = id === undefined ? undefined : { subject: id, claims: encodeClaims({ ...claims, sub: id }) };
+    const user = id === undefined
+      ? undefined
+      : { subject: id, claims: encodeClaims({ ...claims, sub: id }), ...tenant !== undefined && { tenant } };
     const db = new LocalDatabase(this.#node, { user, mayRunInternal: false, seesDiagnostics: true });
     this.#users.push(db);
     return { module: (name, options) => db.module(name, options) };

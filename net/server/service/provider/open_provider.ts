@@ -8,6 +8,7 @@ import { ProviderTokens } from "./provider_tokens.ts";
 const COGNITO_ADVICE =
   "Amazon Cognito lets users write custom attributes by default, and so choose any database; " +
   "make this attribute read-only in every app client";
+const REPEATED_ADVICE = "only the last --jwks-database applies; use --jwks-grant for several databases";
 
 /**
  * Starts loading a provider's keys. A node must start while the provider is down, so it waits only for a file.
@@ -18,8 +19,12 @@ export async function openProvider(
   clock: Clock,
   events: EventSink,
 ): Promise<ProviderTokens> {
-  const claim = options.database?.claim;
-  if (claim?.startsWith("custom:")) events.event("jwks_claim_editable", { claim, advice: COGNITO_ADVICE });
+  for (const { claim } of options.rules) {
+    if (claim?.startsWith("custom:")) events.event("jwks_claim_editable", { claim, advice: COGNITO_ADVICE });
+  }
+  for (const ignored of options.ignoredDatabases ?? []) {
+    events.event("jwks_database_repeated", { ignored, advice: REPEATED_ADVICE });
+  }
   const keys = new ProviderKeys(keySource(options.keys, clock), clock, events);
   const loading = keys.reload();
   if (typeof options.keys === "string" && await loading === undefined) {

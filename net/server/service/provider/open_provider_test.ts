@@ -8,8 +8,8 @@ Deno.test("openProvider() warns if a Cognito custom attribute selects the databa
   try {
     await Deno.writeTextFile(keys, '{"keys":[]}');
     for (const claim of ["org_id", "custom:tenant"]) {
-      const database = { prefix: "team-", claim, suffix: "" };
-      const options = { keys, issuer: "i", audiences: ["a"], audienceClaim: "aud", database, modules: ["m"] };
+      const rules = [{ prefix: "team-", claim, suffix: "", modules: ["m"] }];
+      const options = { keys, issuer: "i", audiences: ["a"], audienceClaim: "aud", rules };
       await openProvider(options, new ManualClock(), { event: (name) => logged.push(name) });
     }
   } finally {

@@ -1,12 +1,13 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify, type JWTVerifyOptions } from "jose";
 import { NodeError } from "../../../../core/base/errors.ts";
-import { DATABASE_NAME_PATTERN, LIMITS } from "../../../../core/base/limits.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
-import type { Grant, Principal } from "../../../common/principal.ts";
+import type { Principal } from "../../../common/principal.ts";
 import type { ProviderOptions } from "../../../common/identity_provider.ts";
 import { claimsOf, userOf } from "../callers.ts";
+import { GrantRules } from "./grant_rules.ts";
 import type { KeySet, ProviderKeys } from "./provider_keys.ts";
 
 /** Only public-key algorithms, because a key set is not secret. */
@@ -18,6 +19,7 @@ const KNOWN_MAX = 5_000;
 
 /** Verifies the JSON Web Tokens that an identity provider issues to end users. */
 export class ProviderTokens {
+  readonly rules: GrantRules;
   readonly #options: Omit<ProviderOptions, "keys">;
   readonly #keys: ProviderKeys;
   readonly #clock: Clock;
@@ -27,6 +29,7 @@ export class ProviderTokens {
   );
 
   constructor(options: Omit<ProviderOptions, "keys">, keys: ProviderKeys, clock: Clock) {
+    this.rules = new GrantRules(options.rules);
     this.#options = options;
     this.#keys = keys;
     this.#clock = clock;
@@ -104,23 +107,11 @@ export class ProviderTokens {
     return {
       id: undefined,
       role: "client",
-      grants: this.#grantsOf(payload),
+      grants: this.rules.grantsOf(payload),
       expiresMs,
       user,
       isEndUser: true,
     };
-  }
-
-  #grantsOf(payload: JWTPayload): Grant[] {
-    const { database: template, modules } = this.#options;
-    if (template === undefined) return [];
-    const { prefix, claim, suffix } = template;
-    const value = claim === undefined ? "" : claimOf(payload, claim);
-    const database = prefix + value + suffix;
-    // Check the name, because a grant would treat an asterisk as a pattern.
-    return value !== undefined && DATABASE_NAME_PATTERN.test(database)
-      ? [{ database, right: "call", modules }]
-      : [];
   }
 }
 
@@ -139,21 +130,6 @@ async function verifyWithAny(token: string, keys: KeySet, options: JWTVerifyOpti
     }
     throw new errors.JWSSignatureVerificationFailed();
   }
-}
-
-/**
- * Returns a claim's value if it is a non-empty string or an integer.
- * @param name a top-level claim, whose name may contain dots, or a path such as `app_metadata.team`
- */
-function claimOf(payload: JWTPayload, name: string): string | undefined {
-  let value: unknown = payload;
-  for (const part of Object.hasOwn(payload, name) ? [name] : name.split(".")) {
-    if (typeof value !== "object" || value === null || !Object.hasOwn(value, part)) return undefined;
-    value = (value as JWTPayload)[part];
-  }
-  return (typeof value === "string" && value !== "") || Number.isSafeInteger(value)
-    ? String(value)
-    : undefined;
 }
 
 function reasonOf(error: unknown): string {

@@ -24,9 +24,8 @@ function provider(options: Partial<ProviderOptions> = {}) {
     issuer: ISSUER,
     audiences: ["other", AUDIENCE],
     audienceClaim: "aud",
-    modules: ["board"],
   };
-  const tokens = new ProviderTokens({ ...defaults, database: undefined, ...options }, keys, clock);
+  const tokens = new ProviderTokens({ ...defaults, rules: [], ...options }, keys, clock);
   const verify = async (token: string | Promise<string>) => await tokens.verify(await token);
   return { clock, key, server, events, keys, verify };
 }
@@ -90,7 +89,9 @@ Deno.test("the audience can come from another claim", async () => {
 
 Deno.test("a claim can select the database, but never a pattern", async () => {
   const databasesOf = async (claim: string, claims: object) => {
-    const { key, verify } = provider({ database: { prefix: "team-", claim, suffix: "" } });
+    const { key, verify } = provider({
+      rules: [{ prefix: "team-", claim, suffix: "", modules: ["board"], isSingle: true }],
+    });
     return (await verify(key.sign(claims))).grants.map(({ database }) => database);
   };
   assert.deepEqual(await databasesOf("org", { org: "a_1" }), ["team-a_1"]);

@@ -1,0 +1,151 @@
+import { deepEqual, equal, rejects } from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
+import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
+import { BranchCluster } from "../../../tests/support/branch_cluster.ts";
+import { deployment } from "../../../tests/support/module_text.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { Access } from "./access.ts";
+import { GrantRules } from "./provider/grant_rules.ts";
+
+const TIMEOUT_MS = 30_000;
+const DESK = `add: () => ask("INSERT INTO ticket VALUES (1)"), team: (_, { user }) => user.tenant`;
+const DROPPED = { code: "database_not_found", message: /was dropped/ };
+
+/** Starts a cluster with the template `main`. The functions that it returns act as a member of the team. */
+async function start(countMax = 100, perMinuteMax = 100, size = 3) {
+  const cluster = await BranchCluster.start(size);
+  await cluster.execute("CREATE TABLE ticket (a)");
+  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [deployment("desk", DESK, ["team"])] }];
+  await cluster.finish(cluster.write(1, "", { statements }));
+  const name = { prefix: "team-", suffix: "" };
+  const template = { ...name, from: "main", countMax, perMinuteMax };
+  const rules = new GrantRules([{ ...name, claim: "team", modules: ["desk"], template }]);
+  const node = (via: number, team: string) =>
+    new Access(cluster.node(via), { clock: cluster.network.clock, random: new SeededRandom(1) }).nodeFor({
+      id: undefined,
+      role: "client",
+      grants: rules.grantsOf({ team }),
+      user: { subject: "ann", claims: "{}" },
+      isEndUser: true,
+    });
+  const target = (team: string) => ({ database: `team-${team}`, timeoutMs: TIMEOUT_MS, ...AS_ROWS });
+  const query = (team: string, sql: string) => ({
+    ...target(team),
+    sql,
+    parameters: [],
+    level: "stale" as const,
+  });
+  const add = (via: number, team: string, sql = "CALL desk.add()") =>
+    node(via, team).write({ ...target(team), kind: "execute", statements: [{ sql, parameters: [] }] });
+  const read = async (via: number, team: string) =>
+    toRows((await node(via, team).query(query(team, "CALL desk.team()"))).fields.bytes);
+  const watch = async (via: number, team: string, sql = "CALL desk.team()") => {
+    const { promise, resolve, reject } = Promise.withResolvers();
+    await promise.finally(
+      node(via, team).live(
+        query(team, sql),
+        (update) => update instanceof NodeError ? reject(update) : resolve(update),
+      ),
+    );
+  };
+  const tickets = async (team: string) =>
+    (await cluster.rows(cluster.leaderId, "SELECT * FROM ticket", target(team))).length;
+  const drop = (team: string) => cluster.finish(cluster.node(2).dropDatabase(`team-${team}`, TIMEOUT_MS));
+  return { cluster, add, read, watch, tickets, drop };
+}
+
+Deno.test("the first authorized call creates a database exactly once", async () => {
+  const { cluster, add, read, watch, tickets } = await start();
+  await rejects(cluster.finish(add(2, "a", "CALL other.add()")), { code: "forbidden" });
+  await rejects(cluster.finish(watch(2, "a", "CALL other.team()")), { code: "forbidden" });
+  await rejects(cluster.finish(add(2, "a", "CALL nonsense")));
+  equal(cluster.store(1).findAtTip("team-a"), undefined);
+  await cluster.finish(Promise.all([1, 2, 3, 2].map((via) => add(via, "a"))));
+  equal(await tickets("a"), 4);
+  deepEqual(await cluster.finish(read(3, "b")), [['"b"', null]]);
+  await cluster.finish(watch(2, "c"));
+
+  // The leader crashes before, and then just after, it makes the copy visible.
+  for (const team of ["staged", "visible"]) {
+    const leader = cluster.leaderId;
+    const calls = Promise.all([1, 2, 3].filter((id) => id !== leader).map((via) => add(via, team)));
+    const store = cluster.store(leader);
+    await cluster.until(
+      () => (team === "staged" ? store.staged()[0] : store.findAtTip(`team-${team}`)) !== undefined,
+      1,
+    );
+    cluster.crash(leader);
+    await cluster.finish(calls);
+    equal(await tickets(team), 2);
+    await cluster.restart(leader);
+  }
+  await cluster.close();
+});
+
+Deno.test("a dropped or renamed database is recreated only by an administrator", async () => {
+  const { cluster, add, read, watch, tickets, drop } = await start();
+  const admin = cluster.node(2);
+  const backup = await cluster.finish(admin.backup(SETTINGS_DATABASE, TIMEOUT_MS));
+  const settings = await cluster.finish(Array.fromAsync(backup.chunks, (chunk) => chunk.slice()));
+  await cluster.finish(add(2, "automatic"));
+  for (const name of ["team-manual", "team-renamed"]) await cluster.branch("main", name);
+  const rollback = { target: { database: "team-renamed" }, keepAs: "old", timeoutMs: TIMEOUT_MS };
+  await cluster.finish(admin.rollback("team-manual", rollback));
+  for (const team of ["automatic", "manual"]) await drop(team);
+  await cluster.finish(admin.restore(SETTINGS_DATABASE, ReadableStream.from(settings), TIMEOUT_MS));
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2, 3]) await cluster.boot(id);
+  await cluster.until(() => cluster.leader !== undefined);
+  for (const team of ["automatic", "manual", "renamed"]) {
+    for (const use of [add, watch, read]) await rejects(cluster.finish<unknown>(use(3, team)), DROPPED);
+  }
+  await cluster.branch("main", "team-manual", 2, { isTemplate: true });
+  await cluster.finish(add(3, "manual"));
+  equal(await tickets("manual"), 1);
+  await cluster.close();
+});
+
+Deno.test("the limits on creation hold across nodes and leaders", async () => {
+  const { cluster, add, drop } = await start(3, 2);
+  const outcomes = await cluster.finish(Promise.allSettled([1, 2, 3].map((via) => add(via, `${via}`))));
+  equal(outcomes.filter(({ status }) => status === "fulfilled").length, 2);
+  cluster.crash(1);
+  await cluster.until(() => cluster.leader !== undefined);
+  await rejects(cluster.finish(add(2, "a")), { code: "rate_limited", message: /2 new databases per minute/ });
+  await cluster.restart(1);
+  await cluster.advance(60_000, 100);
+  await cluster.finish(add(2, "a"));
+  await rejects(cluster.finish(add(3, "b")), { code: "bad_request", message: /3 databases named team-\*/ });
+  await drop("a");
+  await cluster.finish(add(3, "b"));
+  await cluster.close();
+});
+
+Deno.test("no database is created during an archive restore or an upgrade", async () => {
+  const { cluster, add } = await start();
+  await cluster.execute("CREATE TABLE unfinished_restores AS SELECT 1", SETTINGS_DATABASE);
+  await rejects(cluster.finish(add(2, "a")), { code: "timeout" });
+  await cluster.execute("DROP TABLE unfinished_restores", SETTINGS_DATABASE);
+  const { group, handlers } = cluster.node(1).member;
+  group.versions.recordContact(3, 7);
+  await rejects(cluster.finish(add(2, "a")), /node 3 runs an older version/);
+  Reflect.deleteProperty(handlers, "copy_on_first_use");
+  await rejects(cluster.finish(add(2, "a")), /the leader runs an older version/);
+  await cluster.close();
+});
+
+Deno.test("a drop on a full disk succeeds, and is recorded once there is space", async () => {
+  const { cluster, add } = await start(100, 100, 1);
+  await cluster.branch("main", "team-a");
+  const { disk } = cluster.member(1);
+  disk.capacityBytes = 3 * 1024 * 1024;
+  await rejects(async () => {
+    for (;;) await cluster.insert("team-a", 50);
+  }, { code: "disk_full" });
+  await cluster.finish(cluster.node(1).dropDatabase("team-a", TIMEOUT_MS));
+  disk.capacityBytes = Infinity;
+  await cluster.advance(5_000, 100);
+  await cluster.restart(1);
+  await rejects(cluster.finish(add(1, "a")), DROPPED);
+  await cluster.close();
+});

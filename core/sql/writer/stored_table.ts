@@ -74,7 +74,7 @@ export function storedTable(session: SchemaReader, table: string): StoredTable |
  * Follows https://sqlite.org/datatype3.html#determination_of_column_affinity, but merges INTEGER and NUMERIC,
  * which store values identically.
  */
-function affinityOf(type: string): Affinity {
+export function affinityOf(type: string): Affinity {
   if (/INT/i.test(type)) return "number";
   if (/CHAR|CLOB|TEXT/i.test(type)) return "text";
   if (type === "" || /BLOB/i.test(type)) return "any";

@@ -5,16 +5,15 @@ import type { OptionReader } from "../options/option_reader.ts";
 import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { CONFIG } from "../options/shared_options.ts";
 import { moduleNameOf } from "../procedures/deploy.ts";
-import { INTEGERS } from "../schema/types.ts";
+import { INTEGERS, type TypeOptions, UNIONS } from "../schema/types.ts";
 import type { TokenFile } from "../../common/token_file.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 /** The files that `walraft dev` keeps in sync with a database. */
-export interface ProjectFiles {
+export interface ProjectFiles extends TypeOptions {
   readonly modules: readonly string[];
   readonly migrations: string | undefined;
   readonly types: string | undefined;
-  readonly integers: "number" | "bigint";
   readonly database: string;
 }
 
@@ -46,6 +45,7 @@ const OWN = [
     help: "file to keep updated with the schema's TypeScript types",
   },
   INTEGERS,
+  UNIONS,
   {
     kind: "text",
     name: "database",

@@ -166,7 +166,7 @@ export class Project {
 
   async #writeTypes(path: string, notes: string[]): Promise<string | undefined> {
     const { db, signal } = this.#deps;
-    const text = await generateTypes(db, this.#files.integers, signal, (note) => notes.push(note));
+    const text = await generateTypes(db, this.#files, signal, (note) => notes.push(note));
     const before = existsSync(path) ? await Deno.readTextFile(path) : "";
     if (text === before) return undefined;
     if (!GENERATED.test(before)) {

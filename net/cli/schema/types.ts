@@ -1,13 +1,16 @@
+import { foldCase } from "../../../core/base/sql_tokens.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
+import { checkLiterals } from "../../common/check_choices.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { literalTypes } from "./check_unions.ts";
 import { type ColumnInfo, type IntegerType, rowInterfaces } from "./row_interfaces.ts";
 import { IS_USER_OBJECT } from "./user_objects.ts";
 
 /** The user's tables and views, without the shadow tables of virtual tables. */
 const RELATIONS = `
-  SELECT made.name, relation.type
+  SELECT made.name, relation.type, made.sql
   FROM sqlite_schema AS made
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
   WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow'
@@ -37,35 +40,51 @@ export const INTEGERS = {
   help: "type for integer columns; match the client's integers option",
 } as const;
 
+export const UNIONS = {
+  kind: "boolean",
+  name: "unions",
+  default: false,
+  help: "generate union types from CHECK (column IN (…)) constraints",
+} as const;
+
+export interface TypeOptions {
+  readonly integers: IntegerType;
+  readonly unions?: boolean;
+}
+
 export const TYPES = clientCommand({
   name: "types",
   summary: "generate TypeScript types from a database's schema",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
-  options: [INTEGERS],
+  options: [INTEGERS, UNIONS],
   examples: ["walraft types shop > shop_schema.ts"],
   notes:
     `Save the output to a file and use the types in queries, as in db.query<Customer>("SELECT * FROM customer").`,
   endsWithReader: true,
-  async run({ database, integers }, { client, output, signal }) {
+  async run(options, { client, output, signal }) {
     const onSkipped = (note: string): void => output.stderr(`${note}\n`);
-    output.stdout(await generateTypes(client.database(database), integers, signal, onSkipped));
+    output.stdout(await generateTypes(client.database(options.database), options, signal, onSkipped));
     return EXIT.ok;
   },
 });
 
 export async function generateTypes(
   db: Database,
-  integers: IntegerType,
+  { integers, unions }: TypeOptions,
   signal: AbortSignal,
   onSkipped: (note: string) => void,
 ): Promise<string> {
-  const relations = await db.query<{ name: string; type: string }>(RELATIONS, [], { signal });
+  const relations = await db.query<{ name: string; type: string; sql: string }>(RELATIONS, [], { signal });
   const columns: ColumnInfo[] = [];
-  for (const { name: relation, type } of relations.rows) {
+  for (const { name: relation, type, sql } of relations.rows) {
+    const checks = unions && type === "table" ? checkLiterals(sql) : undefined;
     try {
       const { rows } = await db.query<ColumnRow>(COLUMNS, [relation], { signal });
-      for (const { nullable, ...column } of rows) {
-        columns.push({ ...column, relation, isNullable: nullable === 1 });
+      for (const { nullable, ...row } of rows) {
+        const column = { ...row, relation, isNullable: nullable === 1 };
+        const literals = checks?.get(foldCase(column.name));
+        const union = literals && await literalTypes(db, column, literals, { integers, signal });
+        columns.push({ ...column, union });
       }
     } catch (error) {
       if (!isWalraftError(error, "sql_error")) throw error;

@@ -109,6 +109,11 @@ export class Database {
     this.#path = `/v1/databases/${encodeURIComponent(name)}`;
   }
 
+  /** @internal Lets the shell send its own requests through a database's client. */
+  static targetOf(database: Database): QueryTarget {
+    return database.#target;
+  }
+
   get #target(): QueryTarget {
     return { runner: this.#runner, defaults: this.#defaults, path: this.#path };
   }

@@ -53,9 +53,7 @@ export function dotCommandNames(): string[] {
 function helpText(): string {
   const width = [...COMMANDS.values()].reduce((widest, { usage }) => Math.max(widest, usage.length), 0);
   const lines = [...COMMANDS.values()].map((command) => `${command.usage.padEnd(width)}  ${command.help}\n`);
-  return `${
-    lines.join("")
-  }\nStatements end with a semicolon. BEGIN … COMMIT sends statements as one transaction.\n`;
+  return `${lines.join("")}\nStatements end with a semicolon. Tab completes table and column names.\n`;
 }
 
 export function isDotCommand(line: string): boolean {
@@ -78,6 +76,12 @@ export async function runDotCommand(session: ShellSession, line: string, signal:
     session.output.stderr(
       `Note: ${word} uses the current state; .asof applies only to queries, .dump and .backup\n`,
     );
+  }
+  if (command.outsideTransaction && session.runner.serverTransaction !== undefined) {
+    if (command.outsideTransaction === "writes") {
+      throw new Error(`Cannot run ${word} in a transaction: COMMIT or ROLLBACK first`);
+    }
+    session.output.stderr(`Note: ${word} does not include uncommitted changes\n`);
   }
   await command.run(session, args, signal);
 }

@@ -25,11 +25,13 @@ export const FILE_COMMANDS: DotCommands = [
     usage: ".import [OPTIONS…] FILE TABLE",
     help: "import a CSV or JSON file into a table; accepts walraft load options, such as --skip 1",
     ignoresAsOf: true,
+    outsideTransaction: "writes",
     run: importFile,
   }],
   ["dump", {
     usage: ".dump [TABLE…]",
     help: "print the database, or tables LIKE these names, as SQL",
+    outsideTransaction: "reads",
     run: dump,
   }],
   ["output", {
@@ -45,6 +47,7 @@ export const FILE_COMMANDS: DotCommands = [
   ["backup", {
     usage: ".backup FILE",
     help: "save the database as a SQLite file; respects .asof and .level stale",
+    outsideTransaction: "reads",
     run: backup,
   }],
   ["cd", {

@@ -1,13 +1,13 @@
 import { EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import { describeError } from "../terminal/describe_error.ts";
-import { dotCommandNames } from "./dot_commands.ts";
 import { defaultHistoryFile, readHistory, writeHistory } from "./history_file.ts";
 import { type LineEditor, terminalEditor } from "./line_editor.ts";
 import { decodeScript } from "../scripts/decode_script.ts";
 import type { ShellOptions } from "./shell.ts";
 import { ShellSession } from "./shell_session.ts";
 import { StatementRunner } from "./statement_runner.ts";
+import { complete } from "./tab_completion.ts";
 
 /**
  * Runs the `-c` commands or the piped input. If there are no commands and standard input is a terminal,
@@ -43,7 +43,7 @@ export async function runShell(
       : EXIT.ok;
   }
   const historyFile = options.history ?? defaultHistoryFile(context.environment);
-  const editor = terminalEditor(await readHistory(historyFile), dotCommandNames());
+  const editor = terminalEditor(await readHistory(historyFile));
   try {
     await greet(session);
     await converse(session, editor, context.signal);
@@ -83,7 +83,15 @@ export async function converse(
   signal: AbortSignal,
 ): Promise<void> {
   let running: AbortController | undefined;
+  /** The earlier lines of an incomplete statement. */
+  let earlier = "";
+  editor.onComplete((before, after) =>
+    running === undefined
+      ? complete(earlier + before, after, (statement, signal) => session.runner.inspect(statement, signal))
+      : Promise.resolve([["\t"], ""])
+  );
   const ask = () => {
+    if (!session.isIncomplete) earlier = "";
     editor.setPrompt(session.prompt);
     editor.prompt();
   };
@@ -101,12 +109,16 @@ export async function converse(
       running = new AbortController();
       await session.line(line, running.signal);
       running = undefined;
-      session.resume();
+      earlier += `${line}\n`;
+      session.resume(editor.hasTypeAhead());
       if (session.state === "quit" || signal.aborted) return;
       ask();
     }
     session.output.stdout("\n");
   } finally {
     signal.removeEventListener("abort", leave);
+    const server = session.runner.serverTransaction;
+    await server?.end();
+    if (server !== undefined) session.output.stderr(`${server.outcome}.\n`);
   }
 }

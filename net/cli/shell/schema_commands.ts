@@ -12,14 +12,13 @@ import type { ShellSession } from "./shell_session.ts";
  */
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>
-  async ({ runner: { database, view }, results }, [pattern = null], signal) => {
-    const { rows } = await database.query<{ text: string }>(
-      `SELECT ${column} AS text FROM sqlite_schema WHERE ${where} AND ${IS_USER_OBJECT}
-       AND (?1 IS NULL OR ${named} LIKE ?1) ORDER BY ${column === "sql" ? "rowid" : "name"}`,
-      [pattern],
-      { ...view, signal },
+  async ({ runner, results }, [pattern = null], signal) => {
+    const sql = `SELECT ${column} FROM sqlite_schema WHERE ${where} AND ${IS_USER_OBJECT}
+       AND (?1 IS NULL OR ${named} LIKE ?1) ORDER BY ${column === "sql" ? "rowid" : "name"}`;
+    const rows = await runner.inspect({ sql, params: [pattern] }, signal);
+    results.write(
+      rows.map(([text]) => column === "sql" ? `${text};\n` : `${visible(String(text))}\n`).join(""),
     );
-    results.write(rows.map(({ text }) => column === "sql" ? `${text};\n` : `${visible(text)}\n`).join(""));
   };
 
 export const SCHEMA_COMMANDS: DotCommands = [
@@ -65,6 +64,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
     usage: ".checkpoint [full]",
     help: "update the leader's .db file; full also discards earlier history",
     ignoresAsOf: true,
+    outsideTransaction: "writes",
     run: checkpoint,
   }],
 ];

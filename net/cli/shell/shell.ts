@@ -76,8 +76,9 @@ export const SHELL = clientCommand({
     'walraft shell --url http://127.0.0.1:4002 --mode csv -c "SELECT * FROM note"',
   ],
   notes:
-    `Type .help in the shell to list its commands. Statements between BEGIN and COMMIT are buffered and sent as one
-transaction. With -c or piped input, the first failing statement stops the shell with exit code 1.
+    `Type .help in the shell to list its commands. On a terminal, BEGIN starts an interactive transaction. In a script
+or dry run, statements between BEGIN and COMMIT are buffered and sent as one transaction.
+With -c or piped input, the first failing statement stops the shell with exit code 1.
 
 If neither --url nor WALRAFT_URL is set, a single argument names a host, for compatibility with older versions.
 In that case, "walraft shell db1" connects to the host db1, and "walraft shell --database db1" opens the

@@ -22,6 +22,8 @@ const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
 /** The nesting limit for `.read`, which stops a script that reads itself. */
 const SCRIPT_DEPTH_MAX = 16;
 const TIMEOUT_SYNTAX = "PRAGMA statement_timeout = MS";
+/** How the prompt shows the state of a transaction. */
+const MARKS = { open: "*", locked: "*(write lock)", ended: "!(needs ROLLBACK)" } as const;
 
 /** The modes that print column names even if there are no rows. */
 const TABLES: ReadonlySet<OutputMode> = new Set<OutputMode>(["table", "column"]);
@@ -82,9 +84,15 @@ export class ShellSession implements Disposable {
     const { asOf, database } = this.runner;
     const name = asOf === undefined ? database.name : `${database.name}@${asOf}`;
     const { open } = this.#scanner;
-    if (open === "nothing") return this.runner.buffered === undefined ? `${name}> ` : `${name}*> `;
+    const mark = this.runner.isInTransaction ? MARKS[this.runner.serverTransaction?.state ?? "open"] : "";
+    if (open === "nothing") return `${name}${mark}> `;
     const sign = { statement: "...", string: "'..", comment: "/*.", trigger: ";.." }[open];
-    return `${sign.padStart(name.length)}> `;
+    return `${sign.padStart(name.length)}${mark}> `;
+  }
+
+  /** Whether the next line continues a statement. */
+  get isIncomplete(): boolean {
+    return this.#scanner.open !== "nothing";
   }
 
   quit(code = 0): void {
@@ -105,7 +113,7 @@ export class ShellSession implements Disposable {
 
   /** Discards the incomplete statement. Returns whether there was one. */
   clearInput(): boolean {
-    const wasOpen = this.#scanner.open !== "nothing";
+    const wasOpen = this.isIncomplete;
     this.#scanner.clear();
     return wasOpen;
   }
@@ -133,7 +141,7 @@ export class ShellSession implements Disposable {
     this.#scanner = new StatementScanner();
     using translator = new ScriptTranslator();
     this.#translator = translator;
-    if (this.runner.buffered === undefined) this.#grouping ??= new ScriptGrouping();
+    if (!this.runner.isInTransaction) this.#grouping ??= new ScriptGrouping();
     this.#depth++;
     try {
       if (this.#depth > SCRIPT_DEPTH_MAX) {
@@ -200,7 +208,7 @@ export class ShellSession implements Disposable {
   /** Sends any remaining statements, and reports an uncommitted transaction. Call it after the last script. */
   async finish(signal: AbortSignal): Promise<void> {
     await this.#endGrouping(signal);
-    if (this.#state !== "running" || this.runner.buffered === undefined) return;
+    if (this.#state !== "running" || !this.runner.isInTransaction) return;
     this.#fail("BEGIN has no COMMIT, so the transaction was not sent");
   }
 
@@ -235,7 +243,7 @@ export class ShellSession implements Disposable {
     const { runner } = this;
     if (this.guard) requireWhere([{ sql: statement.text }]);
     const translator = this.#translator;
-    if (translator === undefined) return await runner.run(statement, signal);
+    if (translator === undefined) return await runner.run(statement, signal, this.isInteractive);
     const before = translator.foreignKeys;
     const instead = [...translator.translate(statement)];
     const { foreignKeys } = translator;
@@ -256,7 +264,7 @@ export class ShellSession implements Disposable {
   async #vacuum(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
     try {
       if (this.runner.dryRun) return [];
-      if (this.runner.buffered === undefined) return await this.runner.run(statement, signal);
+      if (!this.runner.isInTransaction) return await this.runner.run(statement, signal);
       this.output.stderr(
         "Warning: Skipped VACUUM: it cannot run in a transaction or while temporary objects exist\n",
       );
@@ -287,6 +295,8 @@ export class ShellSession implements Disposable {
           outcome.nodeMs.toFixed(1)
         } ms on the node), index ${outcome.index}\n`,
       );
+    } else if (this.timer && this.runner.serverTransaction !== undefined) {
+      results.write(`time ${elapsedMs.toFixed(1)} ms\n`);
     }
   }
 
@@ -319,8 +329,13 @@ export class ShellSession implements Disposable {
     if (this.bail || this.isInteractive) this.#state = "failed";
   }
 
-  /** Lets an interactive session continue after an error. */
-  resume(): void {
+  /**
+   * Lets an interactive session continue after an error.
+   * @param hasTypeAhead whether the next line has already been entered
+   */
+  resume(hasTypeAhead: boolean): void {
+    const server = this.runner.serverTransaction;
+    if (server) server.hasUnseenError = hasTypeAhead && (server.hasUnseenError || this.#state === "failed");
     if (this.#state === "failed") this.#state = "running";
   }
 }

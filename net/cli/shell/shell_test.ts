@@ -425,6 +425,10 @@ class TestKeyboard implements LineEditor {
   onInterrupt(handler: () => void): void {
     this.#interrupt = handler;
   }
+  onComplete(): void {}
+  hasTypeAhead(): boolean {
+    return false;
+  }
   pressInterrupt(): void {
     this.#interrupt();
   }
@@ -448,6 +452,10 @@ function conversation(node: SqliteNode, context: CapturedContext): ShellSession 
 
 Deno.test("the interactive shell continues after errors, and the prompt shows the input state", async () => {
   await using node = new SqliteNode();
+  // Without the pipeline route, a typed transaction is buffered.
+  const serve = node.script;
+  node.script = (request, self) =>
+    request.json?.requests ? new Response("Not Found", { status: 404 }) : serve(request, self);
   const context = capturedContext();
   const keyboard = new TestKeyboard(async function* () {
     yield "CREATE TABLE t (a);";

@@ -1,8 +1,9 @@
-/** Runs the shell's statements one at a time, except that a BEGIN … COMMIT block runs as one batch. */
+/** Runs the shell's statements one at a time, except that a script's BEGIN … COMMIT block runs as one batch. */
 import {
   DEFER_FOREIGN_KEYS,
   defersAfter,
   foreignKeysSwitch,
+  modeStatement,
 } from "../../../core/base/foreign_keys_switch.ts";
 import type {
   AsOf,
@@ -20,6 +21,8 @@ import { LastWrite } from "../../client/last_write.ts";
 import type { StatementText } from "../../common/sql_text.ts";
 import { createsTemporary } from "../../common/temporary_names.ts";
 import type { LargeTransaction } from "./large_transaction.ts";
+import { toStatementResult } from "../../client/transactions/hrana_values.ts";
+import { ServerTransaction } from "./server_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
 import { LONGEST_MS } from "../../client/calls/long_call.ts";
 import { timeoutPragma } from "../../common/statement_timeout.ts";
@@ -68,6 +71,8 @@ export class StatementRunner implements Disposable {
   dryRun = false;
   timeoutMs: number = REQUEST.defaultMs;
   #asOf: AsOf | undefined;
+  #server: ServerTransaction | undefined;
+  /** The statements buffered since BEGIN. Never set together with `#server`. */
   #transaction: SqlStatement[] | undefined;
   #transactionBytes = 0;
   /** Holds the transaction's statements once they no longer fit in one request. */
@@ -102,14 +107,29 @@ export class StatementRunner implements Disposable {
     return this.#database;
   }
 
-  /** The statements buffered since BEGIN, or undefined outside a transaction. */
-  get buffered(): readonly SqlStatement[] | undefined {
-    return this.#transaction;
+  get isInTransaction(): boolean {
+    return this.#transaction !== undefined || this.#server !== undefined;
+  }
+
+  /** The current transaction, unless it is buffered. */
+  get serverTransaction(): ServerTransaction | undefined {
+    return this.#server;
+  }
+
+  /** Runs a query for the shell itself. The query sees uncommitted changes, and cannot cause a conflict. */
+  async inspect(statement: SqlStatement, signal: AbortSignal): Promise<readonly SqlRowArray[]> {
+    if (this.#server?.state === "locked") {
+      // The signal is not passed, because canceling the request would end the transaction.
+      const result = await this.#server.run(statement, { timeoutMs: this.timeoutMs });
+      return toStatementResult<SqlRowArray>(result, EXACT_ROWS).rows;
+    }
+    const options = { ...EXACT_ROWS, ...this.view, signal };
+    return (await this.#database.query<SqlRowArray>(statement.sql, statement.params, options)).rows;
   }
 
   /** Switches databases. Throws if a transaction is open. */
   useDatabase(name: string): void {
-    if (this.#transaction !== undefined) {
+    if (this.isInTransaction) {
       throw reject("Cannot change the database in a transaction: COMMIT or ROLLBACK first");
     }
     this.#database = this.#client.database(name);
@@ -118,7 +138,7 @@ export class StatementRunner implements Disposable {
 
   /** Sets the point in time for queries. Throws if a transaction is open. */
   showPointInTime(asOf: AsOf | undefined): void {
-    if (this.#transaction !== undefined) {
+    if (this.isInTransaction) {
       throw reject("Cannot change .asof in a transaction: COMMIT or ROLLBACK first");
     }
     this.#asOf = asOf;
@@ -132,19 +152,39 @@ export class StatementRunner implements Disposable {
 
   /** Emulates `PRAGMA foreign_keys`. Unlike in SQLite, it also works inside a transaction. */
   async switchForeignKeys(to: "on" | "off", signal: AbortSignal): Promise<StatementOutcome> {
+    const server = this.#server;
+    await server?.run({ sql: modeStatement(to) }, { timeoutMs: this.timeoutMs, signal }).catch(
+      async (error) => {
+        // With the wrong setting, the next statements could delete child rows.
+        await server.end();
+        if (!isWalraftError(error, "statement_refused")) throw error;
+        throw reject("Cannot change foreign_keys in a transaction on this server; change it before BEGIN");
+      },
+    );
     this.#foreignKeys = to;
     const sql = `PRAGMA foreign_keys = ${to}`;
     if (this.#transaction !== undefined) return await this.#buffer({ sql }, signal);
     return noted(`Foreign keys are ${to} from now on.`);
   }
 
-  async run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
-    this.#defersForeignKeys = this.#transaction === undefined &&
+  /** @param isTyped whether the statement was entered on a terminal, where BEGIN starts a transaction on the server */
+  async run(statement: StatementText, signal: AbortSignal, isTyped = false): Promise<StatementOutcome[]> {
+    if (statement.kind !== "rollback") this.#server?.requireOpen();
+    this.#defersForeignKeys = !this.isInTransaction &&
       defersAfter(statement, this.#defersForeignKeys);
     const foreignKeys = foreignKeysSwitch(statement.text);
     if (foreignKeys !== undefined) return [await this.switchForeignKeys(foreignKeys, signal)];
     const timeout = timeoutPragma(statement.text);
     if (timeout !== undefined) return [this.#runTimeoutPragma(timeout.ms)];
+    if (this.#server !== undefined && statement.keyword !== "BEGIN") {
+      return [await this.#continueOnServer(this.#server, statement, signal)];
+    }
+    if (isTyped && !this.dryRun && !this.isInTransaction) {
+      if (statement.keyword === "BEGIN") return [await this.#beginOnServer(statement.text, signal)];
+      if (statement.kind === "savepoint") {
+        throw reject("Cannot use a savepoint outside a transaction: run BEGIN first");
+      }
+    }
     switch (statement.keyword) {
       case "BEGIN":
         return [this.#begin()];
@@ -170,9 +210,14 @@ export class StatementRunner implements Disposable {
 
   /** Runs statements in the open transaction. If no transaction is open, they run in a new one. */
   async runTogether(statements: readonly SqlStatement[], signal: AbortSignal): Promise<StatementOutcome[]> {
-    if (this.#transaction !== undefined) {
+    if (this.isInTransaction) {
+      const server = this.#server;
       const outcomes: StatementOutcome[] = [];
-      for (const statement of statements) outcomes.push(await this.#buffer(statement, signal));
+      for (const statement of statements) {
+        outcomes.push(
+          await (server ? this.#runOnServer(server, statement, signal) : this.#buffer(statement, signal)),
+        );
+      }
       return outcomes;
     }
     this.#checkWritable();
@@ -189,8 +234,52 @@ export class StatementRunner implements Disposable {
       : outcome;
   }
 
+  /** If BEGIN fails, the transaction remains as `ended`, so that the statements after it do not autocommit. */
+  async #beginOnServer(begin: string, signal: AbortSignal): Promise<StatementOutcome> {
+    this.#checkWritable();
+    const settings = this.#foreignKeys === "off" ? ["PRAGMA foreign_keys = OFF"] : [];
+    if (this.#defersForeignKeys) settings.push(DEFER_FOREIGN_KEYS);
+    this.#server = new ServerTransaction(this.#database);
+    try {
+      await this.#server.begin([...settings, begin], { timeoutMs: this.timeoutMs, signal });
+      return noted("Transaction started.");
+    } catch (error) {
+      // The node, or a proxy in front of it, may serve only the HTTP API.
+      if (!isWalraftError(error) || error.status !== 404) throw error;
+      this.#server = undefined;
+      return this.#begin();
+    }
+  }
+
+  async #continueOnServer(
+    server: ServerTransaction,
+    { kind, text }: StatementText,
+    signal: AbortSignal,
+  ): Promise<StatementOutcome> {
+    if (kind === "commit") await server.commit({ timeoutMs: this.timeoutMs, signal });
+    else if (kind === "rollback") await server.end();
+    else return await this.#runOnServer(server, { sql: text }, signal);
+    this.#server = undefined;
+    return noted(kind === "commit" ? "Committed." : `${server.outcome}.`);
+  }
+
+  async #runOnServer(
+    server: ServerTransaction,
+    statement: SqlStatement,
+    signal: AbortSignal,
+  ): Promise<StatementOutcome> {
+    const [rewritten = statement] = this.#lastWrite.rewrite([statement]);
+    const response = await server.run(rewritten, { timeoutMs: this.timeoutMs, signal });
+    const result = toStatementResult<SqlRowArray>(response, EXACT_ROWS);
+    this.#lastWrite.note([statement], [result]);
+    const { rows, changes } = result;
+    const columns = result.columns.map(LastWrite.columnOf);
+    const note = columns.length > 0 ? undefined : `${countRows(changes)}.`;
+    return { columns, rows, changes, note, index: undefined, nodeMs: undefined };
+  }
+
   #begin(): StatementOutcome {
-    if (this.#transaction !== undefined) {
+    if (this.isInTransaction) {
       throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
     }
     this.#checkWritable();
@@ -229,7 +318,7 @@ export class StatementRunner implements Disposable {
     for (const statement of transaction.splice(0)) await this.#large.add(statement);
   }
 
-  /** Discards any uncommitted transaction. */
+  /** Discards any buffered transaction. */
   [Symbol.dispose](): void {
     this.#large?.[Symbol.dispose]();
     this.#large = undefined;

@@ -16,7 +16,7 @@ export interface StreamOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-interface BatchResult {
+export interface BatchResult {
   readonly step_results: readonly (HranaResult | null)[];
   readonly step_errors: readonly ({ readonly error: object } | null)[];
 }
@@ -115,7 +115,8 @@ export class TransactionStream {
     try {
       const remainingMs = deadlineMs - runner.runtime.nowMs();
       if (remainingMs <= 0) throw timeoutError();
-      const settings = this.#baton === undefined ? timeoutRequests(Math.floor(remainingMs)) : [];
+      const raisesTimeout = this.#baton === undefined && Math.floor(remainingMs) > STATEMENT_MS_DEFAULT;
+      const settings = raisesTimeout ? [timeoutRequest(remainingMs)] : [];
       const { [settings.length]: result } = await this.#request(
         [...settings, { type: "batch", batch: { steps } }],
         isLast,
@@ -168,14 +169,13 @@ export class TransactionStream {
 }
 
 /**
- * Returns the requests that raise a stream's statement timeout. Their errors are ignored: only an administrator may
+ * Returns the request that sets a stream's statement timeout. Its errors are ignored: only an administrator may
  * exceed the first value, and releases before 0.5 reject both.
  */
-function timeoutRequests(timeoutMs: number): Json[] {
-  if (timeoutMs <= STATEMENT_MS_DEFAULT) return [];
+export function timeoutRequest(timeoutMs: number): Json {
   const values = new Set([toNodeTimeoutMs(timeoutMs), toNodeTimeoutMs(timeoutMs, LONGEST_MS)]);
   const steps = [...values].map((ms) => ({ stmt: { sql: `PRAGMA statement_timeout = ${ms}` } }));
-  return [{ type: "batch", batch: { steps } }];
+  return { type: "batch", batch: { steps } };
 }
 
 function timeoutError(): WalraftError {
@@ -198,7 +198,7 @@ function commitUnknown(cause: unknown): WalraftError {
   });
 }
 
-function toError(error: object | undefined): WalraftError {
+export function toError(error: object | undefined): WalraftError {
   return toWalraftError(200, { error }) ?? new WalraftError({
     code: "invalid_answer",
     message:

@@ -1,0 +1,164 @@
+/** Tests typed transactions and completion against in-process nodes with a manual clock. */
+import assert from "node:assert/strict";
+import { capturedContext } from "../../../tests/support/captured_context.ts";
+import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { ShellSession } from "./shell_session.ts";
+import { StatementRunner } from "./statement_runner.ts";
+import { complete } from "./tab_completion.ts";
+
+/** Pastes the lines, and matches the output, the errors and the next prompt, in that order. */
+type Enter = (lines: string, expected: RegExp) => Promise<void>;
+
+function test(
+  name: string,
+  run: (enter: Enter, fixture: ClientCluster, session: ShellSession) => Promise<void>,
+  size = 1,
+): void {
+  Deno.test(
+    name,
+    () =>
+      ClientCluster.with(size, "CREATE TABLE t (a INTEGER PRIMARY KEY)", async (fixture) => {
+        const { output, signal } = capturedContext();
+        using session = new ShellSession(
+          new StatementRunner(fixture.client, "main", "linearizable"),
+          output,
+          "list",
+          true,
+        );
+        const enter: Enter = async (text, expected) => {
+          const [out, err, lines] = [output.out.length, output.err.length, text.split("\n")];
+          while (lines.length > 0) {
+            await session.line(lines.shift()!, signal);
+            session.resume(lines.length > 0);
+          }
+          assert.match(output.out.slice(out) + output.err.slice(err) + session.prompt, expected);
+        };
+        await run(enter, fixture, session);
+      }),
+  );
+}
+
+const INSERT = "INSERT INTO t VALUES (1);";
+const COUNT = "SELECT count(*) AS n FROM t;";
+const LOCKED = /main\*\(write lock\)> $/;
+const ENDED = /main!\(needs ROLLBACK\)> $/;
+
+async function assertEnded(enter: Enter, count: number): Promise<void> {
+  for (const sql of ["INSERT INTO t VALUES (9);", "COMMIT;", "BEGIN;", "ROLLBACK TO s;", COUNT]) {
+    await enter(sql, /^Error: .*until you run ROLLBACK\nmain!/);
+  }
+  await enter(`ROLLBACK; ${COUNT}`, new RegExp(`n\n${count}\nmain> $`));
+}
+
+test("a typed transaction sees its changes, has savepoints and survives SQL errors", async (enter) => {
+  await enter("SAVEPOINT s;", /run BEGIN first/);
+  await enter(`BEGIN DEFERRED; ${COUNT}`, /n\n0\nmain\*> $/);
+  await enter(INSERT + COUNT, /n\n1\nmain\*\(write lock\)> $/);
+  await enter(`ROLLBACK; ${COUNT}`, /n\n0\nmain> $/);
+  await enter("BEGIN EXCLUSIVE;", LOCKED);
+  await enter(`${INSERT} SAVEPOINT s; DELETE FROM t; ROLLBACK TO s;`, LOCKED);
+  for (const sql of [INSERT, "SELEC;", "BEGIN;", "VACUUM;"]) await enter(sql, /^Error[^]*lock\)> $/);
+  await enter(`END; ${COUNT}`, /^Committed.\nn\n1\nmain> $/);
+  await enter("BEGIN TRANSACTION READONLY; DELETE FROM t;", /read_only\]\nmain\*> $/);
+});
+
+test("a pasted COMMIT is rejected after an error", async (enter) => {
+  await enter(`BEGIN;\nSELEC;\n${INSERT}\nCOMMIT;`, /Cannot COMMIT.*\nmain\*/);
+  await enter("COMMIT;", /^Committed/);
+});
+
+test(
+  "an idle transaction outlives a stream's idle limit, but yields to a writer",
+  async (enter, { cluster, db }) => {
+    await enter(`BEGIN; ${INSERT}`, LOCKED);
+    await cluster.advance(90_000, 1_000);
+    await enter("COMMIT; BEGIN; DELETE FROM t;", /^Committed/);
+    await cluster.advance(21_000, 1_000);
+    await db.execute("INSERT INTO t VALUES (2)", [], { timeoutMs: 2_000 });
+    await enter("COMMIT;", /it was idle/);
+    await assertEnded(enter, 2);
+  },
+);
+
+test("OR ROLLBACK, a conflict and a failed BEGIN all require ROLLBACK", async (enter, fixture) => {
+  await enter(`BEGIN; ${INSERT} INSERT OR ROLLBACK INTO t VALUES (1);`, ENDED);
+  await assertEnded(enter, 0);
+  await enter(`BEGIN; ${COUNT}`, /main\*> $/);
+  await fixture.db.execute(INSERT);
+  await enter("DELETE FROM t;", /transaction_conflict/);
+  await assertEnded(enter, 1);
+  await fixture.db.transaction(async (tx) => {
+    await tx.run("UPDATE t SET a = 2");
+    await enter("PRAGMA statement_timeout = 200; BEGIN IMMEDIATE;", /\[timeout\]/);
+  });
+  await assertEnded(enter, 1);
+});
+
+test("a lost COMMIT response is not reported as a rollback", async (enter, fixture) => {
+  fixture.onResponse = (body) => {
+    if (body.includes("COMMIT")) throw new TypeError("connection reset");
+  };
+  await enter(`BEGIN; ${INSERT} COMMIT;`, ENDED);
+  await enter(`ROLLBACK; ${COUNT}`, /may or may not have committed.\nn\n1\n/);
+});
+
+test("losing the leader ends a typed transaction", async (enter, fixture) => {
+  await enter(`BEGIN; ${INSERT}`, LOCKED);
+  fixture.kill(fixture.cluster.leader!);
+  await enter(COUNT, ENDED);
+  await assertEnded(enter, 0);
+}, 3);
+
+test("foreign key pragmas work before and inside a typed transaction", async (enter) => {
+  await enter(
+    `${INSERT} CREATE TABLE c (a REFERENCES t ON DELETE CASCADE); INSERT INTO c VALUES (1);`,
+    /changed.\nmain> $/,
+  );
+  const rest = "DELETE FROM t; SELECT count(*) AS n FROM c; ROLLBACK;";
+  await enter(`BEGIN; PRAGMA foreign_keys = OFF; ${rest}`, /n\n1\n/);
+  await enter(`BEGIN; ${rest}`, /n\n1\n/);
+  await enter(`BEGIN; PRAGMA foreign_keys = ON; ${rest}`, /n\n0\n/);
+  await enter("PRAGMA defer_foreign_keys = ON; BEGIN; INSERT INTO c VALUES (2);", /changed.\nmain\*/);
+  await enter("COMMIT;", /FOREIGN KEY[^]*lock\)> $/);
+  await enter("INSERT INTO t VALUES (2); COMMIT;", /Committed/);
+});
+
+test("dot commands and scripts commit nothing during a typed transaction", async (enter, _, session) => {
+  const read = (sql: string) =>
+    session.nestedScript(ReadableStream.from([sql]), new AbortController().signal);
+  await enter("BEGIN; CREATE TABLE u (b);\n.tables", /\nt\nu\n/);
+  for (const line of [".import rows.csv t", ".open other", ".asof 1", ".checkpoint"]) {
+    await enter(line, /ROLLBACK first/);
+  }
+  await read(INSERT);
+  await enter(`${COUNT} ROLLBACK; ${COUNT}`, /^n\n1\n.*\nn\n0\n/);
+  await read("BEGIN;");
+  await enter(`${INSERT} ROLLBACK;`, /^1 buffered/);
+  session.runner.dryRun = true;
+  await enter(`BEGIN; ${INSERT} COMMIT; ${COUNT}`, /tried[^]*n\n0\n/);
+});
+
+test("Tab completes names, including uncommitted ones", async (enter, _, { runner }) => {
+  await enter(
+    `BEGIN; CREATE TABLE "order" (amount, "unit price", "u\x1b[2J"); CREATE VIEW broken AS SELECT * FROM gone;`,
+    LOCKED,
+  );
+  const cases: Record<string, string[]> = {
+    ".tab|": [".tables"],
+    ".schema b|": ["broken"],
+    "SELECT * FROM OR|": ['"order"'],
+    "SELECT a|": ["a", "amount"],
+    "SELECT * FROM t\nWHERE a|": ["a"],
+    "SELECT t.|": ["a"],
+    'SELECT o.| FROM t, "order" AS o': ["amount", '"unit price"'],
+    "SELECT [unit p|": ['"unit price"'],
+    "SELECT broken.|": [],
+    "SELECT 'am|": ["\t"],
+    "SELECT\n |": ["\t"],
+  };
+  for (const [line, expected] of Object.entries(cases)) {
+    const [before = "", after = ""] = line.split("|");
+    assert.deepEqual((await complete(before, after, runner.inspect.bind(runner)))[0], expected, line);
+  }
+  await enter("COMMIT;", /^Committed/);
+});

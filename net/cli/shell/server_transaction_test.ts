@@ -130,7 +130,8 @@ test("dot commands and scripts commit nothing during a typed transaction", async
   for (const line of [".import rows.csv t", ".open other", ".asof 1", ".checkpoint"]) {
     await enter(line, /ROLLBACK first/);
   }
-  await read(INSERT);
+  await read(`${INSERT} SELEC;`);
+  await enter("COMMIT;", /Cannot COMMIT/);
   await enter(`${COUNT} ROLLBACK; ${COUNT}`, /^n\n1\n.*\nn\n0\n/);
   await read("BEGIN;");
   await enter(`${INSERT} ROLLBACK;`, /^1 buffered/);

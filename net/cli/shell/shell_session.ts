@@ -326,6 +326,8 @@ export class ShellSession implements Disposable {
   #fail(message: string): void {
     this.output.stderr(`Error: ${message}\n`);
     this.hasFailed = true;
+    const server = this.runner.serverTransaction;
+    if (server !== undefined) server.hasUnseenError = true;
     if (this.bail || this.isInteractive) this.#state = "failed";
   }
 
@@ -335,7 +337,7 @@ export class ShellSession implements Disposable {
    */
   resume(hasTypeAhead: boolean): void {
     const server = this.runner.serverTransaction;
-    if (server) server.hasUnseenError = hasTypeAhead && (server.hasUnseenError || this.#state === "failed");
+    if (server !== undefined) server.hasUnseenError &&= hasTypeAhead;
     if (this.#state === "failed") this.#state = "running";
   }
 }

@@ -49,6 +49,7 @@ import { SeenSql } from "./seen_sql.ts";
 import { type CpuCounters, StatementCpu } from "./statement_cpu.ts";
 import { failedStep, type StepResults } from "./transaction_step.ts";
 import { VectorCopies } from "../sql/vectors/copy/vector_copies.ts";
+import type { Tally } from "../sql/statistics/tally.ts";
 
 export interface ExecutorCoreOptions {
   readonly engineFor: EngineFor;
@@ -280,7 +281,8 @@ export class ExecutorCore {
       this.#runningJobId = job.jobId;
       this.#checkCount = 0;
       this.#cpu.start();
-      const outcome = await this.#runRead(readers, disk, job, arrivedMs + job.runMsMax, this.#beganMs);
+      const tallies: Tally[] = [];
+      const outcome = await this.#runRead(readers, disk, job, arrivedMs + job.runMsMax, tallies);
       this.#runningJobId = 0;
       const usedMs = this.#cpu.usedMs();
       this.#cpu.suspend();
@@ -292,7 +294,7 @@ export class ExecutorCore {
       readers.session(job.databaseId);
       if (outcome.ok) this.#seen.record(job.sql, foundSql !== undefined);
       const cpuMs = outcome.ok ? this.#seen.costMs([job], this.#checkCount, usedMs) : usedMs;
-      this.#held.add(job.jobId, cpuMs, outcome, foundSql);
+      this.#held.add(job.jobId, cpuMs, outcome, foundSql, tallies);
       this.#beganMs = clock.nowMs();
       this.#held.sendLate(this.#beganMs);
       if (this.#waiting.length > 0) this.trimMemory();
@@ -311,10 +313,10 @@ export class ExecutorCore {
     disk: Disk,
     job: ReadJob,
     deadlineMs: Milliseconds,
-    nowMs: Milliseconds,
+    tallies: Tally[],
   ): Promise<Outcome<EncodedFields>> {
     try {
-      if (nowMs >= deadlineMs) {
+      if (this.#beganMs >= deadlineMs) {
         throw new NodeError("timeout", "Query timed out while waiting for an executor; try again");
       }
       if (job.kind === "pages") {
@@ -339,7 +341,7 @@ export class ExecutorCore {
       }
       if (job.kind === "live") {
         const context = { ...job, session, deadlineMs, prepareCalls: () => this.#prepareCalls(session) };
-        const bytes = await this.#live.run(job.live, context);
+        const bytes = await this.#live.run(job.live, context, tallies);
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
       const query = () => session.query({ ...job, deadlineMs }).fields;
@@ -351,6 +353,8 @@ export class ExecutorCore {
         if (!(error instanceof NotPrepared)) throw error;
         await this.#prepareCalls(session);
         return { ok: true, value: query() };
+      } finally {
+        for (const tally of session.meter.take() ?? []) tallies.push(tally);
       }
     } catch (error) {
       return { ok: false, error: toErrorRecord(error) };
@@ -396,13 +400,9 @@ export class ExecutorCore {
       shared?.guard.begin(countStatements(requests));
       this.#checkCount = 0;
       this.#cpu.start();
-      const { results, responses, replayed, bodies, parts, systemTables, lackingCode, diedAt } = writers
-        .runBatch(
-          databaseId,
-          requests,
-          batchNumber,
-          shared && isRequestError,
-        );
+      const batch = writers.runBatch(databaseId, requests, batchNumber, shared && isRequestError);
+      const { results, responses, replayed, bodies, parts, systemTables, lackingCode, diedAt, tallies } =
+        batch;
       const usedMs = this.#cpu.usedMs();
       const cpuMs = shared === undefined && results.every(({ ok }) => ok)
         ? this.#seen.costMs(requests.flatMap(({ statements }) => statements), this.#checkCount, usedMs)
@@ -421,6 +421,7 @@ export class ExecutorCore {
         parts,
         systemTables,
         lackingCode,
+        tallies,
         runMs,
         cpuMs,
         diedAt,

@@ -3,6 +3,7 @@ import type { Clock } from "../base/ports.ts";
 import type { InlineSql, MessageFromExecutor, Outcome } from "./messages.ts";
 import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
+import type { Tally } from "../sql/statistics/tally.ts";
 
 /**
  * Maximum time that a result waits to be batched with others. The limit applies even while the next query is
@@ -18,6 +19,7 @@ export class HeldResults {
   #cpuMs: Milliseconds[] = [];
   #outcomes: Outcome<EncodedFields>[] = [];
   #inlineSql: InlineSql[] = [];
+  readonly #tallies: (readonly Tally[])[] = [];
   #sinceMs: Milliseconds = 0;
 
   constructor(clock: Clock, post: (message: MessageFromExecutor) => void) {
@@ -30,10 +32,12 @@ export class HeldResults {
     cpuMs: Milliseconds,
     outcome: Outcome<EncodedFields>,
     foundSql?: InlineSql,
+    tallies: readonly Tally[] = [],
   ): void {
     if (this.#jobIds.length === 0) this.#sinceMs = this.#clock.nowMs();
     this.#jobIds.push(jobId);
     this.#cpuMs.push(cpuMs);
+    this.#tallies.push(tallies);
     this.#outcomes.push(outcome);
     if (foundSql !== undefined) this.#inlineSql.push(foundSql);
   }
@@ -54,6 +58,13 @@ export class HeldResults {
     this.#cpuMs = [];
     this.#outcomes = [];
     this.#inlineSql = [];
-    this.#post({ kind: "read_results", jobIds, cpuMs, responses, inlineSql });
+    this.#post({
+      kind: "read_results",
+      jobIds,
+      cpuMs,
+      responses,
+      inlineSql,
+      tallies: this.#tallies.splice(0),
+    });
   }
 }

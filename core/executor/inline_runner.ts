@@ -1,5 +1,5 @@
 import type { ErrorCode } from "../base/errors.ts";
-import type { LogIndex } from "../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
 import type { ReaderSession } from "../sql/reader_session.ts";
@@ -8,11 +8,13 @@ import type { ExecutorCoreOptions } from "./executor_core.ts";
 import { type DatabaseKey, InlineStatements } from "./inline_statements.ts";
 import type { InlineQuery } from "./job.ts";
 import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
+import type { Tally } from "../sql/statistics/tally.ts";
 
 /** Runs approved statements on the calling thread, in the main process or in a serving process. */
 export class InlineRunner {
   readonly statements: InlineStatements;
   readonly #guard = new RunGuard();
+  #tallies: Tally[] | undefined;
 
   constructor(clock: Clock) {
     this.statements = new InlineStatements(clock);
@@ -31,6 +33,13 @@ export class InlineRunner {
     };
   }
 
+  /** Returns the last successful query's tallies. The caller supplies the time, which saves two clock reads. */
+  talliesOfLast(ms: Milliseconds): Tally[] | undefined {
+    const tally = this.#tallies?.[0];
+    if (tally !== undefined) tally.totalMs = tally.maxMs = ms;
+    return this.#tallies;
+  }
+
   /** Returns undefined if the query fails. An executor must then rerun it, and reports any error. */
   query(
     session: ReaderSession,
@@ -44,7 +53,9 @@ export class InlineRunner {
     const deadlineMs = Number.MAX_VALUE;
     try {
       const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
+      session.meter.isTimed = false;
       const { fields } = session.query(job);
+      this.#tallies = session.meter.take();
       // Skipping this for point reads saves them a second lookup.
       if (this.#guard.isExtended) this.statements.finished(database, sql);
       return fields;

@@ -24,6 +24,8 @@ export interface InlineQuery {
   readonly rowShape: RowShape;
   /** The time that SQL date functions return. Defaults to the current time. */
   readonly wallMs?: Milliseconds | undefined;
+  /** Whether the query only verifies an earlier result, so that statistics must not count it again. */
+  readonly isRerun?: boolean;
 }
 
 /** A query or other read job that any executor can run. */
@@ -109,7 +111,7 @@ export interface QueryJob extends Spilling {
   readonly lane: ReadLane;
   /** The estimated CPU time of a long query. If it is undefined, a long query must run alone. */
   readonly expectedMs: Milliseconds | undefined;
-  readonly job: Omit<ReadJobFields, "runMsMax"> & ReadTask;
+  readonly job: Omit<ReadJobFields, "runMsMax"> & ReadTask & Pick<InlineQuery, "isRerun">;
   readonly tokenId: string | undefined;
   readonly queuedMs: Milliseconds;
   readonly deadlineMs: Milliseconds;

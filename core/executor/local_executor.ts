@@ -12,6 +12,7 @@ import type { InlineSql, MessageToExecutor, TransactionResults, WriteResults } f
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 import { TurnBudget } from "./turn_budget.ts";
+import type { StatementStatistics } from "./statement_statistics.ts";
 
 /** Options for running inline statements on the main thread. */
 export interface InlineWorkOptions {
@@ -31,6 +32,7 @@ export interface LocalExecutorOptions extends InlineWorkOptions {
   readonly endOfTurn: EndOfTurn;
   readonly random: Random;
   readonly events: EventSink;
+  readonly statistics?: StatementStatistics;
   readonly segments: (groupId: GroupId) => Segments;
   /** Receives the results of each batch or step, usually before `post` returns. */
   readonly onResults: (results: WriteResults | TransactionResults) => void;
@@ -158,7 +160,9 @@ export class LocalExecutor implements Executor {
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
     const fields = this.#read(database, query, viewIndex, schemaCookie);
-    this.turn.spend(clock.nowMs() - beganMs);
+    const ms = clock.nowMs() - beganMs;
+    this.turn.spend(ms);
+    if (fields && !query.isRerun) this.#options.statistics?.add(database, this.#runner.talliesOfLast(ms));
     return fields;
   }
 

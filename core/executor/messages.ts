@@ -22,6 +22,7 @@ import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 import type { WriteJob } from "../sql/writer/writer_session.ts";
 import type { PartsSummary } from "./transaction_parts.ts";
+import type { Tally } from "../sql/statistics/tally.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;
 
@@ -231,6 +232,8 @@ export type Outcome<T> = { readonly ok: true; readonly value: T } | {
 
 export interface ReadResults {
   readonly kind: "read_results";
+  /** The statements that each job ran. */
+  readonly tallies?: readonly (readonly Tally[])[];
   /** The jobs that `responses` belong to, in the same order. */
   readonly jobIds: readonly number[];
   /** The CPU time of each job. */
@@ -272,6 +275,7 @@ export interface LackingCode {
 
 export interface WriteResults {
   readonly kind: "write_results";
+  readonly tallies?: readonly Tally[] | undefined;
   readonly jobId: number;
   readonly databaseId: DatabaseId;
   readonly batchNumber: number;
@@ -311,6 +315,7 @@ export interface WriteResults {
 
 export interface TransactionResults {
   readonly kind: "transaction_results";
+  readonly tallies?: readonly Tally[] | undefined;
   readonly jobId: number;
   readonly databaseId: DatabaseId;
   readonly batchNumber: number;

@@ -62,7 +62,7 @@ interface OpenWriter extends OpenSession {
 type BatchResults =
   & Pick<
     WriteResults,
-    "responses" | "replayed" | "bodies" | "parts" | "diedAt" | "systemTables" | "lackingCode"
+    "responses" | "replayed" | "bodies" | "parts" | "diedAt" | "systemTables" | "lackingCode" | "tallies"
   >
   & {
     /** The results before packing. */
@@ -169,19 +169,27 @@ export class OpenWriters {
   ): BatchResults {
     const writer = this.#writer(databaseId);
     const batch = writer.session.runBatch(requests, batchNumber, isResponse);
-    const { results } = batch;
+    const { results, tallies } = batch;
     const responses = packResponses(
       results.map((result) => result.ok ? { ok: true, value: result.fields } : result),
     );
     const replayed = results.flatMap((result, i) => result.ok && result.replayed ? [i] : []);
     if (writer.session.isDead) {
       this.close(databaseId);
-      return { results, responses, replayed, bodies: [], diedAt: batch.diedAt ?? -1 };
+      return { results, responses, replayed, tallies, bodies: [], diedAt: batch.diedAt ?? -1 };
     }
     const encoded = this.#encode(writer, databaseId, batchNumber, batch);
     this.#options.sessions.use(writer);
     const lackingCode = findLackingCode(results);
-    return { results, responses, replayed, ...encoded, systemTables: batch.systemTables, lackingCode };
+    return {
+      results,
+      responses,
+      replayed,
+      tallies,
+      ...encoded,
+      systemTables: batch.systemTables,
+      lackingCode,
+    };
   }
 
   runStep(message: TransactionMessage): StepResults {

@@ -9,6 +9,7 @@ import type { SlowStatements } from "./slow_statements.ts";
 import type { Quarantine } from "./quarantine.ts";
 import { FILE_EXECUTOR_COUNT } from "./file_pool.ts";
 import { EXTRA_MAX, type Segments, type StartExecutor } from "./slots.ts";
+import type { StatementStatistics } from "./statement_statistics.ts";
 
 export interface PoolOptions {
   readonly start: StartExecutor;
@@ -23,6 +24,7 @@ export interface PoolOptions {
   readonly endOfTurn: EndOfTurn;
   readonly events: EventSink;
   readonly slow: SlowStatements;
+  readonly statistics?: StatementStatistics;
   readonly quarantine: Quarantine;
   readonly segments: (groupId: GroupId) => Segments;
   /** Returns a database's executor quota, or undefined if it has none. */

@@ -6,7 +6,7 @@ import type { Database, View } from "../pages/database.ts";
 import { type ActiveStatement, cancelledByOthers } from "./active_statement.ts";
 import type { QueryCosts, ReadLane } from "./costs.ts";
 import type { Claim, Isolation } from "./isolation.ts";
-import { type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX } from "./job.ts";
+import { type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX, workOf } from "./job.ts";
 import type { ReadJob, ReadResults } from "./messages.ts";
 import { unpackResponses } from "./packed_results.ts";
 import type { SlowStatements } from "./slow_statements.ts";
@@ -14,11 +14,13 @@ import { statementSize } from "../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../sql/values.ts";
 import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
 import { CopyHolders } from "./copy_holders.ts";
+import type { StatementStatistics } from "./statement_statistics.ts";
 
 interface ReaderPoolDeps {
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
   readonly slow: SlowStatements;
+  readonly statistics?: StatementStatistics;
   readonly newJobId: () => number;
   /** The memory for the sessions of one executor. */
   readonly sessionBytesMax: number;
@@ -118,7 +120,7 @@ export class ReaderPool {
     });
   }
 
-  onResults(slot: ExecutorSlot, { jobIds, cpuMs, responses }: ReadResults): void {
+  onResults(slot: ExecutorSlot, { jobIds, cpuMs, responses, tallies }: ReadResults): void {
     unpackResponses(responses).forEach((outcome, i) => {
       const read = slot.finishJob(jobIds[i] as number);
       if (read?.kind !== "query") return;
@@ -126,6 +128,9 @@ export class ReaderPool {
       // only one-time setup.
       const isRejected = !outcome.ok && outcome.error.code === "read_only";
       this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
+      if (!read.isPreempted && !read.job.isRerun) {
+        this.#deps.statistics?.add(read.view.database, tallies?.[i]);
+      }
       if (read.isPreempted) this.#waiting.putBack([asLong(read)]);
       else read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
     });
@@ -215,6 +220,10 @@ export class ReaderPool {
         again.push({ ...alone, killCount: killCount + 1 });
       } else {
         const code = this.#deps.clock.nowMs() >= read.deadlineMs ? "timeout" : "engine_failed";
+        const { view: { database }, job } = read;
+        if (job.kind !== "diff" && job.kind !== "changes" && workOf(database, job).statements.length > 0) {
+          this.#deps.statistics?.addLost(database, job.sql, this.#deps.clock.nowMs() - slot.beganMs, code);
+        }
         read.settle(new NodeError(code, `Query failed: its executor ${reason} and was replaced`));
       }
     }

@@ -9,7 +9,7 @@ import type { Changes, WriterSession } from "../sql/writer/writer_session.ts";
 /** The result of a step, without the fields that identify the message. */
 export type StepResults = Pick<
   TransactionResults,
-  "responses" | "isOpen" | "bodies" | "parts" | "systemTables" | "died" | "wallMs"
+  "responses" | "isOpen" | "bodies" | "parts" | "systemTables" | "died" | "wallMs" | "tallies"
 >;
 
 export type Encoded = Pick<StepResults, "bodies" | "parts">;
@@ -54,9 +54,19 @@ export function runTransactionStep(
         break;
     }
     const responses = packResponses([{ ok: true, value: fields }]);
-    return { responses, isOpen: session.hasTransaction, ...encoded, systemTables, died: false, wallMs };
+    const tallies = session.meter.takeWritten(undefined);
+    return {
+      responses,
+      isOpen: session.hasTransaction,
+      ...encoded,
+      systemTables,
+      died: false,
+      wallMs,
+      tallies,
+    };
   } catch (error) {
-    return { ...failedStep(error), isOpen: session.hasTransaction, died: session.isDead, wallMs };
+    const tallies = session.meter.takeWritten(step.kind === "commit" ? toErrorRecord(error) : undefined);
+    return { ...failedStep(error), isOpen: session.hasTransaction, died: session.isDead, wallMs, tallies };
   }
 }
 

@@ -19,10 +19,12 @@ import type { LocalExecutor } from "./local_executor.ts";
 import { beginsTransaction, type TransactionResults, type WriteResults } from "./messages.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
 import type { Quarantine } from "./quarantine.ts";
+import type { StatementStatistics } from "./statement_statistics.ts";
 
 interface WriterPoolDeps {
   readonly clock: Clock;
   readonly newJobId: () => number;
+  readonly statistics?: StatementStatistics;
   readonly quarantine: Quarantine;
   /** Runs inline statements on the main thread. */
   readonly local?: LocalExecutor | undefined;
@@ -357,6 +359,7 @@ export class WriterPool {
     if (job === undefined || job.work.kind !== "write") return;
     const { database, work: { requests } } = job;
     const { local } = this.#deps;
+    this.#deps.statistics?.add(database, results.tallies);
     this.#killCounts.delete(database);
     if (job.schemaCookie === undefined) local?.transactions.resetStreak(database);
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
@@ -385,6 +388,7 @@ export class WriterPool {
       else local.transactions.takeJournal(job.database);
       if (results.bodies.length > 0) this.inlineCount++;
     }
+    this.#deps.statistics?.add(job.database, results.tallies);
     if (!results.isOpen && results.parts === undefined) {
       local?.transactions.ended(job.database);
       slot.transactions.delete(job.database);
@@ -446,6 +450,7 @@ export class WriterPool {
     for (const job of sent) {
       const isCulprit = slot.isReady && job === running &&
         (cause !== "killed" || this.#countKill(job) > RERUNS_MAX);
+      if (isCulprit && !job.isRecalled && cause !== "preempted") this.#countLost(slot, job);
       if (job.isHandedOver && job.work.kind === "transaction" && !isCulprit && this.#isCurrent(slot, job)) {
         // The job holds the whole transaction, so another executor can run it.
         this.onClosed(slot, job.jobId);
@@ -462,6 +467,14 @@ export class WriterPool {
       if (waiting === undefined) session?.onLost?.();
       else waiting.settle(new ExecutorLost(false));
     }
+  }
+
+  /** Blames a request's first statement. Several requests are not counted yet, because each is rerun alone. */
+  #countLost(slot: ExecutorSlot, { database, work }: WriterJob): void {
+    const [only, other] = worksIn(database, work);
+    const sql = only?.statements[0]?.sql;
+    if (sql === undefined || other !== undefined) return;
+    this.#deps.statistics?.addLost(database, sql, this.#deps.clock.nowMs() - slot.beganMs, "engine_failed");
   }
 
   #countKill({ database }: WriterJob): number {

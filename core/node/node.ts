@@ -78,6 +78,7 @@ import type {
   WriteRequest,
   WriteResponse,
 } from "../service/sql.ts";
+import type { StatisticsReport } from "../service/statistics.ts";
 
 /**
  * Maximum time to wait for confirmation that a result is current, for calls that have no time limit of their
@@ -434,6 +435,14 @@ export class Node implements NodeService {
   startReplica: Replicas["startReplica"] = (...given) => this.#replicas.start(...given);
   exportReplica: Replicas["exportReplica"] = (...given) => this.#replicas.export(...given);
   readFrames: Replicas["readFrames"] = (request) => this.#replicas.read(request);
+
+  statistics(database: string): Promise<StatisticsReport> {
+    return this.member.reports.everywhere({ database });
+  }
+
+  clusterStatistics(patterns?: readonly string[]): Promise<StatisticsReport> {
+    return this.member.reports.everywhere(patterns === undefined ? {} : { patterns });
+  }
 
   activity(database: string): Promise<ActivityReport> {
     return this.member.activities.everywhere(database);

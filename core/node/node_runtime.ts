@@ -23,6 +23,8 @@ import { beganWithFirstRelease } from "./start/first_release.ts";
 import type { EmbeddedReplicas } from "./replicas/embedded_replicas.ts";
 import { Ticker } from "./ticker.ts";
 import { Traffic } from "./traffic/traffic.ts";
+import { StatementStatistics } from "../executor/statement_statistics.ts";
+import { StatisticsReports } from "./statistics_reports.ts";
 
 /**
  * Owns the components that all Raft groups in this process share, and drives the periodic tick. There is
@@ -45,6 +47,8 @@ export class NodeRuntime implements TransportHandler {
   readonly past: Past;
   readonly activities: Activities;
   readonly traffic: Traffic;
+  readonly statistics: StatementStatistics;
+  readonly reports: StatisticsReports;
   readonly quarantine: Quarantine;
   readonly queued: QueuedWrites;
   readonly #announcements: Announcements;
@@ -60,6 +64,7 @@ export class NodeRuntime implements TransportHandler {
     const onFatal = (error: Error): void => this.#fail(error);
     const firstNumber = 1 + Math.floor(random.next() * 2 ** 40);
     const slow = new SlowStatements(options);
+    const statistics = this.statistics = new StatementStatistics(options);
     const quarantine = this.quarantine = new Quarantine({
       ...options,
       report: (ended) => this.group.known.current.members.forEach(({ id }) => this.#report(id, ended)),
@@ -94,6 +99,7 @@ export class NodeRuntime implements TransportHandler {
     const transactions = this.transactions = new HeldTransactions(writes, clock, nodeId, firstNumber);
     const activities = this.activities = new Activities({ ...options, store, known, remote, pool, writes });
     const traffic = this.traffic = new Traffic({ ...options, store, log, known, remote, reads });
+    const reports = this.reports = new StatisticsReports({ ...options, statistics, store, known, remote });
     const queued = this.queued = new QueuedWrites({ ...options, raft: driver.raft, writes });
     const handlers = this.handlers = peerHandlers({
       options,
@@ -102,6 +108,7 @@ export class NodeRuntime implements TransportHandler {
       transactions,
       activities,
       traffic,
+      reports,
       quarantine,
       queued,
       replicas: () => this.replicas,
@@ -127,6 +134,7 @@ export class NodeRuntime implements TransportHandler {
       endOfTurn,
       events,
       slow,
+      statistics: this.statistics,
       quarantine,
       segments: (groupId) => groupOf(groupId).options.log.segments(),
       sizeQuota: (database) => groupOf(database.groupId).quotas.of(database.name).sizeBytes,
@@ -184,6 +192,7 @@ export class NodeRuntime implements TransportHandler {
     this.#search.tick();
     this.pool.tick();
     this.traffic.tick();
+    this.reports.tick();
   }
 
   #onLeader(leader: NodeId): void {

@@ -17,6 +17,7 @@ import type {
   SqlParameters,
   Statement,
 } from "../sql/values.ts";
+import type { StatisticsReport } from "./statistics.ts";
 
 export type { ActivityState, CancelOutcome };
 
@@ -47,6 +48,10 @@ export interface Sql {
    * leader.
    */
   activity(database: string): Promise<ActivityReport>;
+  /** Returns the statistics of the database's finished statements on all nodes. */
+  statistics(database: string): Promise<StatisticsReport>;
+  /** Like `statistics`, for the databases that match any of the `*` patterns. The default is all databases. */
+  clusterStatistics(patterns?: readonly string[]): Promise<StatisticsReport>;
   /**
    * Cancels a statement on any node. The statement's client receives a `cancelled` error, and its
    * transaction, if any, is rolled back.

@@ -268,6 +268,10 @@ export interface EngineConnection {
   prepare(sql: string, persistent: boolean): PreparedText;
   changes(): number | bigint;
   totalChanges(): number | bigint;
+  /** Returns the number of page requests since the last call, including cache hits. */
+  takePagesRead(): number;
+  /** Returns the number of pages written since the last call. */
+  takePagesWritten(): number;
   lastInsertRowid(): number | bigint;
   /** Sets `last_insert_rowid`, so that one client does not see another client's value. */
   setLastInsertRowid(rowid: number | bigint): void;
@@ -360,6 +364,10 @@ export interface EngineStatement {
   reset(): void;
   /** Counts how often SQLite recompiled the statement because the schema changed. */
   recompilations(): number;
+  /** Returns the number of steps in full scans since the last call. */
+  takeFullScanRows(): number;
+  /** Returns the number of rows inserted into automatic indexes since the last call. */
+  takeAutoIndexRows(): number;
   /** The number and names of columns may change when `step` recompiles the statement. */
   columnCount(): number;
   columnName(column: number): string;

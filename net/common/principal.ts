@@ -5,6 +5,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import type { TenantTemplate } from "./identity_provider.ts";
+import { matches } from "../../core/base/name_pattern.ts";
 
 /**
  * Permissions in ascending order. Each permission includes all lower permissions. `schema` also allows
@@ -137,20 +138,4 @@ const WORDS: Readonly<Record<Right, string>> = {
   schema: "create, drop or change the schema of",
 };
 
-/**
- * Matches a name against a `*` pattern. A regular expression is not used, because a pattern from a token
- * could cause catastrophic backtracking.
- */
-export function matches(pattern: string, name: string): boolean {
-  if (!pattern.includes("*")) return pattern === name;
-  const [first = "", ...others] = pattern.split("*");
-  const last = others.pop()!;
-  if (!name.startsWith(first)) return false;
-  let at = first.length;
-  for (const part of others) {
-    const found = name.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return name.length - last.length >= at && name.endsWith(last);
-}
+export { matches };

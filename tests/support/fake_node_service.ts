@@ -42,6 +42,8 @@ import type {
 } from "../../core/service/sql.ts";
 import type { EncodedFields, ResultFormat } from "../../core/sql/values.ts";
 import { encodeMsgpack } from "../../net/server/api/msgpack_encode.ts";
+import { newTally } from "../../core/sql/statistics/tally.ts";
+import type { StatisticsReport } from "../../core/service/statistics.ts";
 
 const CONSUMER = { name: "search", position: 12, updatedMs: 0, lagBytes: 0, lagMs: 0, isExpired: false };
 
@@ -295,6 +297,22 @@ export class FakeNodeService implements NodeService {
       const fields = encodeFields(`"schema":[],"tables":[]`, format);
       return { from: shows, to: shows, fields, rest: (async function* () {})() };
     });
+  }
+
+  statistics(database: string): Promise<StatisticsReport> {
+    return this.activity(database).then(() => this.clusterStatistics());
+  }
+
+  clusterStatistics(): Promise<StatisticsReport> {
+    const tally = { ...newTally(" SELECT ?", 1, 2), database: "main" };
+    const slow = [{ ...tally, node: 1, wallMs: 0, ms: 2 }];
+    return this.#respond(() => ({
+      statements: [tally],
+      databases: [tally],
+      slow,
+      failed: [],
+      unreachable: [3],
+    }));
   }
 
   activity(database: string): Promise<ActivityReport> {

@@ -280,8 +280,8 @@ export class DeferredTransaction implements Transaction {
       if (now.database === database && now.index === index) return;
       const untilMs = clock.nowMs() + LIMITS.transactionRereadMsMax;
       const isSame = await this.#seen.areSame(async (query) =>
-        pool.readInline(now.database, query, now.index) ??
-          await pool.read(now, { ...query, deadlineMs: untilMs })
+        pool.readInline(now.database, { ...query, isRerun: true }, now.index) ??
+          await pool.read(now, { ...query, isRerun: true, deadlineMs: untilMs })
       );
       if (!isSame) throw this.#isOver ? notOpen() : conflict();
     } finally {

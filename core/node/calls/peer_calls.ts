@@ -4,7 +4,7 @@
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { type ErrorRecord, NodeError } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Caller } from "../../base/ports.ts";
 import type { EndedExecutors } from "../../executor/quarantine.ts";
 import type { GroupMethods } from "../../group/group_calls.ts";
@@ -22,6 +22,8 @@ import type {
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { QueuedWrite, QueuedWriteState } from "./queued_writes.ts";
 import type { Asker, SelfReport } from "../start/bootstrap.ts";
+import type { Tally } from "../../sql/statistics/tally.ts";
+import type { ReportedRun } from "../../service/statistics.ts";
 
 /**
  * The request and response types of each method: the group's methods, plus those that concern the whole
@@ -44,6 +46,8 @@ export interface PeerMethods extends GroupMethods {
   pin_history: { request: { database: string; index: LogIndex }; response: boolean };
   /** Reads an embedded replica's frames from the called node's own history. Returns null if it lacks them. */
   read_frames: { request: Omit<FramesRequest, "timeoutMs">; response: FramesResponse | null };
+  /** Returns the called node's statement statistics, or null if it has no such database. */
+  statistics: { request: StatisticsScope; response: OwnStatistics | null };
   /** Returns the called node's load. */
   traffic: { request: Record<string, never>; response: OwnTraffic };
   /** Reports that a client's statement crashed an executor on the calling node. */
@@ -63,6 +67,18 @@ export interface PeerMethods extends GroupMethods {
    */
   join: { request: NewMember & { birthId?: string }; response: JoinResponse };
 }
+
+/** Selects one database, or those that match a pattern. The default is all databases. */
+export interface StatisticsScope {
+  readonly database?: string;
+  readonly patterns?: readonly string[];
+}
+
+type PerDatabase<T> = readonly (T & { readonly database: string; readonly id: DatabaseId })[];
+
+export type OwnStatistics =
+  & Record<"statements" | "databases", PerDatabase<Tally>>
+  & Record<"slow" | "failed", PerDatabase<ReportedRun>>;
 
 interface JoinResponse {
   readonly clusterId: string;

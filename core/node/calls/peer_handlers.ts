@@ -13,6 +13,7 @@ import type { ForwardedMessages } from "./forwarded_messages.ts";
 import type { HeldTransactions } from "./remote_transactions.ts";
 import type { QueuedWrites } from "./queued_writes.ts";
 import { decodeResponse, encodeRequest, type PeerHandlers } from "./peer_calls.ts";
+import type { StatisticsReports } from "../statistics_reports.ts";
 
 /** A joining node that takes longer than this to respond counts as unreachable. */
 const REACH_MS_MAX = 2_000;
@@ -24,6 +25,7 @@ interface PeerHandlersDeps {
   readonly transactions: HeldTransactions;
   readonly activities: Activities;
   readonly traffic: Traffic;
+  readonly reports: StatisticsReports;
   readonly quarantine: Quarantine;
   readonly replicas: () => EmbeddedReplicas | undefined;
   readonly queued: QueuedWrites;
@@ -31,7 +33,7 @@ interface PeerHandlersDeps {
 
 /** Returns the handlers for calls from members and from nodes that have not joined yet. */
 export function peerHandlers(
-  { options, group, passed, transactions, activities, traffic, quarantine, queued, replicas }:
+  { options, group, passed, transactions, activities, traffic, reports, quarantine, queued, replicas }:
     PeerHandlersDeps,
 ): PeerHandlers {
   const { clusterId, nodeId, clock, transport, disk } = options;
@@ -58,6 +60,7 @@ export function peerHandlers(
         Promise.reject(
           new NodeError("index_not_reached", "Cannot read frames: the node is starting; try again"),
         ),
+    statistics: (scope) => Promise.try(() => reports.here(scope)),
     traffic: () => Promise.try(() => traffic.here()),
     executor_ended: (ended) => {
       quarantine.learn(ended);

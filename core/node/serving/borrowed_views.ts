@@ -17,6 +17,7 @@ import {
   type ViewRequest,
   type ViewUpdate,
 } from "./view_messages.ts";
+import { collect, type Tally } from "../../sql/statistics/tally.ts";
 
 interface BorrowedViewsOptions extends
   Pick<
@@ -60,6 +61,7 @@ export class BorrowedViews {
   #nextOpenMs: Milliseconds = -Infinity;
   readonly #counts = new Map<string, number>();
   #timesMs: Milliseconds[] = [];
+  readonly #tallies = new Map<DatabaseId, Tally[]>();
 
   constructor(options: BorrowedViewsOptions) {
     this.#options = options;
@@ -132,7 +134,8 @@ export class BorrowedViews {
 
   /** Returns the queries since the last call. */
   takeReads(): BorrowedReads {
-    const reads = { counts: [...this.#counts], timesMs: this.#timesMs };
+    const reads = { counts: [...this.#counts], timesMs: this.#timesMs, tallies: [...this.#tallies] };
+    this.#tallies.clear();
     this.#counts.clear();
     this.#timesMs = [];
     return reads;
@@ -165,6 +168,11 @@ export class BorrowedViews {
     if (fields === undefined) return undefined;
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
     if (this.#timesMs.length < TIMES_MAX) this.#timesMs.push(nowMs - startMs);
+    for (const tally of this.#runner.talliesOfLast(nowMs - beganMs) ?? []) {
+      const list = this.#tallies.get(id);
+      if (list === undefined) this.#tallies.set(id, [tally]);
+      else collect(list, tally);
+    }
     return { fields, index: update.index, ageMs };
   }
 

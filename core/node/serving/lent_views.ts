@@ -137,8 +137,13 @@ export class LentViews {
   }
 
   /** Adds the borrower's queries to the node's statistics. */
-  count({ counts, timesMs }: BorrowedReads): void {
-    this.#node.member.traffic.addReads(counts, timesMs);
+  count({ counts, timesMs, tallies }: BorrowedReads): void {
+    const { traffic, statistics, group } = this.#node.member;
+    traffic.addReads(counts, timesMs);
+    for (const [id, list] of tallies) {
+      const database = group.options.store.get(id);
+      if (database !== undefined) statistics.add(database, list);
+    }
   }
 
   /** Call this only after the borrower has exited. */

@@ -1,6 +1,7 @@
 /** What `LentViews`, in the main process, and `BorrowedViews`, in a serving process, tell each other. */
 import type { DatabaseId, GroupId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { MessageToExecutor } from "../../executor/messages.ts";
+import type { Tally } from "../../sql/statistics/tally.ts";
 
 /** Asks for views of some databases at the published index. */
 export interface ViewRequest {
@@ -42,6 +43,7 @@ export interface BorrowedReads {
   readonly counts: readonly (readonly [database: string, count: number])[];
   /** The durations of a sample of the queries. */
   readonly timesMs: readonly Milliseconds[];
+  readonly tallies: readonly (readonly [DatabaseId, readonly Tally[]])[];
 }
 
 /**

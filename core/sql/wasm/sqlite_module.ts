@@ -37,6 +37,7 @@ export interface SqliteModule {
   _sqlite3_get_autocommit(db: number): number;
   _sqlite3_changes64(db: number): number;
   _sqlite3_total_changes64(db: number): number;
+  _sqlite3_db_status(db: number, counter: number, valueOut: number, peakOut: number, reset: number): number;
   _sqlite3_last_insert_rowid(db: number): number;
   _sqlite3_set_last_insert_rowid(db: number, low: number, high: number): void;
 

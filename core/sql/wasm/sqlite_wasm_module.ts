@@ -105,6 +105,7 @@ export function sqliteWasmModule(
     _sqlite3_prepare_v3: c.sqlite3_prepare_v3,
     _sqlite3_stmt_readonly: c.sqlite3_stmt_readonly,
     _sqlite3_stmt_isexplain: c.sqlite3_stmt_isexplain,
+    _sqlite3_db_status: c.sqlite3_db_status,
     _sqlite3_stmt_status: c.sqlite3_stmt_status,
     _sqlite3_bind_parameter_count: c.sqlite3_bind_parameter_count,
     _sqlite3_bind_parameter_name: c.sqlite3_bind_parameter_name,

@@ -22,6 +22,7 @@ import type { ModuleSource, SqlFunction, SqliteInstance, SqliteModule } from "./
 import { WasmStatement } from "./wasm_statement.ts";
 
 const PREPARE_PERSISTENT = 1;
+const CACHE_STATUS = { hit: 7, miss: 8, write: 9 };
 const PRAGMA_ACTION = 19;
 const VERDICTS: Readonly<Record<AuthorizerVerdict, number>> = { allow: 0, deny: 1, ignore: 2 };
 /** SQLITE_DELETE, SQLITE_INSERT and SQLITE_UPDATE. */
@@ -130,6 +131,20 @@ export class WasmConnection implements EngineConnection {
 
   totalChanges(): number | bigint {
     return toInteger(this.#module._sqlite3_total_changes64(this.#db), this.#module.getTempRet0());
+  }
+
+  takePagesRead(): number {
+    return this.#takeStatus(CACHE_STATUS.hit) + this.#takeStatus(CACHE_STATUS.miss);
+  }
+
+  takePagesWritten(): number {
+    return this.#takeStatus(CACHE_STATUS.write);
+  }
+
+  #takeStatus(counter: number): number {
+    const module = this.#module;
+    module._sqlite3_db_status(this.#db, counter, this.#scratch, this.#scratch + 4, 1);
+    return module.HEAP32[this.#scratch >> 2]!;
   }
 
   lastInsertRowid(): number | bigint {

@@ -3,6 +3,8 @@ import type { BindingArena } from "./binding_arena.ts";
 import { toHalves, toInteger, type WasmConnection } from "./wasm_connection.ts";
 import type { ModuleSource, SqliteModule } from "./sqlite_module.ts";
 
+const STATUS_FULL_SCAN = 1;
+const STATUS_AUTO_INDEX = 3;
 const STATUS_RECOMPILATIONS = 5;
 /** SQLITE_STATIC: the memory outlives the binding. */
 const STATIC = 0;
@@ -126,6 +128,14 @@ export class WasmStatement implements EngineStatement {
 
   recompilations(): number {
     return this.#module._sqlite3_stmt_status(this.#pointer, STATUS_RECOMPILATIONS, 0);
+  }
+
+  takeFullScanRows(): number {
+    return this.#module._sqlite3_stmt_status(this.#pointer, STATUS_FULL_SCAN, 1) >>> 0;
+  }
+
+  takeAutoIndexRows(): number {
+    return this.#module._sqlite3_stmt_status(this.#pointer, STATUS_AUTO_INDEX, 1) >>> 0;
   }
 
   columnCount(): number {

@@ -135,10 +135,10 @@ export class WriteRunner {
   }
 
   /** Compiles and runs one of the request's statements. */
-  #use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
+  #use<T extends EncodedFields | StatementOutcome>(sql: string, work: (compiled: CompiledStatement) => T): T {
     // A name in a cached statement may now refer to a different table.
     if (this.#temporary.isInUse) this.#forgetOutdated();
-    return (this.#dryRun ?? this.#session).use(sql, work);
+    return this.#session.meter.measure(sql, () => (this.#dryRun ?? this.#session).use(sql, work));
   }
 
   /**
@@ -190,7 +190,7 @@ export class WriteRunner {
       if (change !== undefined) return this.#changeSchema(change, target);
       if (job.isDescribed) return describeStatement(this.#session, sql, target);
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(job.statement, target));
-      return this.#session.use(
+      return this.#use(
         this.foreignKeys.obeyMode(sql),
         (compiled) => this.#inside(compiled, parameters, target),
       );
@@ -238,8 +238,13 @@ export class WriteRunner {
     context: ProcedureContext = this.#procedureContext,
   ): StatementOutcome {
     const statement = { sql, parameters, caller: this.#caller };
-    const response = this.#temporary.scoped(() => this.procedures.call(statement, context));
-    return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#writeResult(compiled, response, target));
+    return this.#session.meter.measureCall(sql, () => {
+      const response = this.#temporary.scoped(() => this.procedures.call(statement, context));
+      return this.#session.use(
+        PROCEDURE_RESPONSE,
+        (compiled) => this.#writeResult(compiled, response, target),
+      );
+    });
   }
 
   readonly #procedureContext: ProcedureContext = {
@@ -356,7 +361,7 @@ export class WriteRunner {
   #execute(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#inTransaction(() => this.#call(statement, target));
-    return this.#session.use(sql, (compiled) => {
+    return this.#use(sql, (compiled) => {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);

@@ -24,6 +24,8 @@ import { WriterFiles } from "./writer_files.ts";
 import type { SpillOptions } from "../spill_space.ts";
 import type { ExceededLimit } from "../sql_errors.ts";
 import { TemporarySpace } from "../temporary_file.ts";
+import { collect, type Tally } from "../statistics/tally.ts";
+import type { StatementMeter } from "../statistics/statement_meter.ts";
 
 export interface WriterSessionOptions extends ProcedureOptions, SpillOptions {
   readonly module: EngineModule;
@@ -92,6 +94,8 @@ export type WriteResult =
 export interface WriteBatch {
   /** One result per request, in order. If the batch ended early, the remaining requests have no result. */
   readonly results: readonly WriteResult[];
+  /** The statements of the requests whose results are final. */
+  readonly tallies?: readonly Tally[] | undefined;
   /**
    * The newest version of each changed page, sorted by page number. The bytes point into session memory, so
    * copy them before the next call on the session.
@@ -192,6 +196,10 @@ export class WriterSession {
     session.configure();
   }
 
+  get meter(): StatementMeter {
+    return this.#session.meter;
+  }
+
   get isDead(): boolean {
     return this.#session.isDead;
   }
@@ -280,6 +288,7 @@ export class WriterSession {
     isResponse: (error: ErrorRecord) => boolean = () => true,
   ): WriteBatch {
     const results: WriteResult[] = [];
+    const tallies: Tally[] = [];
     let responseBytes = 0;
     assert(!this.hasTransaction, "A batch arrived while a transaction was open");
     this.#checkpointWhenLarge();
@@ -293,13 +302,17 @@ export class WriterSession {
       // An earlier request has exhausted the script memory.
       if (results.length > 0 && !this.#runner.procedures.isReady && runsScripts(job)) break;
       const result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
-      if (result === undefined || this.#session.isDead) return this.#died(jobs, results.length, result);
+      const ran = this.meter.takeWritten(result?.ok === false ? result.error : undefined);
+      if (result === undefined || this.#session.isDead) {
+        return { ...this.#died(jobs, results.length, result), tallies: ran };
+      }
       if (result.ok) responseBytes += result.fields.bytes.length;
       else if (!isResponse(result.error)) break;
       results.push(result);
+      for (const tally of ran ?? []) collect(tallies, tally);
       if (!result.ok && result.error.details.module_code !== undefined) break;
     }
-    return { results, ...this.#takeChanges(batchNumber) };
+    return { results, tallies, ...this.#takeChanges(batchNumber) };
   }
 
   #takeChanges(batchNumber: BatchNumber): Changes {

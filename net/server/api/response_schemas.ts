@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import { ERROR_CODES, type ErrorCode, type ErrorDetails } from "../../../core/base/errors.ts";
+import { Statistics } from "./statistics_schemas.ts";
 
 export const Value = z.union([
   z.null(),
@@ -540,6 +541,7 @@ export const RESPONSE_SCHEMAS = {
   Link,
   CheckpointAnswer,
   Activity,
+  Statistics,
   CancelAnswer,
   History,
   Changes,

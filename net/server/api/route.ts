@@ -27,6 +27,8 @@ export type RouteId =
   | "checkpoint"
   | "activity"
   | "cancel"
+  | "statistics"
+  | "cluster_statistics"
   | "list_consumers"
   | "acknowledge"
   | "delete_consumer"

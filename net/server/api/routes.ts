@@ -2,6 +2,7 @@
 import { CONSUMER_ROUTES } from "./consumer_routes.ts";
 import type { Route } from "./route.ts";
 import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
+import { ACTIVITY_ROUTES } from "./activity_routes.ts";
 
 /** The fields that both diff routes share. */
 const DIFF = {
@@ -295,28 +296,7 @@ export const ROUTES: readonly Route[] = [
     response: "CheckpointAnswer",
     errors: [...LEADER, "database_not_found"],
   },
-  {
-    id: "activity",
-    method: "GET",
-    path: `${DATABASE}/activity`,
-    needs: "read",
-    summary:
-      "List the database's running and waiting statements and transactions on all nodes, and what blocks them",
-    status: 200,
-    response: "Activity",
-    errors: ["database_not_found"],
-  },
-  {
-    id: "cancel",
-    method: "DELETE",
-    path: `${DATABASE}/activity/{id}`,
-    needs: "write",
-    summary: "Cancel a running or waiting statement, or roll back a transaction, on any node. " +
-      "The `outcome` is `cancelled`, `stopping`, or `logged` if it is too late",
-    status: 200,
-    response: "CancelAnswer",
-    errors: ["timeout"],
-  },
+  ...ACTIVITY_ROUTES,
   ...CONSUMER_ROUTES,
   {
     id: "query",

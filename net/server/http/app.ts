@@ -17,6 +17,7 @@ import { CrossOrigin } from "./cors.ts";
 import { EventStreams } from "./event_streams.ts";
 import { errorResponse } from "./error_response.ts";
 import { activity, cancel } from "./handlers/activity.ts";
+import { clusterStatistics, statistics } from "./handlers/statistics.ts";
 import { call } from "./handlers/call.ts";
 import { changes } from "./handlers/changes.ts";
 import {
@@ -126,6 +127,8 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   open_link: openLink,
   checkpoint,
   activity,
+  statistics,
+  cluster_statistics: clusterStatistics,
   cancel,
   query,
   execute,

@@ -273,6 +273,8 @@ const CALLS: {
     (node) => node.readChanges({ database: "shop", changesMax: 1, format: "json", timeoutMs: 1_000 }),
   ],
   diff: ["read", async (node) => (await node.diff("shop", DIFF)).rest.return?.()],
+  statistics: ["monitor", (node) => node.statistics("shop")],
+  clusterStatistics: ["nothing", (node) => node.clusterStatistics()],
   activity: ["monitor", (node) => node.activity("shop")],
   listConsumers: ["read", (node) => node.listConsumers("shop", 1_000)],
   acknowledge: ["write", (node) => node.acknowledge("shop", "search", undefined, 1_000)],
@@ -300,7 +302,7 @@ const CALLS: {
   metrics: ["monitor", (node) => node.metrics()],
 };
 
-const STATE_OF_DATABASE: ReadonlySet<string> = new Set(["describeDatabase", "activity"]);
+const STATE_OF_DATABASE: ReadonlySet<string> = new Set(["describeDatabase", "activity", "statistics"]);
 
 function write(node: NodeService, sql: string): Promise<unknown> {
   return node.write({
@@ -396,6 +398,20 @@ Deno.test("clients see traffic only for databases that they may read, and none f
   };
   deepStrictEqual(await seen({ role: "client", grants: [{ database: "shop", right: "read" }] }), [0, "shop"]);
   deepStrictEqual(await seen({ role: "monitor", grants: [] }), [1, "blog", "shop"]);
+  await cluster.close();
+});
+
+Deno.test("clients see statistics only for databases that they may read", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  for (const database of ["shop", "blog"]) await cluster.execute("CREATE TABLE t (a)", database);
+  const seen = async (role: Principal["role"], ...grants: Principal["grants"]) => {
+    const report = await cluster.finish(access.nodeFor({ id: undefined, role, grants }).clusterStatistics());
+    return ["blog", "shop"].filter((name) => JSON.stringify(report).includes(name));
+  };
+  deepStrictEqual(await seen("client", { database: "sh*", right: "read" }), ["shop"]);
+  deepStrictEqual(await seen("client", { database: "*", right: "call" }), []);
+  deepStrictEqual(await seen("monitor"), ["blog", "shop"]);
   await cluster.close();
 });
 

@@ -19,6 +19,7 @@ import {
   mayCall,
   mayCallSome,
   type Principal,
+  rankOf,
   requireOutcomes,
   requirePermission,
   requireTimeout,
@@ -73,6 +74,8 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   listDatabases: "token",
   describeDatabase: "name",
   activity: "state",
+  statistics: "state",
+  clusterStatistics: "token",
   query: "statement",
   write: "statement",
   beginTransaction: "statement",
@@ -158,6 +161,10 @@ const OVERRIDES: {
     const { members, databases, ...report } = await client.node.traffic();
     const seen = databases.filter(({ name }) => client.sees(name));
     return { ...report, members: client.principal.role === "client" ? [] : members, databases: seen };
+  },
+  clusterStatistics({ node, principal: { role, grants } }) {
+    const readable = grants.filter((grant) => rankOf(grant) >= 0).map(({ database }) => database);
+    return node.clusterStatistics(role === "client" ? readable : undefined);
   },
   query(client, request) {
     client.authorizeRead(request, request.database);

@@ -1,0 +1,175 @@
+import type { ErrorCode } from "../base/errors.ts";
+import type { Milliseconds } from "../base/ids.ts";
+import type { MemoryShares } from "../base/memory_budget.ts";
+import type { Clock } from "../base/ports.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
+import type { Database } from "../pages/database.ts";
+import type { ErrorSummary } from "../sql/statistics/error_summary.ts";
+import { addTally, addTotals, isInProcedure, keyOf, newTally, type Tally } from "../sql/statistics/tally.ts";
+
+/** A slow or failed run. */
+export interface RecentRun {
+  readonly key: string;
+  readonly wallMs: Milliseconds;
+  readonly ms: Milliseconds;
+  readonly error: ErrorSummary | undefined;
+}
+
+interface StatementStatisticsDeps {
+  readonly clock: Pick<Clock, "wallMs">;
+  readonly slowMs?: Milliseconds;
+  readonly memory?: Pick<MemoryShares, "totalBytes"> | undefined;
+}
+
+/** The memory for all databases. Under `--memory`, it is a small part of the main process's heap. */
+const NODE_BYTES = { max: 32 * 1024 * 1024, shareOfBudget: 1 / 128 };
+/** A database may keep about 400 statements. The node tracks only as many databases as can have a dozen each. */
+const DATABASE_BYTES = { max: 512 * 1024, min: 16 * 1024 };
+/** An upper estimate for a tally with its histogram and error, or for an empty table. */
+const ENTRY_BYTES = 1024;
+/** The length of each recent list. The limit per statement keeps a frequent error from hiding a rare one. */
+const RECENT = { max: 30, perStatementMax: 5 };
+/** Eviction frees a quarter of the space at a time, which spreads the cost of sorting. */
+const KEPT_SHARE = 0.75;
+/** For eviction, an error weighs as much as this execution time. */
+const ERROR_MS = 1;
+/** The threshold if the slow statement log is off. */
+const SLOW_MS_DEFAULT = 1_000;
+
+/**
+ * The lightest entries are evicted. As in the Space-Saving algorithm, a new entry starts with the weight of the
+ * last evicted one, so that a new workload eventually displaces an old one.
+ */
+interface Weighted {
+  readonly tally: Tally;
+  readonly initialWeight: number;
+}
+
+/** One database's statistics on this node. */
+export class StatementTable implements Weighted {
+  /** The database's totals, which include evicted statements. */
+  readonly tally = newTally("");
+  readonly statements = new Map<string, Weighted>();
+  /** Both lists are sorted newest first. */
+  readonly slow: RecentRun[] = [];
+  readonly failed: RecentRun[] = [];
+  bytes = ENTRY_BYTES;
+  #evictedWeight = 0;
+
+  constructor(readonly initialWeight: number) {}
+
+  add(tally: Tally): void {
+    if (!isInProcedure(tally)) addTotals(this.tally, tally);
+    let entry = this.statements.get(tally.key);
+    if (entry === undefined) {
+      entry = { tally: newTally(tally.key), initialWeight: this.#evictedWeight };
+      this.statements.set(tally.key, entry);
+      this.bytes += bytesOf(tally);
+    }
+    addTally(entry.tally, tally);
+  }
+
+  remember(list: RecentRun[], { key, maxMs: ms, error }: Tally, wallMs: Milliseconds): void {
+    list.unshift({ key, wallMs, ms, error });
+    this.bytes += bytesOf({ key });
+    const surplus = list.filter((run) => run.key === key)[RECENT.perStatementMax] ?? list[RECENT.max];
+    if (surplus === undefined) return;
+    list.splice(list.indexOf(surplus), 1);
+    this.bytes -= bytesOf(surplus);
+  }
+
+  shrink(bytesMax: number): void {
+    if (this.bytes <= bytesMax) return;
+    for (const list of [this.slow, this.failed]) {
+      let free = bytesMax / 4;
+      const count = list.filter((run) => (free -= bytesOf(run)) >= 0).length;
+      for (const run of list.splice(count)) this.bytes -= bytesOf(run);
+    }
+    for (const [key, entry] of lightestFirst(this.statements)) {
+      if (this.bytes <= bytesMax) return;
+      this.statements.delete(key);
+      this.bytes -= bytesOf(entry.tally);
+      this.#evictedWeight = weightOf(entry);
+    }
+  }
+}
+
+/** Sums the statements that this node ran, in bounded memory. */
+export class StatementStatistics {
+  /** A database that reuses a name is a different object, so it never receives its predecessor's tallies. */
+  readonly tables = new Map<Database, StatementTable>();
+  readonly #clock: Pick<Clock, "wallMs">;
+  readonly #slowMs: Milliseconds;
+  readonly #bytesMax: number;
+  #bytes = 0;
+  #evictedWeight = 0;
+
+  constructor({ clock, slowMs, memory }: StatementStatisticsDeps) {
+    this.#clock = clock;
+    this.#slowMs = slowMs || SLOW_MS_DEFAULT;
+    this.#bytesMax = Math.min(NODE_BYTES.max, (memory?.totalBytes ?? Infinity) * NODE_BYTES.shareOfBudget);
+  }
+
+  add(database: Database, tallies: readonly Tally[] | undefined): void {
+    if (!tallies?.length || database.name === SETTINGS_DATABASE) return;
+    const table = this.tables.get(database) ?? this.#newTable(database);
+    this.#bytes -= table.bytes;
+    for (const tally of tallies) {
+      table.add(tally);
+      if (tally.errors > 0) table.remember(table.failed, tally, this.#clock.wallMs());
+      if (tally.maxMs >= this.#slowMs) table.remember(table.slow, tally, this.#clock.wallMs());
+    }
+    if (table.bytes > DATABASE_BYTES.max) table.shrink(DATABASE_BYTES.max * KEPT_SHARE);
+    this.#bytes += table.bytes;
+    if (this.#bytes > this.#bytesMax) this.#shrinkLargest();
+  }
+
+  /** Counts a statement whose executor was lost, and so could not report it. */
+  addLost(database: Database, sql: string, ms: Milliseconds, code: ErrorCode): void {
+    const exact = keyOf(sql, "exact");
+    const key = this.tables.get(database)?.statements.has(exact) ? exact : keyOf(sql, "broken");
+    this.add(database, [newTally(key, 1, ms, { code, message: "The executor crashed or hung" })]);
+  }
+
+  delete(database: Database): void {
+    this.#bytes -= this.tables.get(database)?.bytes ?? 0;
+    this.tables.delete(database);
+  }
+
+  #newTable(database: Database): StatementTable {
+    const { size } = this.tables;
+    if (size >= this.#bytesMax / DATABASE_BYTES.min) {
+      for (const [light, table] of lightestFirst(this.tables).slice(0, size * (1 - KEPT_SHARE))) {
+        this.#evictedWeight = weightOf(table);
+        this.delete(light);
+      }
+    }
+    const table = new StatementTable(this.#evictedWeight);
+    this.tables.set(database, table);
+    this.#bytes += table.bytes;
+    return table;
+  }
+
+  /** Lowers a limit that is the same for all databases, so that a flood in one does not empty the others. */
+  #shrinkLargest(): void {
+    for (let limit = DATABASE_BYTES.max; this.#bytes > this.#bytesMax * KEPT_SHARE; limit *= KEPT_SHARE) {
+      this.#bytes = 0;
+      for (const table of this.tables.values()) {
+        table.shrink(limit);
+        this.#bytes += table.bytes;
+      }
+    }
+  }
+}
+
+function bytesOf({ key }: Pick<Tally, "key">): number {
+  return ENTRY_BYTES + 2 * key.length;
+}
+
+function weightOf({ initialWeight, tally }: Weighted): number {
+  return initialWeight + tally.totalMs + tally.errors * ERROR_MS;
+}
+
+function lightestFirst<K, V extends Weighted>(entries: ReadonlyMap<K, V>): [K, V][] {
+  return [...entries].sort((a, b) => weightOf(a[1]) - weightOf(b[1]));
+}

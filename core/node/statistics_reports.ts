@@ -1,0 +1,121 @@
+import { NodeError } from "../base/errors.ts";
+import type { NodeId } from "../base/ids.ts";
+import { matches } from "../base/name_pattern.ts";
+import type { StatementStatistics } from "../executor/statement_statistics.ts";
+import type { KnownMembers } from "../group/members/known_members.ts";
+import type { PageStore } from "../pages/page_store.ts";
+import type { StatisticsReport } from "../service/statistics.ts";
+import { addTally, newTally, type Tally } from "../sql/statistics/tally.ts";
+import type { RemoteCalls } from "./calls/member_calls.ts";
+import type { OwnStatistics, StatisticsScope } from "./calls/peer_calls.ts";
+import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
+
+interface StatisticsReportsDeps extends Pick<NodeRuntimeOptions, "nodeId" | "tickMs"> {
+  readonly statistics: StatementStatistics;
+  readonly store: Pick<PageStore, "find" | "findAtTip" | "get" | "publishedIndex">;
+  readonly remote: Pick<RemoteCalls, "to">;
+  readonly known: Pick<KnownMembers, "current">;
+}
+
+/** How long to wait for another node's response. A healthy node responds within milliseconds. */
+const ASK_TICKS_MAX = 10;
+/** How often the statistics of dropped databases are freed. Reports omit them immediately. */
+const SWEEP_TICKS = 50;
+/** The lengths of a report's lists, which keep a typical report near 100 KiB. */
+const LISTED_MAX = { statements: 300, databases: 100, recent: 100 };
+
+/** Collects and merges the statement statistics of all nodes. */
+export class StatisticsReports {
+  readonly #deps: StatisticsReportsDeps;
+  #ticks = 0;
+
+  constructor(deps: StatisticsReportsDeps) {
+    this.#deps = deps;
+  }
+
+  tick(): void {
+    if (++this.#ticks % SWEEP_TICKS !== 0) return;
+    const { statistics, store } = this.#deps;
+    for (const database of statistics.tables.keys()) {
+      if (store.get(database.id) !== database || database.droppedAt !== undefined) {
+        statistics.delete(database);
+      }
+    }
+  }
+
+  /** Returns this node's statistics, or null if it does not have the requested database. */
+  here({ database: only, patterns }: StatisticsScope): OwnStatistics | null {
+    const { statistics, store, nodeId: node } = this.#deps;
+    if (only !== undefined && store.findAtTip(only) === undefined) return null;
+    const tables = [...statistics.tables].flatMap(([database, table]) => {
+      const { name, id } = database;
+      const isWanted = name === (only ?? name) && (patterns?.some((each) => matches(each, name)) ?? true);
+      return isWanted && store.find(name) === database ? [{ table, owner: { database: name, id } }] : [];
+    });
+    const recent = (list: "slow" | "failed"): OwnStatistics["slow"] => {
+      const affected = tables.filter(({ table }) => table[list].length > 0);
+      const latest = top(affected, LISTED_MAX.recent, ({ table }) => table[list][0]!.wallMs);
+      // Each database gets an equal part of the list.
+      return latest.flatMap(({ table, owner }) =>
+        table[list].slice(0, LISTED_MAX.recent / latest.length).map((run) => ({ ...run, ...owner, node }))
+      );
+    };
+    const busiest = top(tables, LISTED_MAX.databases, ({ table }) => table.tally.totalMs);
+    const all = busiest.flatMap(({ table, owner }) =>
+      Array.from(table.statements.values(), ({ tally }) => ({ tally, owner }))
+    );
+    return {
+      statements: top(all, LISTED_MAX.statements, ({ tally }) => tally.totalMs)
+        .map(({ tally, owner }) => ({ ...tally, buckets: tally.buckets && { ...tally.buckets }, ...owner })),
+      databases: busiest.map(({ table, owner }) => ({ ...table.tally, ...owner })),
+      slow: recent("slow"),
+      failed: recent("failed"),
+    };
+  }
+
+  /** @throws NodeError database_not_found */
+  async everywhere(scope: StatisticsScope): Promise<StatisticsReport> {
+    const { nodeId, remote, tickMs, known, store } = this.#deps;
+    const unreachable: NodeId[] = [];
+    const { members, spares } = known.current;
+    const reports = await Promise.all(
+      members.filter(({ id }) => !spares.includes(id)).map(({ id }) =>
+        id === nodeId
+          ? this.here(scope)
+          : remote.to(id, "statistics", scope, ASK_TICKS_MAX * tickMs).catch(() => void unreachable.push(id))
+      ),
+    );
+    if (scope.database !== undefined && reports.every((each) => each === null)) {
+      throw new NodeError("database_not_found", `There is no database ${scope.database}`);
+    }
+    // A lagging node may still report a dropped database. An ID is the log index of the database's creation.
+    const current = <K extends keyof OwnStatistics>(list: K): OwnStatistics[K][number][] =>
+      reports.flatMap<OwnStatistics[K][number]>((each) => each?.[list] ?? []).filter(({ database, id }) =>
+        id > store.publishedIndex || spares.includes(nodeId) || store.find(database)?.id === id
+      );
+    return {
+      statements: merged(current("statements"), LISTED_MAX.statements),
+      databases: merged(current("databases"), LISTED_MAX.databases),
+      slow: top(current("slow"), LISTED_MAX.recent, ({ wallMs }) => wallMs),
+      failed: top(current("failed"), LISTED_MAX.recent, ({ wallMs }) => wallMs),
+      unreachable: unreachable.sort((a, b) => a - b),
+    };
+  }
+}
+
+function merged(tallies: OwnStatistics["statements"], count: number): (Tally & { database: string })[] {
+  const groups = Map.groupBy(tallies, ({ database, key }) => `${database} ${key}`);
+  const sums = Array.from(groups.values(), (group) => {
+    const sum = { ...newTally(group[0]!.key), database: group[0]!.database };
+    for (const tally of group) addTally(sum, tally);
+    return sum;
+  });
+  return top(sums, count, ({ totalMs }) => totalMs);
+}
+
+/** Returns the items with the highest scores, highest first. */
+function top<T>(items: readonly T[], count: number, score: (item: T) => number): T[] {
+  // Sorting plain numbers first is several times faster for a long list.
+  const least = new Float64Array(items.map(score)).sort().at(-count) ?? -Infinity;
+  return items.filter((item) => score(item) >= least).sort((a, b) => score(b) - score(a)).slice(0, count);
+}

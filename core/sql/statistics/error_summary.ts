@@ -1,0 +1,61 @@
+import { ERROR_CODES, type ErrorCode, type ErrorRecord } from "../../base/errors.ts";
+
+/** An error whose message quotes no values. */
+export interface ErrorSummary {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+const MESSAGE_LENGTH_MAX = 200;
+const NAME = String.raw`[\p{L}_][\p{L}\d_.]*`;
+/** These quote names only if compilation failed. At run time, FTS5 reports a search term as "no such column". */
+const COMPILE_ERROR = new RegExp(
+  `^(?:(?:no such (?:table|column|function|index|view|trigger|module)|(?:ambiguous|duplicate) column name): ${NAME}|` +
+    `table ${NAME} has no column named ${NAME}|(?:table|index|view|trigger) ${NAME} already exists|` +
+    String.raw`\d+ values for \d+ columns|wrong number of arguments to function \w+\(\))$`,
+  "u",
+);
+const CONSTRAINT_ERROR = new RegExp(
+  `^(?:(?:UNIQUE|NOT NULL|CHECK|FOREIGN KEY) constraint failed(?:: ${NAME}(?:, ${NAME})*$)?|` +
+    `cannot store [A-Z]+ value in [A-Z]+ column ${NAME}$)`,
+  "u",
+);
+/** Phrases that are kept without the text around them. */
+const PHRASE = new RegExp(
+  "(?:fts5: )?syntax error|unrecognized token|incomplete input|unterminated string|malformed JSON|bad JSON path|" +
+    "no such (?:table|column|procedure)|datatype mismatch|integer overflow|string or blob too big|already exists",
+);
+/** SQLITE_CONSTRAINT_TRIGGER. The message is any text that the trigger passed to RAISE. */
+const RAISED = 1811;
+
+/**
+ * Keeps only the parts of a message that are known to contain no values.
+ * @param cause the summary of the statement error that a procedure rethrew
+ */
+export function summarizeError(
+  error: ErrorRecord,
+  isCompileError = false,
+  cause?: ErrorSummary,
+): ErrorSummary {
+  const [, place] = /\(([\w./-]+:\d+)\)$/.exec(error.message) ?? [];
+  const suffix = place !== undefined && error.details.thrown?.stack?.includes(place) ? ` (${place})` : "";
+  const message = (cause?.message ?? safeMessage(error, isCompileError)) + suffix;
+  return { code: error.code, message: message.slice(0, MESSAGE_LENGTH_MAX) };
+}
+
+function safeMessage({ code, message, details }: ErrorRecord, isCompileError: boolean): string {
+  if (code === "procedure_failed") {
+    const { name = "", message: expected } = details.thrown ?? {};
+    if (expected !== undefined) return "The procedure threw ProcedureError";
+    return `The procedure threw ${/^[A-Za-z]*Error$/.test(name) ? name : "an error"}`;
+  }
+  if (details.sqlite_code === RAISED) return "A trigger raised an error";
+  if (details.limit !== undefined) return `The limit ${details.limit.name} was exceeded`;
+  const text = message.replace(/^Cannot run the statement: /, "");
+  const allowed = code === "constraint_failed"
+    ? CONSTRAINT_ERROR
+    : isCompileError
+    ? COMPILE_ERROR
+    : undefined;
+  return (allowed?.exec(text) ?? PHRASE.exec(text))?.[0] ?? ERROR_CODES[code].meaning;
+}

@@ -1,0 +1,80 @@
+/** Long enough for the queries that ORMs generate, which must be complete to be explained. */
+const TEXT_LENGTH_MAX = 4_000;
+/** The number of characters scanned. Values and lists can make the input much longer than the output. */
+const READ_LENGTH_MAX = 128 * 1024;
+/** Ends a text that is incomplete. */
+export const TRUNCATED = "…";
+
+const WORD = String.raw`[\w$\x80-\uffff]`;
+const VALUE = String.raw`x?(?:'[^']*(?:'|$))+|\.?\d(?:e[+-]\d|[\w.])*|\?\d*|[:@$#]${WORD}+|(?:true|false)\b`;
+const ITEM = String.raw`\s*(?:[+-]?(?:${VALUE})|null)\s*`;
+const ROW = String.raw`\s*\(${ITEM}(?:,${ITEM})*\)`;
+/** Captures blank text, a value or a quoted name. */
+const TOKEN = new RegExp(
+  String.raw`((?:\s|--[^\n]*|/\*[^]*?(?:\*/|$))+)|(${VALUE})|` +
+    String.raw`((?:"[^"]*"?)+|(?:\x60[^\x60]*\x60?)+|\[[^\]]*\]?)|${WORD}+|[^]`,
+  "iy",
+);
+const LIST = new RegExp(ROW, "iy");
+const MORE_ROWS = new RegExp(String.raw`(?:\s*,${ROW})+`, "iy");
+const EQUAL_ROWS = /\b(VALUES ?(\(.*?\)))(?: ?, ?\2)+/i;
+const BEFORE_NAME = /^(?:\.|FROM|JOIN|INTO|UPDATE|TABLE|INDEX|EXISTS)$/;
+const PLAIN_NAME = /^.[\p{L}_][\p{L}\d_]*(?:(?:\.|->)[\p{L}_][\p{L}\d_]*)*.$/u;
+
+/**
+ * What is known about a statement's quotes:
+ * - `exact`: it compiled, and double quotes enclose names.
+ * - `ambiguous`: double quotes may enclose strings.
+ * - `broken`: a quote may be unescaped, so anything after the first string may be part of a value.
+ */
+export type Quoting = "exact" | "ambiguous" | "broken";
+
+/**
+ * Returns the text under which a statement is counted. Values and parameters become `?`, comments are removed,
+ * and `IN` lists and `VALUES` rows are reduced to one item. A valid query stays valid.
+ */
+export function normalizedText(whole: string, quoting: Quoting): string {
+  const sql = whole.slice(0, READ_LENGTH_MAX);
+  let [text, last, beforeLast] = ["", "", ""];
+  let [at, hasRows] = [0, false];
+  const skip = (pattern: RegExp): boolean => {
+    pattern.lastIndex = at;
+    if (!pattern.test(sql)) return false;
+    at = pattern.lastIndex;
+    return true;
+  };
+  while (at < sql.length && text.length <= TEXT_LENGTH_MAX) {
+    TOKEN.lastIndex = at;
+    const { 0: token, 1: blank, 2: value, 3: name } = TOKEN.exec(sql)!;
+    at += token.length;
+    if (blank !== undefined) {
+      text += " ";
+      continue;
+    }
+    let shown = token;
+    if (value !== undefined) {
+      // The number in ORDER BY 1 identifies a column.
+      if (last !== "BY" || !/^\d\d?$/.test(value)) shown = "?";
+    } else if (name !== undefined) {
+      const isName = quoting === "exact" || (quoting === "ambiguous" && name[0] !== '"') ||
+        (PLAIN_NAME.test(name) && (BEFORE_NAME.test(last) || sql[at] === "."));
+      // A MySQL result column is named after its expression, including any values.
+      const mayQuoteValue = last === "AS" ? beforeLast === "?" || !PLAIN_NAME.test(name) : name.includes("'");
+      if (!isName || mayQuoteValue) shown = '"?"';
+    }
+    const word = shown.toUpperCase();
+    if (word === "-" && "(,=<>".includes(last) && /\d/.test(sql[at] ?? "")) continue;
+    text += word === "NULL" && "(,".includes(last) ? "?" : shown;
+    [beforeLast, last] = [last, word];
+    if (quoting === "broken") {
+      if (shown !== token && /['"`[]/.test(token)) break;
+    } else if (word === "IN" && skip(LIST)) text += " (?)";
+    else if (word === "VALUES") hasRows = true;
+    else if (word === ")" && hasRows) skip(MORE_ROWS);
+  }
+  const isWhole = at === whole.length && text.length <= TEXT_LENGTH_MAX;
+  text = text.slice(0, TEXT_LENGTH_MAX).trim();
+  if (hasRows) text = text.replace(EQUAL_ROWS, "$1");
+  // Without its unfinished row, a long INSERT has the same text wherever it was cut.
+  return isWhole ? text.replace(/ ?;$/, "") : text.replace(/, ?(?:\([^()]*)?$/, "") + TRUNCATED;
+}

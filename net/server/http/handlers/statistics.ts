@@ -1,0 +1,54 @@
+import type { ReportedRun, StatisticsReport } from "../../../../core/service/statistics.ts";
+import { identityOf, p99Of, type Totals } from "../../../../core/sql/statistics/tally.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+
+type Body = ResponseBody<"Statistics">;
+
+/** `GET /v1/databases/{database}/statistics` */
+export async function statistics(exchange: Exchange): Promise<HttpResponse> {
+  return exchange.respond(200, toBody(await exchange.node.statistics(exchange.database)));
+}
+
+/** `GET /v1/cluster/statistics` */
+export async function clusterStatistics(exchange: Exchange): Promise<HttpResponse> {
+  return exchange.respond(200, toBody(await exchange.node.clusterStatistics()));
+}
+
+function toBody({ statements, databases, slow, failed, unreachable }: StatisticsReport): Body {
+  return {
+    statements: statements.map((each) => ({
+      database: each.database,
+      ...identityOf(each.key),
+      ...toTotals(each),
+      p99_ms: rounded(p99Of(each)),
+    })),
+    databases: databases.map((each) => ({ name: each.database, ...toTotals(each) })),
+    slow: slow.map(toRun),
+    failed: failed.map(toRun),
+    silent_members: [...unreachable],
+  };
+}
+
+function toTotals(totals: Totals): Omit<Body["databases"][number], "name"> {
+  return {
+    calls: totals.calls,
+    errors: totals.errors,
+    total_ms: rounded(totals.totalMs),
+    rows: totals.rows,
+    pages_read: totals.pagesRead,
+    pages_written: totals.pagesWritten,
+    full_scan_rows: totals.fullScanRows,
+    auto_index_rows: totals.autoIndexRows,
+  };
+}
+
+function toRun({ database, key, wallMs, node, ms, error }: ReportedRun): Body["slow"][number] {
+  const time = new Date(wallMs).toISOString();
+  return { database, ...identityOf(key), time, node, ms: rounded(ms), error: error ?? null };
+}
+
+function rounded(ms: number): number {
+  return Math.round(ms * 1_000) / 1_000;
+}

@@ -53,6 +53,10 @@ export interface Disk {
   syncDirectory(path: string): Promise<void>;
   /** Returns the free disk space, or Infinity if it is unknown. */
   freeBytes(): number;
+  /** Returns the size of the file system, if it is known. */
+  totalBytes?(): number | undefined;
+  /** Returns a file's size for monitoring, or 0 if it is unavailable. */
+  fileBytes?(path: string): number;
 }
 
 /** Creates the files to which an executor spills data. They have no name, and closing one deletes it. */

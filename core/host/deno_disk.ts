@@ -199,6 +199,20 @@ export class DenoDisk implements Disk {
     return bavail * bsize;
   }
 
+  totalBytes(): number | undefined {
+    if (Deno.permissions.querySync(STATFS).state !== "granted") return undefined;
+    const { blocks, bsize } = statfsSync(this.#root);
+    return blocks * bsize;
+  }
+
+  fileBytes(path: string): number {
+    try {
+      return Deno.statSync(this.#at(path)).size;
+    } catch {
+      return 0;
+    }
+  }
+
   #at(path: string): string {
     return path === "" ? this.#root : `${this.#root}/${path}`;
   }

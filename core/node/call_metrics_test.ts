@@ -28,6 +28,7 @@ Deno.test("metrics count every procedure call, but only committed job changes", 
   await rejects(call("shop.fail"), /No/);
   await cluster.rows(2, "CALL shop.look()");
   deepStrictEqual(totals(1, "procedure_calls", "procedure_calls_failed", "jobs_added"), [4, 1, 2]);
+  deepStrictEqual(totals(1, "procedure_unexpected_errors"), [1]);
   deepStrictEqual(totals(2, "procedure_calls", "jobs_added"), [1, 0]);
 
   for (const end of ["rollback", "commit"] as const) {

@@ -26,7 +26,8 @@ const counter = (name: string, help: string, value: number): Metric => ({
  * Returns the node's Prometheus metrics. `net/server/http/metrics.ts` adds the request metrics and formats
  * the output.
  */
-export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): Metric[] {
+export function nodeMetrics(runtime: NodeRuntime): Metric[] {
+  const { group, options, pool, quarantine } = runtime;
   const { driver, known: { current: membership }, writes, options: { raft, log, store } } = group;
   const { reserve, transport: { traffic } } = options;
   return [
@@ -72,6 +73,8 @@ export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): 
     counter("log_bytes_total", "Bytes written to the Raft log", log.writtenBytes),
     counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
     ...storageMetrics(group),
+    ...resourceMetrics(runtime),
+    ...latencyMetrics(runtime),
     ...consumerMetrics(group),
     ...poolMetrics(pool),
     gauge(
@@ -101,6 +104,35 @@ const FORMER_NAMES: Readonly<Record<string, string>> = {
 function withFormerName(metric: Metric): Metric[] {
   const name = FORMER_NAMES[metric.name];
   return name === undefined ? [metric] : [metric, { ...metric, name, help: `Former name of ${metric.name}` }];
+}
+
+/** An unknown value is NaN, which triggers no alert. */
+function resourceMetrics({ traffic, options: { disk, memoryBytes } }: NodeRuntime): Metric[] {
+  const [usage, free] = [traffic.survey.usage(), disk.freeBytes()];
+  return [
+    gauge("disk_free_bytes", "Free space on the data volume", free === Infinity ? NaN : free),
+    gauge("disk_size_bytes", "Size of the data volume", disk.totalBytes?.() ?? NaN),
+    gauge("disk_reserve_bytes", "Size of the reserve file", usage?.reserveBytes ?? NaN),
+    gauge(
+      "database_bytes",
+      "Size of all databases, including pages that are only in the Raft log",
+      usage?.databaseBytes ?? NaN,
+    ),
+    gauge("database_file_bytes", "Size of the database files on disk", usage?.fileBytes ?? NaN),
+    gauge(
+      "main_memory_bytes",
+      "Resident memory of the main process, excluding executors and serving processes",
+      memoryBytes?.() ?? NaN,
+    ),
+  ];
+}
+
+function latencyMetrics({ traffic }: NodeRuntime): Metric[] {
+  return (["read", "write"] as const).map((kind) => {
+    const { buckets, sum } = traffic.histogram(kind);
+    const help = `Latency of successful ${kind}s over all protocols, updated every 5 seconds`;
+    return { name: `${kind}_duration_seconds`, kind: "histogram", help, value: sum, buckets };
+  });
 }
 
 function liveMetrics({ live }: Group): Metric[] {
@@ -183,6 +215,11 @@ function callMetrics({ calls }: SqlPool): Metric[] {
       "procedure_calls_failed_total",
       "Procedure calls that failed on this node",
       calls.get("failedCalls"),
+    ),
+    counter(
+      "procedure_unexpected_errors_total",
+      "Failed procedure calls, excluding those that threw ProcedureError",
+      calls.get("unexpectedErrors"),
     ),
     counter(
       "procedure_seconds_total",

@@ -152,12 +152,15 @@ export interface MemberChange extends MemberPreferences {
   readonly role?: WantedRole;
 }
 
-/** A gauge, or a counter since the node started. The name is the Prometheus name without the `walraft_` prefix. */
+/** A Prometheus metric, named without the `walraft_` prefix. Counts start when the node starts. */
 export interface Metric {
   readonly name: string;
-  readonly kind: "counter" | "gauge";
+  readonly kind: "counter" | "gauge" | "histogram";
   readonly help: string;
+  /** For a histogram, the sum of its observations. */
   readonly value: number;
+  /** A histogram's cumulative counts. The last bound is Infinity. */
+  readonly buckets?: readonly (readonly [bound: number, count: number])[];
 }
 
 /**
@@ -170,6 +173,19 @@ export interface CallSeries {
   readonly medianMs: readonly (Milliseconds | null)[];
   /** The 99th percentile latency. */
   readonly p99Ms: readonly (Milliseconds | null)[];
+}
+
+/** What uses a node's disk. The database figures are measured periodically. */
+export interface DiskUsage {
+  /** The size of the file system, or null if it is unknown. */
+  readonly totalBytes: number | null;
+  /** The size of all databases, including pages that are only in the Raft log. */
+  readonly databaseBytes: number;
+  /** The size of the checkpointed database files and their checksums. */
+  readonly fileBytes: number;
+  readonly logBytes: number;
+  readonly reserveBytes: number;
+  readonly largest: readonly { readonly name: string; readonly bytes: number }[];
 }
 
 /** One node's load. A call counts on the node that received it from the client, even if that node forwarded it. */
@@ -185,6 +201,8 @@ export interface MemberTraffic {
   readonly dataBytes: number;
   /** Free disk space, or undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
+  /** Absent if the node predates 0.5 or has not measured its databases yet. */
+  readonly disk?: DiskUsage;
   /** The main process's memory usage, excluding executors. */
   readonly memoryBytes: number | undefined;
   /**

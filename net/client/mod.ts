@@ -53,7 +53,13 @@ export type {
   StatementTotals,
   Statistics,
 } from "./cluster/statistics_types.ts";
-export type { CallSeries, DatabaseTraffic, MemberTraffic, Traffic } from "./cluster/traffic_types.ts";
+export type {
+  CallSeries,
+  DatabaseTraffic,
+  DiskUsage,
+  MemberTraffic,
+  Traffic,
+} from "./cluster/traffic_types.ts";
 export type { Grant, Me, NewToken, TokenInfo } from "./cluster/token_types.ts";
 export type {
   ArchiveInfo,

@@ -82,7 +82,8 @@ function routesPage(): string {
     "In the response to a restore, branch or rollback, `shows` identifies the last change included; its `time` is null if unknown. " +
     "If `damaged_files` lists archive files, later changes may be missing. Raise `timeout_ms` for a large database.",
     "## Request fields",
-    `Most routes also accept \`timeout_ms\`: ${LIMITS.requestMsDefault} by default, and at most ${LIMITS.requestMsMax}.`,
+    `Most routes also accept \`timeout_ms\`: ${LIMITS.requestMsDefault} by default, and at most ${LIMITS.requestMsMax}. ` +
+    `An admin's statements can use up to ${LIMITS.adminRequestMsMax} (24 days).`,
     ...ROUTES.flatMap(({ method, path, request, query }) => {
       const schema = query ? QUERY_SCHEMAS[query] : request && REQUEST_SCHEMAS[request];
       const fields = schema ? fieldList(schema) : "";

@@ -19,3 +19,15 @@ Deno.test("CallTimes accepts extremely short and long durations", () => {
   const { medianMs } = times.take();
   ok((medianMs ?? 0) > 1e6, String(medianMs));
 });
+
+Deno.test("CallTimes scales sampled calls to the call count in its cumulative histogram", () => {
+  const times = new CallTimes();
+  for (const ms of [1, 100]) {
+    times.count = 8;
+    times.time(ms);
+    times.take();
+  }
+  const { buckets, sum } = times.histogram();
+  const counts = [0.00064, 0.00128, 0.16384, Infinity].map((bound) => new Map(buckets).get(bound));
+  deepStrictEqual([counts, sum], [[0, 8, 16, 16], 0.808]);
+});

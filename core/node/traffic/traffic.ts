@@ -14,7 +14,8 @@ import type { CallSeries, DatabaseTraffic, MemberTraffic, TrafficReport } from "
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
 import { busiest, BusyDatabases } from "./busy_databases.ts";
-import { type CallSummary, CallTimes } from "./call_times.ts";
+import { type CallSummary, CallTimes, type Histogram } from "./call_times.ts";
+import { DiskSurvey } from "./disk_survey.ts";
 
 /** Records one completed call, given its start time. */
 type Count = (startMs: Milliseconds) => void;
@@ -54,6 +55,7 @@ const ASLEEP = { count: 0, medianMs: null, p99Ms: null, rate: null };
 
 /** Counts this node's client requests across all protocols, and collects the counts from the other nodes. */
 export class Traffic {
+  readonly survey: DiskSurvey;
   readonly #deps: TrafficDeps;
   readonly #reads = new CallTimes();
   readonly #writes = new CallTimes();
@@ -63,6 +65,7 @@ export class Traffic {
 
   constructor(deps: TrafficDeps) {
     this.#deps = deps;
+    this.survey = new DiskSurvey(deps);
     const nowMs = this.#stepStartMs = deps.clock.nowMs();
     this.#databases = new BusyDatabases(nowMs, (name) => deps.store.find(name) !== undefined);
   }
@@ -122,6 +125,7 @@ export class Traffic {
   /** Called on every tick. */
   tick(): void {
     const nowMs = this.#deps.clock.nowMs();
+    this.survey.tick(nowMs);
     const elapsedMs = nowMs - this.#stepStartMs;
     if (elapsedMs < STEP_MS) return;
     // If the machine slept or the thread was blocked, record the missed time steps as a gap in the series.
@@ -137,6 +141,10 @@ export class Traffic {
     this.#databases.tick(nowMs);
   }
 
+  histogram(kind: "read" | "write"): Histogram {
+    return (kind === "read" ? this.#reads : this.#writes).histogram();
+  }
+
   /** Returns this node's traffic. */
   here(): OwnTraffic {
     const { clock, store, log, disk, memoryBytes, known, reads: { age } } = this.#deps;
@@ -144,11 +152,13 @@ export class Traffic {
     let dataBytes = log.bytes;
     for (const { pageCount, pageSize } of store.visible()) dataBytes += pageCount * pageSize;
     const freeBytes = disk.freeBytes();
+    const usage = this.survey.usage();
     return {
       ageMs: nowMs - this.#stepStartMs,
       reads: seriesOf(this.#steps.map(({ reads }) => reads)),
       writes: seriesOf(this.#steps.map(({ writes }) => writes)),
       dataBytes,
+      ...usage && { disk: usage },
       freeBytes: freeBytes === Infinity ? undefined : freeBytes,
       memoryBytes: memoryBytes?.(),
       dataAgeMs: known.isSpare || age.ms === Infinity ? undefined : age.ms,

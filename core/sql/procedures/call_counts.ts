@@ -3,6 +3,8 @@ export interface CallTotals {
   /** Counts calls to user procedures only. */
   calls: number;
   failedCalls: number;
+  /** Counts failed calls that the application did not reject deliberately. */
+  unexpectedErrors: number;
   callMs: number;
   addedJobs: number;
   takenJobs: number;
@@ -15,7 +17,7 @@ export interface CallTotals {
   givenUpJobs: number;
 }
 
-export type JobCount = Exclude<keyof CallTotals, "calls" | "failedCalls" | "callMs">;
+export type JobCount = Exclude<keyof CallTotals, "calls" | "failedCalls" | "unexpectedErrors" | "callMs">;
 
 /** Accumulates counters as they pass from sessions to their executor, and from there to the node. */
 export class CallCounts {

@@ -183,6 +183,9 @@ export class Procedures {
       return [writeCallResult(call, result), caller?.seesDiagnostics === false ? null : printed];
     } catch (error) {
       this.#counts.add("failedCalls", 1);
+      if (error instanceof NodeError && error.details.thrown?.message === undefined) {
+        this.#counts.add("unexpectedErrors", 1);
+      }
       if (error instanceof NodeError) this.#onFailed?.(title, error.message);
       throw error;
     } finally {

@@ -1,12 +1,20 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { timeText } from "../../../core/base/time_text.ts";
-import type { ArchiveInfo, Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
+import type {
+  ArchiveInfo,
+  Client,
+  ClientOptions,
+  ClusterInfo,
+  DatabaseInfo,
+  Traffic,
+} from "../../client/mod.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, newestView } from "../../client/cluster/health.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
+import { formatDisks } from "./disk_status.ts";
 
 /** The maximum number of databases listed. More would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
@@ -25,6 +33,11 @@ export const STATUS = clientCommand({
     name: "check",
     default: false,
     help: "exit with code 1 if the cluster has any problem",
+  }, {
+    kind: "boolean",
+    name: "disk",
+    default: false,
+    help: "also show each node's disk usage and the largest databases",
   }, JSON_OPTION],
   examples: [
     "walraft status",
@@ -102,6 +115,7 @@ function statusJson(
   cluster: ClusterInfo,
   databases: readonly DatabaseInfo[] | string,
   trouble: readonly string[],
+  traffic: Traffic | undefined,
 ): string {
   const isListed = typeof databases !== "string";
   return formatJson({
@@ -110,6 +124,7 @@ function statusJson(
     databases: isListed ? databases.slice(0, SHOWN_MAX) : null,
     databasesError: isListed ? null : databases,
     truncated: isListed && databases.length > SHOWN_MAX,
+    ...traffic && { disks: traffic.members.map(({ id, freeBytes, disk }) => ({ id, freeBytes, ...disk })) },
   });
 }
 
@@ -178,6 +193,7 @@ interface StatusOptions extends ConnectionOptions {
   readonly prefix?: string | undefined;
   readonly json?: boolean;
   readonly check?: boolean;
+  readonly disk?: boolean;
 }
 
 /** Client options for a single attempt on a single node. */
@@ -214,11 +230,13 @@ export async function runStatus(
   // leader.
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
+  const traffic = options.disk ? await client.traffic({ signal }) : undefined;
   output.stdout(
     options.json
-      ? statusJson(cluster, shown, trouble)
+      ? statusJson(cluster, shown, trouble, traffic)
       : formatStatus(cluster, shown, output.columns, trouble),
   );
+  if (traffic !== undefined && !options.json) output.stdout(`\n${formatDisks(traffic, output.columns)}`);
   const isHealthy = trouble.length === 0 && typeof databases !== "string";
   return hasLeader && (isHealthy || !options.check) ? EXIT.ok : EXIT.failure;
 }

@@ -57,6 +57,22 @@ const RULES: readonly Alert[] = [
     whatToDo: "Run walraft status to see which member is affected, the cause and the fix.",
   },
   {
+    name: "WalraftDiskLow",
+    when: "walraft_disk_free_bytes / walraft_disk_size_bytes < 0.1",
+    lasts: "2m",
+    severity: "warning",
+    summary: "The disk on {{ $labels.instance }} has only {{ $value | humanizePercentage }} free",
+    whatToDo: "Run walraft status --disk to see what uses the space. Free up space or enlarge the volume.",
+  },
+  {
+    name: "WalraftDiskFilling",
+    when: "predict_linear(walraft_disk_free_bytes[1h], 6 * 3600) < 0",
+    lasts: "15m",
+    severity: "warning",
+    summary: "The disk on {{ $labels.instance }} will be full within 6 hours at the current rate",
+    whatToDo: "Run walraft status --disk to see what uses the space. Free up space or enlarge the volume.",
+  },
+  {
     name: "WalraftDiskFull",
     when: "walraft_disk_full == 1",
     lasts: "0s",
@@ -110,6 +126,15 @@ const RULES: readonly Alert[] = [
     severity: "warning",
     summary: "A statement crashed SQL executors and is quarantined",
     whatToDo: "Run walraft status to see the statement. Fix it, or the application that sends it.",
+  },
+  {
+    name: "WalraftProceduresFailing",
+    when: "sum by (job) (increase(walraft_procedure_unexpected_errors_total[5m])) > 0",
+    lasts: "10m",
+    severity: "warning",
+    summary: "Procedures keep failing with unexpected errors",
+    whatToDo:
+      "Find the procedure and its error in the console. To reject a call deliberately, throw ProcedureError.",
   },
   {
     name: "WalraftTimersLate",

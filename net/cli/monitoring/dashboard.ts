@@ -114,6 +114,35 @@ const PANELS: readonly Panel[] = [
     lines: { "{{instance}}": "walraft_disk_full" },
   },
   {
+    title: "Free disk space",
+    help: "Free space on the data volume.",
+    unit: "bytes",
+    lines: { "{{instance}}": "walraft_disk_free_bytes" },
+  },
+  {
+    title: "Database size",
+    help: "Total size of all databases. Files lag behind until a checkpoint.",
+    unit: "bytes",
+    lines: { "{{instance}}": "walraft_database_bytes", "{{instance}} files": "walraft_database_file_bytes" },
+  },
+  {
+    title: "Memory",
+    help: "Resident memory of the main process.",
+    unit: "bytes",
+    lines: { "{{instance}}": "walraft_main_memory_bytes" },
+  },
+  {
+    title: "Request latency (p99)",
+    help: "Successful reads and writes over all protocols.",
+    unit: "s",
+    lines: {
+      "{{instance}} reads":
+        "histogram_quantile(0.99, rate(walraft_read_duration_seconds_bucket[$__rate_interval]))",
+      "{{instance}} writes":
+        "histogram_quantile(0.99, rate(walraft_write_duration_seconds_bucket[$__rate_interval]))",
+    },
+  },
+  {
     title: "Raft log size",
     help: "Size of the Raft log on disk. The oldest history is deleted when it reaches --log-bytes.",
     unit: "bytes",

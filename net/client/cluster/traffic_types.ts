@@ -12,6 +12,19 @@ export interface CallSeries {
   readonly p99Ms: readonly (number | null)[];
 }
 
+/** What uses a node's disk. The database figures are measured periodically. */
+export interface DiskUsage {
+  /** The size of the file system, or null if it is unknown. */
+  readonly totalBytes: number | null;
+  /** The size of all databases, including pages that are only in the Raft log. */
+  readonly databaseBytes: number;
+  /** The size of the checkpointed database files and their checksums. */
+  readonly fileBytes: number;
+  readonly logBytes: number;
+  readonly reserveBytes: number;
+  readonly largest: readonly { readonly name: string; readonly bytes: number }[];
+}
+
 export interface MemberTraffic {
   readonly id: number;
   /** The end of the most recent interval. */
@@ -23,6 +36,8 @@ export interface MemberTraffic {
   readonly dataBytes: number;
   /** Free disk space, if the operating system reports it. */
   readonly freeBytes: number | undefined;
+  /** Absent if the node predates 0.5 or has not measured its databases yet. */
+  readonly disk?: DiskUsage;
   /** The memory used by the main process, excluding executors. */
   readonly memoryBytes: number | undefined;
   /** An upper bound on the staleness of the node's data. Undefined if unknown. */
@@ -59,6 +74,14 @@ interface MemberJson {
   readonly writes: CallsJson;
   readonly data_bytes: number;
   readonly free_bytes: number | null;
+  readonly disk?: {
+    readonly total_bytes: number | null;
+    readonly database_bytes: number;
+    readonly file_bytes: number;
+    readonly log_bytes: number;
+    readonly reserve_bytes: number;
+    readonly largest: DiskUsage["largest"];
+  };
   readonly memory_bytes: number | null;
   readonly age_ms: number | null;
 }
@@ -73,6 +96,16 @@ export function toTraffic({ step_ms, members, databases, silent_members }: Json)
       writes: toSeries(member.writes),
       dataBytes: member.data_bytes,
       freeBytes: member.free_bytes ?? undefined,
+      ...member.disk && {
+        disk: {
+          totalBytes: member.disk.total_bytes,
+          databaseBytes: member.disk.database_bytes,
+          fileBytes: member.disk.file_bytes,
+          logBytes: member.disk.log_bytes,
+          reserveBytes: member.disk.reserve_bytes,
+          largest: member.disk.largest,
+        },
+      },
       memoryBytes: member.memory_bytes ?? undefined,
       ageMs: member.age_ms ?? undefined,
     })),

@@ -2,6 +2,7 @@ import type { ViewProps } from "../session.ts";
 import { ActivityTable } from "./activity_table.tsx";
 import { ArchiveState } from "./archive_state.tsx";
 import { BusyDatabases } from "./busy_databases.tsx";
+import { DiskUsageTable } from "./disk_usage.tsx";
 import { Headline } from "./headline.tsx";
 import { MembersTable } from "./members_table.tsx";
 import { EventList } from "./event_list.tsx";
@@ -12,10 +13,11 @@ import "./cluster.css";
 export function ClusterView(props: ViewProps) {
   const { client, me } = props;
   const response = useTraffic(client);
+  const members = response.traffic?.members ?? [];
   const busy = response.traffic?.databases ?? [];
   return (
     <div class="cluster">
-      <Headline />
+      <Headline members={members} />
       <MembersTable
         client={me.role === "admin" ? client : undefined}
         traffic={response.traffic}
@@ -28,6 +30,7 @@ export function ClusterView(props: ViewProps) {
         <BusyDatabases databases={busy} />
         <ActivityTable {...props} busy={busy.map(({ name }) => name)} />
       </div>
+      <DiskUsageTable members={members} />
     </div>
   );
 }

@@ -1,11 +1,13 @@
+import type { MemberTraffic } from "../../client/mod.ts";
+import { diskWarnings } from "./disk_usage.tsx";
 import { summaryOf } from "./overview.ts";
 import { useWatched } from "./use_watched.ts";
 
 /** Summarizes the cluster's health and suggests fixes for any problems. */
-export function Headline() {
+export function Headline({ members }: { readonly members: readonly MemberTraffic[] }) {
   const overview = useWatched((watched) => watched.overview);
   const isLost = useWatched((watched) => watched.connection === "lost");
-  const trouble = useWatched((watched) => watched.trouble);
+  const trouble = [...useWatched((watched) => watched.trouble), ...diskWarnings(members)];
   if (overview === undefined) return null;
   const { mood, title, meaning } = isLost
     ? {

@@ -367,6 +367,14 @@ export const Traffic = z.strictObject({
     free_bytes: Count.nullable(),
     /** The memory used by the main process, excluding executors. */
     memory_bytes: Count.nullable(),
+    disk: z.object({
+      total_bytes: Count.nullable(),
+      database_bytes: Count,
+      file_bytes: Count,
+      log_bytes: Count,
+      reserve_bytes: Count,
+      largest: z.array(z.object({ name: z.string(), bytes: Count })),
+    }).optional(),
     /** The maximum staleness of the node's data. Null on spares and until the node first catches up. */
     age_ms: z.number().nullable(),
   })),

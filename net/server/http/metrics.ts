@@ -116,8 +116,7 @@ export class HttpMetrics {
   render(nodeMetrics: readonly Metric[]): string {
     let text = "";
     for (const metric of nodeMetrics) {
-      text += family(metric.name, metric.kind, metric.help) +
-        `walraft_${metric.name} ${formatValue(metric.value)}\n`;
+      text += family(metric.name, metric.kind, metric.help) + samples(metric);
     }
     text += family("http_requests_total", "counter", "HTTP requests served, by route and status class");
     for (const [route, counts] of this.#routes) {
@@ -193,11 +192,19 @@ export class HttpMetrics {
   }
 }
 
+function samples({ name, value, buckets }: Metric): string {
+  if (buckets === undefined) return `walraft_${name} ${formatValue(value)}\n`;
+  const lines = buckets.map(([bound, count]) =>
+    `walraft_${name}_bucket{le="${formatValue(bound)}"} ${count}\n`
+  );
+  return `${lines.join("")}walraft_${name}_sum ${value}\nwalraft_${name}_count ${buckets.at(-1)![1]}\n`;
+}
+
 function single(name: string, kind: Metric["kind"], help: string, value: number): string {
   return family(name, kind, help) + `walraft_${name} ${formatValue(value)}\n`;
 }
 
-function family(name: string, kind: Metric["kind"] | "histogram", help: string): string {
+function family(name: string, kind: Metric["kind"], help: string): string {
   const escaped = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
   return `# HELP walraft_${name} ${escaped}\n# TYPE walraft_${name} ${kind}\n`;
 }

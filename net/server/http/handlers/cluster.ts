@@ -177,6 +177,16 @@ function toMemberTrafficBody(member: MemberTraffic, nowMs: Milliseconds): Member
     writes: toSeriesBody(member.writes),
     data_bytes: member.dataBytes,
     free_bytes: member.freeBytes ?? null,
+    ...member.disk && {
+      disk: {
+        total_bytes: member.disk.totalBytes,
+        database_bytes: member.disk.databaseBytes,
+        file_bytes: member.disk.fileBytes,
+        log_bytes: member.disk.logBytes,
+        reserve_bytes: member.disk.reserveBytes,
+        largest: [...member.disk.largest],
+      },
+    },
     memory_bytes: member.memoryBytes ?? null,
     age_ms: member.dataAgeMs === undefined ? null : Math.round(member.dataAgeMs),
   };

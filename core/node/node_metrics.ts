@@ -218,7 +218,7 @@ function callMetrics({ calls }: SqlPool): Metric[] {
     ),
     counter(
       "procedure_unexpected_errors_total",
-      "Failed procedure calls, excluding those that threw ProcedureError",
+      "Failed procedure calls, excluding ProcedureError and a trigger's RAISE",
       calls.get("unexpectedErrors"),
     ),
     counter(

@@ -59,3 +59,8 @@ function safeMessage({ code, message, details }: ErrorRecord, isCompileError: bo
     : undefined;
   return (allowed?.exec(text) ?? PHRASE.exec(text))?.[0] ?? ERROR_CODES[code].meaning;
 }
+
+/** Whether the application rejected a call on purpose, with `ProcedureError` or a trigger's `RAISE`. */
+export function isRejection({ details }: Pick<ErrorRecord, "details">): boolean {
+  return details.thrown?.message !== undefined || details.sqlite_code === RAISED;
+}

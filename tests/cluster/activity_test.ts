@@ -73,3 +73,15 @@ Deno.test("a blocking transaction can be found and canceled from any node withou
   match(printed, /slow_statement.*SELECT count\(\*\) FROM n/);
   doesNotMatch(printed, /never kept|after/);
 });
+
+Deno.test("activity without a database shows statistics, with timeouts and escaped names", async () => {
+  await using cluster = await ProcessCluster.start(1, ["--slow-ms", "10"]);
+  const [node] = cluster.nodes as [NodeProcess];
+  const send = (route: string, body: object) => node.request("POST", `/v1/databases/main/${route}`, body);
+  await send("execute", { sql: "CREATE TABLE `a\x1b[2J` (v)" });
+  await send("query", { sql: ENDLESS, timeout_ms: 1_000 });
+  const { stdout } = await walraft(["activity", node.url]);
+  match(stdout, /CREATE TABLE[^]*Recent slow runs[^]*Recent failures[^]*statement_timeout/);
+  strictEqual(stdout.includes("\x1b"), false);
+  strictEqual(JSON.parse(await activity(node, "--statistics", "--json")).databases[0].errors, 1);
+});

@@ -35,6 +35,7 @@ import { SealedReader, Sealer } from "../../net/peer/wire/sealing.ts";
 import { deriveKeys } from "../../net/peer/wire/session_keys.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 import type { Message } from "../../core/raft/message.ts";
+import { addTally, newTally } from "../../core/sql/statistics/tally.ts";
 
 interface Golden {
   readonly name: string;
@@ -293,4 +294,10 @@ Deno.test("wire: every frame kind has a golden frame", () => {
     [...kinds].sort((left, right) => left - right),
     Object.values(FrameKind).sort((left, right) => left - right),
   );
+});
+
+Deno.test("wire: a statement's tally matches v8/statistics.json", () => {
+  const tally = newTally("desk.list SELECT ?", 1, 1);
+  addTally(tally, newTally(tally.key, 1, 10, { code: "sql_error", message: "malformed JSON" }));
+  deepEqual(tally, JSON.parse(Deno.readTextFileSync(urlOf("v8/statistics.json"))));
 });

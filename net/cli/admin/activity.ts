@@ -1,10 +1,12 @@
 import type { Activity, CancelOutcome } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 import { describeState } from "../terminal/statement_progress.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { formatStatistics } from "./statistics_text.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
   cancelled: "was cancelled",
@@ -14,20 +16,48 @@ const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
 
 export const ACTIVITY = clientCommand({
   name: "activity",
-  summary: "list running and waiting statements, or cancel one",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  summary: "list or cancel running statements, or show statistics",
+  args: [URL_ARGUMENT, {
+    name: "[database]",
+    help: "database name; without one, show statistics for all databases",
+  }],
   options: [{
     kind: "text",
     name: "cancel",
     value: "ID",
     help: "cancel the statement or transaction with this ID",
+  }, {
+    kind: "boolean",
+    name: "statistics",
+    default: false,
+    help: "show the top statements, and recent slow and failed ones",
   }, JSON_OPTION],
-  examples: ["walraft activity shop", "walraft activity shop --cancel 1-7"],
+  examples: ["walraft activity shop", "walraft activity shop --cancel 1-7", "walraft activity --statistics"],
   notes:
     `The longest-running entries come first, and values are shown as ?. A transaction that holds the database's
 write lock blocks other writes, even while it is idle. Canceling a transaction rolls it back, and its client
-receives a "cancelled" error.`,
-  async run({ database, cancel, json }, { client, output, signal }) {
+receives a "cancelled" error.
+
+In statistics, "read" and "written" count pages. "scanned" counts the rows of full scans and automatic indexes;
+a number far above "rows" suggests a missing index. Each list shows ten entries, and --json shows more.`,
+  read(given, reader) {
+    const usesDefault = !given.statistics && reader.source("database") !== undefined;
+    const database = given.database ?? (usesDefault ? reader.required("database") : undefined);
+    if (given.cancel !== undefined && (database === undefined || given.statistics)) {
+      throw new UsageError(
+        "Cannot use --cancel without a database or with --statistics; run walraft activity DATABASE --cancel ID",
+      );
+    }
+    return { ...given, database };
+  },
+  async run({ database, cancel, statistics, json }, { client, output, signal }) {
+    if (statistics || database === undefined) {
+      const report = await (database === undefined ? client : client.database(database)).statistics({
+        signal,
+      });
+      output.stdout(json ? formatJson(report) : formatStatistics(report));
+      return EXIT.ok;
+    }
     if (cancel === undefined) {
       const activity = await client.database(database).activity({ signal });
       output.stdout(json ? formatJson(activity) : formatActivity(activity, output.columns));

@@ -1,0 +1,33 @@
+import { ok, strictEqual } from "node:assert/strict";
+import { MEMORY_BYTES_MIN } from "../base/memory_budget.ts";
+import type { Database } from "../pages/database.ts";
+import { addTally, newTally, p99Of } from "../sql/statistics/tally.ts";
+import { StatementStatistics } from "./statement_statistics.ts";
+
+Deno.test("floods of statements and databases stay within the budget and evict no heavy hitter", () => {
+  const statistics = new StatementStatistics({
+    clock: { wallMs: () => 0 },
+    memory: { totalBytes: MEMORY_BYTES_MIN },
+  });
+  const newDatabase = () => ({ name: "tenant" }) as Database;
+  const [quiet, noisy] = [newDatabase(), Array.from({ length: 20 }, newDatabase)];
+  statistics.add(quiet, [newTally(" heavy", 1, 50)]);
+  statistics.add(noisy[0]!, [newTally(" heavy", 1, 50_000)]);
+  for (let at = 0; at < 20_000; at++) {
+    statistics.add(noisy[at % 20]!, [newTally(` unique ${at}`, 1, 100)]);
+    statistics.add(newDatabase(), [newTally(" light", 1, 0.1)]);
+  }
+  const { tables } = statistics;
+  ok(tables.values().reduce((sum, { bytes }) => sum + bytes, 0) <= MEMORY_BYTES_MIN / 128);
+  for (const database of [quiet, noisy[0]!]) ok(tables.get(database)?.statements.has(" heavy"));
+  strictEqual(tables.get(noisy[1]!)?.tally.calls, 1_000);
+});
+
+Deno.test("merged histograms give the 99th percentile of all runs", () => {
+  const [sum, other] = [newTally(""), newTally("")];
+  for (let at = 0; at < 980; at++) addTally(sum, newTally("", 1, 0.1));
+  for (let at = 0; at < 20; at++) addTally(other, newTally("", 1, at === 0 ? 900 : 10));
+  addTally(sum, other);
+  ok(Math.abs(p99Of(sum) - 10) < 2);
+  strictEqual(p99Of(other), 900);
+});

@@ -1,0 +1,138 @@
+import { deepStrictEqual, doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
+import { deployment } from "../../tests/support/module_text.ts";
+import { NodeCluster } from "../../tests/support/node_cluster.ts";
+import { createRows, ViewBorrower } from "../../tests/support/view_borrower.ts";
+import type { Tally } from "../sql/statistics/tally.ts";
+
+const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
+const INSERT = "INSERT INTO t (v) VALUES (?)";
+
+function test(name: string, size: number, body: (cluster: NodeCluster) => Promise<void>): void {
+  Deno.test(name, async () => {
+    const cluster = await NodeCluster.start(size);
+    await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
+    await cluster.execute("INSERT INTO t VALUES (1, 'secret'), (2, 'b'), (3, 'c')");
+    await body(cluster);
+    await cluster.close();
+  });
+}
+
+const report = (cluster: NodeCluster) => cluster.finish(cluster.node(1).statistics("main"));
+
+async function tallyOf(cluster: NodeCluster, sql: string, procedure = ""): Promise<Tally> {
+  const { statements } = await report(cluster);
+  const found = statements.find(({ key }) => key === `${procedure} ${sql}`);
+  ok(found, statements.map(({ key }) => key).join("\n"));
+  return found;
+}
+
+test("inline and executor statements count once, summed over the reachable nodes", 3, async (cluster) => {
+  const read = (id: number) => cluster.rows(id, "SELECT id FROM t WHERE v = 'b'");
+  const count = await cluster.untilInline(2, "reads", () => read(2)) + 1;
+  await read(3);
+  const { calls, rows, fullScanRows, pagesRead } = await tallyOf(cluster, "SELECT id FROM t WHERE v = ?");
+  deepStrictEqual([calls, rows, fullScanRows], [count, count, 2 * count]);
+  ok(pagesRead >= count);
+  const write = () => cluster.execute("INSERT INTO t (v) VALUES (1)", "main", 2);
+  const writes = await cluster.untilInline(1, "writes", write);
+  const statements = [1, 2].map((value) => ({ sql: INSERT, parameters: [value] }));
+  await cluster.finish(cluster.write(2, "", { kind: "batch", statements }));
+  const insert = await tallyOf(cluster, INSERT);
+  deepStrictEqual([insert.calls, insert.rows, insert.pagesWritten], [writes + 2, writes + 2, writes + 1]);
+  cluster.crash(3);
+  deepStrictEqual((await report(cluster)).unreachable, [3]);
+  await cluster.restart(3);
+});
+
+test("a transaction's replayed writes and verified reads count once", 1, async (cluster) => {
+  const transact = async (access: "write" | "deferred", ...texts: string[]) => {
+    const open = await cluster.finish(cluster.node(1).beginTransaction("main", { access, timeoutMs: 5_000 }));
+    for (const sql of texts) {
+      const needsWriter = !sql.startsWith("SELECT");
+      await cluster.finish(open.run({ sql, parameters: [1] }, { ...OPTIONS, needsWriter }));
+      if (!needsWriter) await cluster.execute("DELETE FROM t WHERE id = 3");
+    }
+    await cluster.finish(open.commit(5_000));
+  };
+  const count = await cluster.untilInline(1, "writes", () => transact("write", INSERT));
+  await transact("write", INSERT, "UPDATE t SET v = random() WHERE id = ?");
+  await transact("deferred", "SELECT v FROM t WHERE id = ?", INSERT);
+  const { calls, pagesWritten } = await tallyOf(cluster, INSERT);
+  deepStrictEqual([calls, pagesWritten], [count + 2, count + 1]);
+  strictEqual((await tallyOf(cluster, "SELECT v FROM t WHERE id = ?")).calls, 1);
+});
+
+test("a procedure's statements are listed under it, but not added to the totals", 1, async (cluster) => {
+  const code = `find: () => ask("SELECT id FROM t WHERE v = 'b'"), bad: () => ask("SELECT x FROM t"),
+    boom() { throw new TypeError("secret"); }`;
+  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [deployment("m", code)] }];
+  await cluster.finish(cluster.write(1, "", { statements }));
+  await rejects(cluster.rows(1, "CALL m.find()"), { code: "read_only" });
+  await cluster.execute(`CALL m.find('"secret"')`);
+  for (const name of ["bad", "boom"]) await rejects(cluster.execute(`CALL m.${name}()`));
+  const { calls, errors, rows } = await tallyOf(cluster, "CALL m.find");
+  deepStrictEqual([calls, errors, rows], [1, 0, 1]);
+  strictEqual((await tallyOf(cluster, "SELECT id FROM t WHERE v = ?", "m.find")).fullScanRows, 2);
+  const { databases: [totals], failed } = await report(cluster);
+  deepStrictEqual([totals?.calls, totals?.errors], [6, 2]);
+  deepStrictEqual(failed.map(({ key, error }) => `${key}: ${error?.message}`), [
+    " CALL m.boom: The procedure threw TypeError",
+    " CALL m.bad: no such column: x",
+    "m.bad SELECT x FROM t: no such column: x",
+  ]);
+});
+
+test("failures keep names but no values", 1, async (cluster) => {
+  await cluster.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
+  await cluster.execute(
+    `CREATE TABLE c (a DEFAULT "secret" CHECK (a <> 'secret') REFERENCES t DEFERRABLE INITIALLY DEFERRED)`,
+  );
+  await cluster.execute("CREATE TRIGGER r BEFORE DELETE ON t BEGIN SELECT RAISE(ABORT, old.v); END");
+  const messages = {
+    "INSERT INTO t VALUES (1, 'secret')": "UNIQUE constraint failed: t.id",
+    "INSERT INTO c DEFAULT VALUES": "CHECK constraint failed",
+    "INSERT INTO c VALUES (9) RETURNING a": "FOREIGN KEY constraint failed",
+    "DELETE FROM t": "A trigger raised an error",
+    "SELECT * FROM f WHERE f MATCH 'top-secret'": "no such column",
+    'SELECT "secret"': "no such column",
+    "SELECT json_extract('{}', 'secret')": "bad JSON path",
+    "SELECT 'it's a secret'": "syntax error",
+    "SELECT 'secret": "unrecognized token",
+    "SELECT vector32('[secret]')": "SQLite rejected the statement.",
+  };
+  for (const [sql, message] of Object.entries(messages)) {
+    await rejects(cluster.execute(sql));
+    strictEqual((await report(cluster)).failed[0]?.error?.message, message);
+  }
+  await cluster.rows(1, "EXPLAIN QUERY PLAN SELECT 1");
+  doesNotMatch(JSON.stringify(await report(cluster)), /secret|EXPLAIN/);
+});
+
+test("a statement that crashes its executor counts as one error", 1, async (cluster) => {
+  cluster.isDeadly = ({ sql }) => sql.includes("666");
+  await rejects(cluster.rows(1, "SELECT 666"));
+  await rejects(cluster.execute("INSERT INTO t (v) VALUES (666)"));
+  for (const sql of ["SELECT ?", INSERT]) strictEqual((await tallyOf(cluster, sql)).errors, 1);
+});
+
+test("a serving process's queries count, but not toward a recreated database", 1, async (cluster) => {
+  const node = cluster.node(1);
+  const recreate = async () => {
+    await cluster.finish(node.dropDatabase("main", 5_000));
+    await rejects(report(cluster), { code: "database_not_found" });
+    await createRows(cluster, "main", 1);
+  };
+  const calls = async () => (await report(cluster)).databases[0]!.calls;
+  await recreate();
+  const initial = await calls();
+  const borrower = new ViewBorrower(cluster, 1);
+  await borrower.warm();
+  const [before, reads] = [await calls(), borrower.views.takeReads()];
+  borrower.lender.count(reads);
+  strictEqual(await calls(), before + 1);
+  borrower.close();
+  await recreate();
+  borrower.lender.count(reads);
+  strictEqual(await calls(), initial);
+  await cluster.until(() => node.member.statistics.tables.size === 1, 100);
+});

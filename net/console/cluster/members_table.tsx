@@ -124,7 +124,8 @@ function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: Mem
 }
 
 function DiskFigures({ traffic }: { readonly traffic: MemberTraffic | undefined }) {
-  const { dataBytes, freeBytes } = traffic ?? {};
+  const { disk, freeBytes } = traffic ?? {};
+  const dataBytes = disk ? disk.fileBytes + disk.logBytes + disk.reserveBytes : traffic?.dataBytes;
   return (
     <>
       <Figure name="Data" text={dataBytes === undefined ? undefined : formatBytes(dataBytes)} />

@@ -6,7 +6,8 @@ const READ_LENGTH_MAX = 128 * 1024;
 export const TRUNCATED = "…";
 
 const WORD = String.raw`[\w$\x80-\uffff]`;
-const VALUE = String.raw`x?(?:'[^']*(?:'|$))+|\.?\d(?:e[+-]\d|[\w.])*|\?\d*|[:@$#]${WORD}+|(?:true|false)\b`;
+const VALUE = String
+  .raw`x?(?:'[^']*(?:'|$))+|\.?\d(?:e[+-]\d|[\w.])*|\?\d*|(?:[:@$#]${WORD}+|true|false)(?!${WORD})`;
 const ITEM = String.raw`\s*(?:[+-]?(?:${VALUE})|null)\s*`;
 const ROW = String.raw`\s*\(${ITEM}(?:,${ITEM})*\)`;
 /** Captures blank text, a value or a quoted name. */
@@ -20,6 +21,9 @@ const MORE_ROWS = new RegExp(String.raw`(?:\s*,${ROW})+`, "iy");
 const EQUAL_ROWS = /\b(VALUES ?(\(.*?\)))(?: ?, ?\2)+/i;
 const BEFORE_NAME = /^(?:\.|FROM|JOIN|INTO|UPDATE|TABLE|INDEX|EXISTS)$/;
 const PLAIN_NAME = /^.[\p{L}_][\p{L}\d_]*(?:(?:\.|->)[\p{L}_][\p{L}\d_]*)*.$/u;
+const ALIAS = /(?<= AS )(?:`[^`]*`)+/g;
+/** Matches any text between two quotes, which includes every string that could be a plain name. */
+const BETWEEN_QUOTES = /(?<=')[^']+(?=')/g;
 
 /**
  * What is known about a statement's quotes:
@@ -35,7 +39,8 @@ export type Quoting = "exact" | "ambiguous" | "broken";
  */
 export function normalizedText(whole: string, quoting: Quoting): string {
   const sql = whole.slice(0, READ_LENGTH_MAX);
-  let [text, last, beforeLast] = ["", "", ""];
+  const valueAliases = aliasesWithValues(sql);
+  let [text, last] = ["", ""];
   let [at, hasRows] = [0, false];
   const skip = (pattern: RegExp): boolean => {
     pattern.lastIndex = at;
@@ -58,14 +63,14 @@ export function normalizedText(whole: string, quoting: Quoting): string {
     } else if (name !== undefined) {
       const isName = quoting === "exact" || (quoting === "ambiguous" && name[0] !== '"') ||
         (PLAIN_NAME.test(name) && (BEFORE_NAME.test(last) || sql[at] === "."));
-      // A MySQL result column is named after its expression, including any values.
-      const mayQuoteValue = last === "AS" ? beforeLast === "?" || !PLAIN_NAME.test(name) : name.includes("'");
-      if (!isName || mayQuoteValue) shown = '"?"';
+      const namesValue = valueAliases.has(name) ||
+        (last === "AS" && name[0] === "`" && text.endsWith("? AS "));
+      if (!isName || namesValue || name.includes("'")) shown = '"?"';
     }
     const word = shown.toUpperCase();
     if (word === "-" && "(,=<>".includes(last) && /\d/.test(sql[at] ?? "")) continue;
     text += word === "NULL" && "(,".includes(last) ? "?" : shown;
-    [beforeLast, last] = [last, word];
+    last = word;
     if (quoting === "broken") {
       if (shown !== token && /['"`[]/.test(token)) break;
     } else if (word === "IN" && skip(LIST)) text += " (?)";
@@ -77,4 +82,13 @@ export function normalizedText(whole: string, quoting: Quoting): string {
   if (hasRows) text = text.replace(EQUAL_ROWS, "$1");
   // Without its unfinished row, a long INSERT has the same text wherever it was cut.
   return isWhole ? text.replace(/ ?;$/, "") : text.replace(/, ?(?:\([^()]*)?$/, "") + TRUNCATED;
+}
+
+/** The MySQL translator names a result column after its expression or string, so such an alias contains values. */
+function aliasesWithValues(sql: string): ReadonlySet<string> {
+  if (!sql.includes(" AS `")) return new Set();
+  const strings = new Set(sql.match(BETWEEN_QUOTES)?.map((text) => text.trim()));
+  return new Set(
+    sql.match(ALIAS)?.filter((name) => !PLAIN_NAME.test(name) || strings.has(name.slice(1, -1))),
+  );
 }

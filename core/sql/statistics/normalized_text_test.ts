@@ -9,6 +9,12 @@ Deno.test("normalized text has no values, comments or repeated list items", () =
     ["INSERT INTO t VALUES (1, NULL), ('a', 2) RETURNING a", "INSERT INTO t VALUES (?, ?) RETURNING a"],
     ["INSERT INTO t VALUES (1, abs(2)), (3, abs(4))", "INSERT INTO t VALUES (?, abs(?))"],
     ["SELECT 'a' AS `a`, b + 1 AS `b + 1`, c AS `d`", 'SELECT ? AS "?", b + ? AS "?", c AS `d`'],
+    [
+      "SELECT `a`, `b+1` FROM (SELECT ('a') AS `a`, b+1 AS `b+1`)",
+      'SELECT "?", "?" FROM (SELECT (?) AS "?", b+? AS "?")',
+    ],
+    // A no-break space is part of a name. If it also matched as white space, this would take exponential time.
+    [`a IN (${":a\u00a0,".repeat(60)}b)`, `a IN (${"?,".repeat(60)}b)`],
     [`INSERT INTO t VALUES ${"(1, 'abc'), ".repeat(20_000)}(1, 2)`, "INSERT INTO t VALUES (?, ?)…"],
     [`SELECT ${"a".repeat(5_000)}`, `SELECT ${"a".repeat(3_993)}…`],
   ];

@@ -29,7 +29,7 @@ export interface StatementIdentity {
   readonly truncated: boolean;
   /**
    * The called `module.procedure`. For a statement, it is the procedure that ran it, if any. The procedure's
-   * figures include those of its statements.
+   * figures include its statements.
    */
   readonly procedure: string | null;
 }

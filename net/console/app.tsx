@@ -18,6 +18,8 @@ import { showError } from "./parts/messages.ts";
 import { go, usePlace, type ViewName, VIEWS } from "./place.ts";
 import { clientFor, storedToken, storeToken, type ViewProps, watchFor } from "./session.ts";
 import { SqlView } from "./sql/sql_view.tsx";
+import { StatementsView } from "./statements/statements_view.tsx";
+import { ONE_DATABASE } from "./statements/use_statistics.ts";
 import { TimelineView } from "./timeline/timeline_view.tsx";
 import "./frame/frame.css";
 
@@ -26,13 +28,14 @@ const COMPONENTS = {
   sql: SqlView,
   code: CodeView,
   timeline: TimelineView,
+  statements: StatementsView,
   cluster: ClusterView,
   access: AccessView,
 };
 
-/** Returns the views available to a role. A monitor token cannot read data, so it gets only the Cluster view. */
+/** Returns the views available to a role. A monitor token cannot read data. */
 function viewsFor(role: Me["role"]): readonly ViewName[] {
-  return role === "monitor" ? ["cluster"] : VIEWS;
+  return role === "monitor" ? ["statements", "cluster"] : VIEWS;
 }
 
 function titlesFor(role: Me["role"]): Readonly<Record<ViewName, string>> {
@@ -42,6 +45,7 @@ function titlesFor(role: Me["role"]): Readonly<Record<ViewName, string>> {
     sql: "SQL",
     code: "Code and jobs",
     timeline: "Timeline",
+    statements: "Statements",
     cluster: "Cluster",
     access,
   };
@@ -106,9 +110,11 @@ function Console({ client, onLeave }: ConsoleProps) {
   const views = viewsFor(me.role);
   const view = views.includes(place.view) ? place.view : "cluster";
   const database = place.database ?? databases[0]?.name;
-  // The Timeline view selects its own point in time.
-  const asOf = view === "timeline" ? undefined : chosenPointInTime;
-  const choose = (name: string | undefined) => go({ view, database: name, rest: [] });
+  // The Timeline view selects its own point in time, and statistics have no history.
+  const hasPointInTime = view !== "timeline" && view !== "statements";
+  const asOf = hasPointInTime ? chosenPointInTime : undefined;
+  const choose = (name: string | undefined) =>
+    go({ view, database: name, rest: view === "statements" ? [ONE_DATABASE] : [] });
   const created = (name: string) => {
     reload();
     choose(name);
@@ -132,7 +138,7 @@ function Console({ client, onLeave }: ConsoleProps) {
               onChoose={choose}
               onCreate={mayCreate(me) ? () => setIsCreating(true) : undefined}
             />
-            {database === undefined || view === "timeline" ? null : (
+            {database === undefined || !hasPointInTime ? null : (
               <PointInTimeField
                 client={client}
                 database={database}

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-export const VIEWS = ["data", "sql", "code", "timeline", "cluster", "access"] as const;
+export const VIEWS = ["data", "sql", "code", "timeline", "statements", "cluster", "access"] as const;
 export type ViewName = (typeof VIEWS)[number];
 
 /**

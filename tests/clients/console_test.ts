@@ -5,4 +5,5 @@ import "./console/data_editing.ts";
 import "./console/data_view.ts";
 import "./console/network.ts";
 import "./console/sql_view.ts";
+import "./console/statements_view.ts";
 import "./console/timeline_view.ts";

@@ -1,4 +1,5 @@
 import type { ViewProps } from "../session.ts";
+import { StatementSummary } from "../statements/statements_view.tsx";
 import { ActivityTable } from "./activity_table.tsx";
 import { ArchiveState } from "./archive_state.tsx";
 import { BusyDatabases } from "./busy_databases.tsx";
@@ -25,6 +26,7 @@ export function ClusterView(props: ViewProps) {
       />
       <ArchiveState />
       {me.role === "client" ? null : <TrafficCharts {...response} />}
+      <StatementSummary {...props} />
       <div class="below">
         <EventList />
         <BusyDatabases databases={busy} />

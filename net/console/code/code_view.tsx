@@ -2,6 +2,7 @@ import { useEffect, useMemo } from "preact/hooks";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { useLive } from "../parts/use_live.ts";
 import { hasCallPermission, hasPermission, type ViewProps } from "../session.ts";
+import { useStatistics } from "../statements/use_statistics.ts";
 import { listReader } from "./built_in_reader.ts";
 import { JobsPanel } from "./jobs_panel.tsx";
 import { readModules } from "./module_list.ts";
@@ -26,6 +27,7 @@ function CodePanels({ client, database: name, asOf, me, onDatabasesChanged }: Vi
     [database, asOf],
     isNow,
   );
+  const statistics = useStatistics(client, database.name);
   const isNew = name === undefined && (modules.value?.length ?? 0) > 0;
   useEffect(() => {
     // Reload the database list, because `walraft deploy` just created the first database.
@@ -35,6 +37,7 @@ function CodePanels({ client, database: name, asOf, me, onDatabasesChanged }: Vi
     <div class="code">
       <ModulesPanel
         {...{ database, asOf, modules }}
+        statistics={isNow ? statistics.value : undefined}
         mayDeploy={isNow && hasPermission(me, "schema", database.name)}
         mayCall={(module) => isNow && hasCallPermission(me, module, database.name)}
         needsToken={me.needsToken}

@@ -1,14 +1,18 @@
 import { useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
-import type { AsOf, Database } from "../../client/mod.ts";
+import type { AsOf, Database, StatementIdentity, Statistics } from "../../client/mod.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { formatDuration, formatTime } from "../parts/format.ts";
+import { formatDuration, formatNumberOf, formatTime } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
 import type { Loaded } from "../parts/use_loaded.ts";
+import { statementsLink } from "../statements/use_statistics.ts";
 import { BeginNote } from "./begin_note.tsx";
 import { CallDialog } from "./call_dialog.tsx";
 import type { ModuleInfo, ProcedureInfo } from "./module_list.ts";
+
+/** The Statements view lists more errors. */
+const ERRORS_MAX = 3;
 
 interface ModulesPanelProps {
   readonly database: Database;
@@ -19,6 +23,7 @@ interface ModulesPanelProps {
   readonly mayCall: (module: string) => boolean;
   readonly needsToken: boolean;
   readonly modules: Loaded<readonly ModuleInfo[]>;
+  readonly statistics: Statistics | undefined;
 }
 
 type Open =
@@ -42,6 +47,7 @@ export function ModulesPanel(props: ModulesPanelProps) {
         <ModuleTable
           key={module.name}
           module={module}
+          statistics={props.statistics}
           mayCall={mayCall(module.name)}
           onCall={(procedure) => setOpen({ kind: "call", module: module.name, procedure })}
           onRemove={mayDeploy ? () => setOpen({ kind: "remove", module: module.name }) : undefined}
@@ -57,6 +63,7 @@ export function ModulesPanel(props: ModulesPanelProps) {
 
 interface ModuleTableProps {
   readonly module: ModuleInfo;
+  readonly statistics: Statistics | undefined;
   readonly mayCall: boolean;
   readonly onCall: (procedure: ProcedureInfo) => void;
   /** Removes the module. Undefined if the token lacks permission to do so. */
@@ -64,7 +71,7 @@ interface ModuleTableProps {
 }
 
 function ModuleTable(
-  { module: { name, deployed, procedures }, mayCall, onCall, onRemove }: ModuleTableProps,
+  { module: { name, deployed, procedures }, statistics, mayCall, onCall, onRemove }: ModuleTableProps,
 ) {
   return (
     <section class="module" aria-label={name}>
@@ -83,6 +90,7 @@ function ModuleTable(
               <code>{procedure.name}</code>
               {procedure.onlyReads ? <span class="tag">read-only</span> : null}
               <TimerNote timer={procedure.timer} />
+              {statistics && <CallNote {...statistics} title={`${name}.${procedure.name}`} />}
             </div>
             {procedure.onlyReads || mayCall
               ? (
@@ -99,6 +107,26 @@ function ModuleTable(
         ))}
       </ul>
     </section>
+  );
+}
+
+/** Shows a procedure's call count and its latest distinct errors. */
+function CallNote({ statements, failed, title }: Statistics & { readonly title: string }) {
+  const isOwn = ({ kind, procedure }: StatementIdentity) => kind === "procedure" && procedure === title;
+  const totals = statements.find(isOwn);
+  const errors = [...Map.groupBy(failed.filter(isOwn), ({ error }) => error?.message)].slice(0, ERRORS_MAX);
+  return (
+    <>
+      {totals && (
+        <p class="quiet">
+          <a href={statementsLink(totals.database)}>{formatNumberOf(totals.calls, "call")}</a>
+          {`, ${formatNumberOf(totals.errors, "error")}, p99 ${formatDuration(totals.p99Ms)}`}
+        </p>
+      )}
+      {errors.map(([message, [run]]) => (
+        <p key={message} class="failure">{formatTime(new Date(run!.time))}: {message}</p>
+      ))}
+    </>
   );
 }
 

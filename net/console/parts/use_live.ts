@@ -13,6 +13,7 @@ export function useLive<T>(
   load: (signal: AbortSignal) => Promise<T>,
   inputs: Inputs,
   isLive = true,
+  pauseMs = PAUSE_MS,
 ): Loaded<T> {
   const loaded = useLoaded(load, inputs);
   const { isLoading, reload } = loaded;
@@ -30,7 +31,7 @@ export function useLive<T>(
     };
     // Wait at least as long as the load took, so that polling keeps the node busy at most half the time.
     const tookMs = performance.now() - beganMs.current;
-    const timer = setTimeout(next, Math.max(PAUSE_MS, tookMs));
+    const timer = setTimeout(next, Math.max(pauseMs, tookMs));
     return () => {
       clearTimeout(timer);
       end.abort();

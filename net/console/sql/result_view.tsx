@@ -69,7 +69,7 @@ export function ResultView({ outcome, database, asOf }: ResultViewProps) {
   );
 }
 
-function PlanList({ steps }: { readonly steps: readonly PlanStep[] }) {
+export function PlanList({ steps }: { readonly steps: readonly PlanStep[] }) {
   return (
     <ul class="plan">
       {steps.map(({ text, isScan, steps }, i) => (

@@ -1,0 +1,138 @@
+import { useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
+import { isWalraftError, type StatementIdentity, type Statistics } from "../../client/mod.ts";
+import { formatCount, formatDuration } from "../parts/format.ts";
+import type { Loaded } from "../parts/use_loaded.ts";
+import { go, toHash, usePlace } from "../place.ts";
+import type { ViewProps } from "../session.ts";
+import { StatementDialog } from "./statement_dialog.tsx";
+import { RecentList, StatementTable } from "./statement_lists.tsx";
+import { keyOf, ONE_DATABASE, statementsLink, useStatistics } from "./use_statistics.ts";
+import "./statements.css";
+
+const SUMMARY_ROWS = 3;
+const DATABASES_MAX = 8;
+
+/** Shows the cluster's statement statistics, for all databases or for the selected one. */
+export function StatementsView(props: ViewProps) {
+  const { database } = props;
+  const only = usePlace().rest[0] === ONE_DATABASE ? database : undefined;
+  return (
+    <div class="statements">
+      <header>
+        <h1>Statements</h1>
+        <select
+          aria-label="Scope"
+          value={only === undefined ? "all" : ONE_DATABASE}
+          onChange={({ currentTarget }) => go({ view: "statements", database, rest: [currentTarget.value] })}
+        >
+          <option value="all">in all databases</option>
+          {database === undefined ? null : <option value={ONE_DATABASE}>in {database}</option>}
+        </select>
+        <p class="quiet">Totals since each node started. A procedure's figures include its statements.</p>
+      </header>
+      <Panels key={only} {...props} database={only} />
+    </div>
+  );
+}
+
+function Panels(props: ViewProps) {
+  const { statistics, notes, onSelect } = useSelectable(props, props.database);
+  return (
+    <>
+      {notes}
+      {statistics === undefined ? null : (
+        <div class="statement-panels">
+          <StatementTable {...props} statements={statistics.statements} onSelect={onSelect} />
+          <aside>
+            {statistics.databases.length > 1 ? <DatabaseTotals {...statistics} /> : null}
+            <RecentList title="Recent errors" runs={statistics.failed} onSelect={onSelect} />
+            <RecentList title="Recent slow statements" runs={statistics.slow} onSelect={onSelect} />
+          </aside>
+        </div>
+      )}
+    </>
+  );
+}
+
+/** The Cluster view's excerpt: the most expensive statements and the latest errors that reached a caller. */
+export function StatementSummary(props: ViewProps) {
+  const { statistics, notes, onSelect } = useSelectable(props, undefined);
+  return (
+    <div class="statement-panels">
+      <section>
+        <h2>
+          Top statements{" "}
+          <a href={toHash({ view: "statements", database: props.database, rest: [] })}>Show all</a>
+        </h2>
+        {notes}
+        {statistics && (
+          <StatementTable
+            {...props}
+            statements={statistics.statements.slice(0, SUMMARY_ROWS)}
+            onSelect={onSelect}
+          />
+        )}
+      </section>
+      {statistics && (
+        <RecentList
+          title="Recent errors"
+          runs={statistics.failed.filter(({ kind, procedure }) => kind === "procedure" || procedure === null)}
+          countMax={SUMMARY_ROWS}
+          onSelect={onSelect}
+        />
+      )}
+    </div>
+  );
+}
+
+/** Polls the statistics. `notes` holds the loading problems and the dialog for the selected statement. */
+function useSelectable(props: ViewProps, database: string | undefined) {
+  const loaded = useStatistics(props.client, database);
+  const [selected, onSelect] = useState<StatementIdentity>();
+  const notes = (
+    <>
+      <Problems {...loaded} />
+      {selected && <StatementDialog key={keyOf(selected)} {...props} {...{ selected, onSelect }} />}
+    </>
+  );
+  return { statistics: loaded.value, notes, onSelect };
+}
+
+function Problems({ value, error }: Loaded<Statistics>) {
+  if (isWalraftError(error, "not_found")) {
+    return <p class="warning">This node's release keeps no statistics. Upgrade it to see them.</p>;
+  }
+  if (error !== undefined) return <p role="alert">Cannot load the statistics: {messageOf(error)}</p>;
+  if (value === undefined) return <p class="quiet">Loading…</p>;
+  if (value.silentMembers.length === 0) return null;
+  const nodes = value.silentMembers.map((id) => `node ${id}`).join(", ");
+  return <p class="warning">These figures omit {nodes} (no response, or an older release).</p>;
+}
+
+function DatabaseTotals({ databases }: Statistics) {
+  return (
+    <table aria-label="Top databases">
+      <thead>
+        <tr>
+          <th scope="col">Database</th>
+          {["Total time", "Calls", "Errors"].map((name) => (
+            <th key={name} scope="col" class="number">{name}</th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {databases.slice(0, DATABASES_MAX).map(({ name, totalMs, calls, errors }) => (
+          <tr key={name}>
+            <td>
+              <a href={statementsLink(name)}>{name}</a>
+            </td>
+            <td class="number">{formatDuration(totalMs)}</td>
+            <td class="number">{formatCount(calls)}</td>
+            <td class={errors > 0 ? "number failure" : "number"}>{formatCount(errors)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -6,6 +6,7 @@ import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { Database } from "../pages/database.ts";
 import type { ErrorSummary } from "../sql/statistics/error_summary.ts";
 import { addTally, addTotals, isInProcedure, keyOf, newTally, type Tally } from "../sql/statistics/tally.ts";
+import type { ProcedureFailures } from "./procedure_failures.ts";
 
 /** A slow or failed run. */
 export interface RecentRun {
@@ -17,6 +18,7 @@ export interface RecentRun {
 
 interface StatementStatisticsDeps {
   readonly clock: Pick<Clock, "wallMs">;
+  readonly failures?: ProcedureFailures;
   readonly slowMs?: Milliseconds;
   readonly memory?: Pick<MemoryShares, "totalBytes"> | undefined;
 }
@@ -99,13 +101,15 @@ export class StatementStatistics {
   /** A database that reuses a name is a different object, so it never receives its predecessor's tallies. */
   readonly tables = new Map<Database, StatementTable>();
   readonly #clock: Pick<Clock, "wallMs">;
+  readonly #failures: ProcedureFailures | undefined;
   readonly #slowMs: Milliseconds;
   readonly #bytesMax: number;
   #bytes = 0;
   #evictedWeight = 0;
 
-  constructor({ clock, slowMs, memory }: StatementStatisticsDeps) {
+  constructor({ clock, failures, slowMs, memory }: StatementStatisticsDeps) {
     this.#clock = clock;
+    this.#failures = failures;
     this.#slowMs = slowMs || SLOW_MS_DEFAULT;
     this.#bytesMax = Math.min(NODE_BYTES.max, (memory?.totalBytes ?? Infinity) * NODE_BYTES.shareOfBudget);
   }
@@ -116,6 +120,7 @@ export class StatementStatistics {
     this.#bytes -= table.bytes;
     for (const tally of tallies) {
       table.add(tally);
+      if (tally.errors > 0) this.#failures?.report(database.name, tally);
       if (tally.errors > 0) table.remember(table.failed, tally, this.#clock.wallMs());
       if (tally.maxMs >= this.#slowMs) table.remember(table.slow, tally, this.#clock.wallMs());
     }

@@ -29,7 +29,6 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   peer_connection_lost: "debug",
   peer_not_accepted: "debug",
   peer_unreachable: "debug",
-  procedure_failed: "debug",
   procedure_printed: "debug",
   reply_malformed: "debug",
   scrub_done: "debug",
@@ -86,6 +85,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   rebuild_waits: "warn",
   snapshot_attempt_failed: "warn",
   views_expired: "warn",
+  procedure_failed: "warn",
+  procedure_failures_left_out: "warn",
   promotion_failed: "warn",
   node_unreachable: "warn",
   peer_refused: "warn",
@@ -160,8 +161,7 @@ export class ConsoleEvents implements EventSink {
     this.#format = format;
   }
 
-  event(name: string, facts: Record<string, unknown>): void {
-    const level = LEVELS[name] ?? "warn";
+  event(name: string, facts: Record<string, unknown>, level: LogLevel = LEVELS[name] ?? "warn"): void {
     if (ORDER.indexOf(level) < this.#least) return;
     const shown = truncateStrings(facts);
     const formerNames = FORMER_NAMES[name] ?? [];

@@ -2,6 +2,7 @@ import { assertDefined } from "../base/assert.ts";
 import type { GroupId, NodeId } from "../base/ids.ts";
 import type { Caller, Disk, TransportHandler } from "../base/ports.ts";
 import { SqlPool } from "../executor/pool.ts";
+import { ProcedureFailures } from "../executor/procedure_failures.ts";
 import { SlowStatements } from "../executor/slow_statements.ts";
 import { type EndedExecutors, Quarantine } from "../executor/quarantine.ts";
 import { Group } from "../group/group.ts";
@@ -64,7 +65,8 @@ export class NodeRuntime implements TransportHandler {
     const onFatal = (error: Error): void => this.#fail(error);
     const firstNumber = 1 + Math.floor(random.next() * 2 ** 40);
     const slow = new SlowStatements(options);
-    const statistics = this.statistics = new StatementStatistics(options);
+    const failures = new ProcedureFailures(options);
+    const statistics = this.statistics = new StatementStatistics({ ...options, failures });
     const quarantine = this.quarantine = new Quarantine({
       ...options,
       report: (ended) => this.group.known.current.members.forEach(({ id }) => this.#report(id, ended)),

@@ -70,6 +70,9 @@ Deno.test("a timer whose procedure fails keeps running and records the error", a
   strictEqual(metric(cluster.node(1), "module_timers_failed_total"), 10);
   // Only the first failure is logged.
   strictEqual(cluster.events.filter(({ name }) => name === "timer_failed").length, 1);
+  ok(
+    cluster.events.some(({ name, facts }) => name === "procedure_failed" && facts.procedure === "shop.fail"),
+  );
   await cluster.close();
 });
 

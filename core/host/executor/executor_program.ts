@@ -91,7 +91,8 @@ function scriptsFor({ scriptFile, log, budget, sessionBytesMax = Infinity }: Exe
   const events = new ConsoleEvents(...log);
   return scriptsOf(scriptFile, {
     onPrinted: (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
-    onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }),
+    // The full message may contain values. `ProcedureFailures` logs a summary at the default level.
+    onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }, "debug"),
   }, { ...budget?.scripts, keptBytesMax: Math.min(sessionBytesMax / 2, LIMITS.procedureKeptBytesMax) });
 }
 

@@ -27,6 +27,12 @@ const PHRASE = new RegExp(
 );
 /** SQLITE_CONSTRAINT_TRIGGER. The message is any text that the trigger passed to RAISE. */
 const RAISED = 1811;
+const DELIBERATE = { thrown: "The procedure threw ProcedureError", raised: "A trigger raised an error" };
+
+/** Whether the application rejected the request on purpose. */
+export function isDeliberate({ message }: ErrorSummary): boolean {
+  return Object.values(DELIBERATE).some((start) => message.startsWith(start));
+}
 
 /**
  * Keeps only the parts of a message that are known to contain no values.
@@ -46,10 +52,10 @@ export function summarizeError(
 function safeMessage({ code, message, details }: ErrorRecord, isCompileError: boolean): string {
   if (code === "procedure_failed") {
     const { name = "", message: expected } = details.thrown ?? {};
-    if (expected !== undefined) return "The procedure threw ProcedureError";
+    if (expected !== undefined) return DELIBERATE.thrown;
     return `The procedure threw ${/^[A-Za-z]*Error$/.test(name) ? name : "an error"}`;
   }
-  if (details.sqlite_code === RAISED) return "A trigger raised an error";
+  if (details.sqlite_code === RAISED) return DELIBERATE.raised;
   if (details.limit !== undefined) return `The limit ${details.limit.name} was exceeded`;
   const text = message.replace(/^Cannot run the statement: /, "");
   const allowed = code === "constraint_failed"

@@ -45,6 +45,8 @@ export class DevLog {
       return this.#write(`${facts.database}: `, `created from ${facts.template}`);
     }
     if (event === "procedure_failed") {
+      // The warning only summarizes the debug event.
+      if (level !== "debug") return;
       this.#lastFailure = facts.error;
       const error = String(facts.error).replace(`${facts.procedure}: `, "").replace(
         `${facts.procedure} failed: `,

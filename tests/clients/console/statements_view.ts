@@ -7,7 +7,7 @@ import { sharedBrowser, sharedCluster, TOKEN } from "./fixtures.ts";
 
 const DESK = `
   mine(owner) { return ask("SELECT count(*) FROM ticket t WHERE t.owner = ? AND state = 'secret'", owner); },
-  close(id) { ask('UPDATE ticket SET "<b>closed</b>" = 1 WHERE id = ?', id); }`;
+  close(id) { ask('UPDATE ticket SET closed = 1 WHERE id = ?', id); }`;
 
 /** Gives team-red a missing index and a failing procedure. */
 async function plantProblems(client: Client): Promise<void> {
@@ -22,7 +22,7 @@ async function plantProblems(client: Client): Promise<void> {
   }
   const red = client.database("team-red");
   for (let call = 1; call < 300; call++) await red.query("CALL desk.mine('7')");
-  await red.query("SELECT sum(owner) FROM ticket");
+  await red.query("SELECT sum(owner) FROM ticket [<b>t</b>]");
   await red.query(`SELECT id AS ${"long".repeat(3_000)} FROM ticket LIMIT 1`);
   await red.execute("DELETE FROM ticket WHERE state IS NOT :state AND owner IN (1, 2, 3)", { state: "open" });
   for (const sql of ["CREATE TABLE old(a)", "UPDATE old SET a = 1", "DROP TABLE old"]) await red.execute(sql);
@@ -50,14 +50,12 @@ Deno.test({
     await test.step("the first screen names both problems", async () => {
       await page.see(/team-red, in desk\.mine.*Missing index on ticket/);
       await page.see(/CALL desk\.close\s+team-red.*\s+sql_error: .*no such column/);
-      //SHOT cluster
     });
 
     await test.step("a procedure leads to its statement, the plan and the index", async () => {
       await page.click("Statements");
       await page.see("SELECT sum(owner)");
       await page.see("Missing index");
-      //SHOT list
       doesNotMatch(await page.text(), /secret|(team-blue|sum\(owner\).*\n).*Missing index/);
       await page.click("team-red", "aside");
       await page.miss("team-blue");
@@ -65,7 +63,6 @@ Deno.test({
       await page.click("SELECT count(*)", "dialog");
       await page.see("SCAN t");
       await page.see('ON "ticket" ("owner", "state")');
-      //SHOT plan
       await page.click("Close", "dialog");
     });
 
@@ -73,7 +70,7 @@ Deno.test({
       const expected = {
         "DELETE FROM ticket": 'ON "ticket" ("owner")',
         "UPDATE old": "Cannot explain this statement: no such table: old",
-        "UPDATE ticket": "Cannot explain this statement: no such column: <b>closed</b>",
+        "SELECT sum(owner)": "SCAN <b>t</b>",
         "DROP TABLE": "has no query plan",
         "SELECT id AS": "This text is incomplete",
       };
@@ -90,7 +87,6 @@ Deno.test({
       await page.click("Code and jobs");
       await page.see("300 calls, 0 errors");
       await page.see(/1 call, 1 error.*\s+.*no such column/);
-      //SHOT procedures
     });
 
     await test.step("a token sees only what it may read, and a missing node is named", async () => {

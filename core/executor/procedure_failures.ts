@@ -1,0 +1,39 @@
+import { BUILT_IN_PERMISSIONS } from "../base/call_statement.ts";
+import { ERROR_CODES, type ErrorCode } from "../base/errors.ts";
+import type { Milliseconds } from "../base/ids.ts";
+import { LimitedEvents } from "../base/limited_events.ts";
+import type { Clock, EventSink } from "../base/ports.ts";
+import { RecentMap } from "../base/recent_map.ts";
+import { isDeliberate } from "../sql/statistics/error_summary.ts";
+import { identityOf, type Tally } from "../sql/statistics/tally.ts";
+
+/** These errors are caused by the caller, not by the procedure. */
+const CALLER_ERRORS: readonly ErrorCode[] = ["bad_request", "cancelled", "forbidden", "not_found"];
+/** The same error is logged once in this period, so that a frequent error does not use up the rate limit. */
+const REPEAT_MS = 10_000;
+/** Far more errors than the rate limit admits in that period. */
+const REMEMBERED_MAX = 100;
+
+/** Writes the unexpected errors of user procedures to the server log, without values. */
+export class ProcedureFailures {
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #events: EventSink;
+  readonly #loggedMs = new RecentMap<string, Milliseconds>(REMEMBERED_MAX);
+
+  constructor(deps: { readonly clock: Pick<Clock, "nowMs">; readonly events: EventSink }) {
+    this.#clock = deps.clock;
+    this.#events = new LimitedEvents(deps, "procedure_failures_left_out");
+  }
+
+  report(database: string, { key, error }: Tally): void {
+    const { kind, procedure } = identityOf(key);
+    if (kind !== "procedure" || !error || BUILT_IN_PERMISSIONS.has(procedure!.split(".")[0]!)) return;
+    const { code, message } = error;
+    if (isDeliberate(error) || CALLER_ERRORS.includes(code) || ERROR_CODES[code].retry !== "never") return;
+    const id = `${database} ${procedure} ${message}`;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - (this.#loggedMs.get(id) ?? -Infinity) < REPEAT_MS) return;
+    this.#loggedMs.set(id, nowMs);
+    this.#events.event("procedure_failed", { procedure, error: message, database, code });
+  }
+}

@@ -30,7 +30,7 @@ const RAISED = 1811;
 const DELIBERATE = { thrown: "The procedure threw ProcedureError", raised: "A trigger raised an error" };
 
 /** Whether the application rejected the request on purpose. */
-export function isDeliberate({ message }: ErrorSummary): boolean {
+export function isDeliberate({ message }: Pick<ErrorSummary, "message">): boolean {
   return Object.values(DELIBERATE).some((start) => message.startsWith(start));
 }
 

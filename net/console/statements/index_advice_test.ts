@@ -30,6 +30,8 @@ Deno.test("the suggested index has the compared columns, and creating it removes
     "SELECT * FROM t WHERE a IN (?, ?, ?, ?)": "t (a)",
     "SELECT count(*) FROM t WHERE name = lower(?)": "t (name COLLATE NOCASE)",
     "SELECT * FROM t WHERE a = ? ORDER BY at DESC LIMIT ?": "t (a)",
+    "SELECT * FROM t ORDER BY a DESC LIMIT ?": "t (a)",
+    "SELECT * FROM t ORDER BY b LIMIT ? OFFSET ?": "t (b)",
     "SELECT * FROM v WHERE renamed = ?": "t (a)",
     "SELECT (SELECT count(*) FROM t WHERE t.a = tiny.a) FROM tiny": "t (a)",
     "SELECT * FROM tiny LEFT JOIN t ON t.a = tiny.a": "automatic t (a)",
@@ -56,6 +58,7 @@ Deno.test("only the table is named if the columns are uncertain", async () => {
     "t WHERE coalesce(a, ?) = ?",
     "t WHERE CAST(a AS TEXT) = ?",
     "t JOIN tiny ON tiny.id = t.a WHERE tiny.a = ?",
+    "t ORDER BY a, name DESC LIMIT ?",
     "part WHERE a = ? AND b = ?",
   ];
   for (const source of sources) {
@@ -67,6 +70,9 @@ Deno.test("only the table is named if the columns are uncertain", async () => {
 Deno.test("there is no advice where an index would not help", async () => {
   const statements = [
     "SELECT a = ?, CASE WHEN b = ? THEN 1 END FROM t",
+    "SELECT * FROM t ORDER BY a",
+    "SELECT * FROM t ORDER BY at LIMIT ?",
+    "SELECT * FROM t ORDER BY random() LIMIT ?",
     "SELECT max(at) FROM t",
     "SELECT count(*), count(*) FILTER (WHERE a = ?) FROM t",
     "SELECT at, count(*) FROM t GROUP BY at HAVING count(*) = ?",

@@ -92,8 +92,8 @@ function Advice({ table, isAutomaticIndex, fix }: IndexAdvice) {
       <p class="warning">
         {isAutomaticIndex
           ? `Each call builds an automatic index on ${table}.`
-          : `Each call filters ${table} with a full scan.`} {fix === undefined
-          ? "An index that matches the filter or join may avoid that."
+          : `Each call reads ${table} with a full scan.`} {fix === undefined
+          ? "An index that matches the filter, join or sort order may avoid that."
           : "This index avoids that:"}
       </p>
       {fix === undefined ? null : (

@@ -1,6 +1,12 @@
 import { useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { isWalraftError, type StatementIdentity, type Statistics } from "../../client/mod.ts";
+import { isDeliberate } from "../../../core/sql/statistics/error_summary.ts";
+import {
+  isWalraftError,
+  type RecentStatement,
+  type StatementIdentity,
+  type Statistics,
+} from "../../client/mod.ts";
 import { formatCount, formatDuration } from "../parts/format.ts";
 import type { Loaded } from "../parts/use_loaded.ts";
 import { go, toHash, usePlace } from "../place.ts";
@@ -43,7 +49,9 @@ function Panels(props: ViewProps) {
       {notes}
       {statistics === undefined ? null : (
         <div class="statement-panels">
-          <StatementTable {...props} statements={statistics.statements} onSelect={onSelect} />
+          <div class="statement-ranking">
+            <StatementTable {...props} statements={statistics.statements} onSelect={onSelect} />
+          </div>
           <aside>
             {statistics.databases.length > 1 ? <DatabaseTotals {...statistics} /> : null}
             <RecentList title="Recent errors" runs={statistics.failed} onSelect={onSelect} />
@@ -55,7 +63,7 @@ function Panels(props: ViewProps) {
   );
 }
 
-/** The Cluster view's excerpt: the most expensive statements and the latest errors that reached a caller. */
+/** The Cluster view's excerpt: the most expensive statements and the latest errors. */
 export function StatementSummary(props: ViewProps) {
   const { statistics, notes, onSelect } = useSelectable(props, undefined);
   return (
@@ -76,14 +84,19 @@ export function StatementSummary(props: ViewProps) {
       </section>
       {statistics && (
         <RecentList
-          title="Recent errors"
-          runs={statistics.failed.filter(({ kind, procedure }) => kind === "procedure" || procedure === null)}
+          title="Recent unexpected errors"
+          runs={statistics.failed.filter(isUnexpected)}
           countMax={SUMMARY_ROWS}
           onSelect={onSelect}
         />
       )}
     </div>
   );
+}
+
+/** A procedure either handles the error of one of its statements, or fails and is listed itself. */
+function isUnexpected({ kind, procedure, error }: RecentStatement): boolean {
+  return error !== null && !isDeliberate(error) && (kind === "procedure" || procedure === null);
 }
 
 /** Polls the statistics. `notes` holds the loading problems and the dialog for the selected statement. */

@@ -59,7 +59,14 @@ export function findTableScans(rows: readonly Readonly<SqlRowArray>[]): TableSca
       return [{ root, isAutomaticIndex: true, keys: columns.every(isColumn) ? keys : [] }];
     }
     const found = filters.map((filter) => filterKey(filter, isColumn, keyOf));
-    if (found.every((key) => key === "unindexable")) return [];
+    if (found.every((key) => key === "unindexable")) {
+      // ORDER BY with LIMIT reads the sort key, numbers the row and counts down the limit.
+      const sorted = body.findIndex((op) => !isColumn(op));
+      if (sorted < 1 || body[sorted]!.code !== "Sequence" || body[sorted + 1]?.code !== "IfNotZero") {
+        return [];
+      }
+      return [{ root, isAutomaticIndex: false, keys: sorted === 1 ? [keyOf(body[0]!)] : [] }];
+    }
     const plain = found.filter((key) => typeof key !== "string");
     // An index serves any number of equalities, followed by one range.
     const keys = [...plain.filter((key) => !key.isRange), ...plain.filter((key) => key.isRange).slice(0, 1)];
@@ -75,7 +82,7 @@ function splitLoop(loop: readonly Operation[], end: number): { filters: Operatio
     // Once the row has been used, a jump belongs to something else, such as an aggregate's FILTER clause.
     if (op.code === "AggStep" || op.code === "ResultRow") break;
     const isNullCheckOfIn = op.code === "IsNull" && /^(?:Affinity|NotFound)$/.test(loop[at + 1]?.code ?? "");
-    if (isNullCheckOfIn) continue;
+    if (isNullCheckOfIn || op.code === "RealAffinity") continue;
     body.push(op);
     if (JUMP.test(op.code) && op.p2 === end) filters.push(body.splice(0));
   }

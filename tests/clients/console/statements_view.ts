@@ -44,7 +44,7 @@ Deno.test({
       return page;
     };
     const page = await open(TOKEN);
-    await page.see(/Recent errors\s+None/);
+    await page.see(/Recent unexpected errors\s+None/);
     await plantProblems(client);
 
     await test.step("the first screen names both problems", async () => {

@@ -34,7 +34,7 @@ Deno.test({
     const page = await browser.open(`${leader.url}/console/`);
     await page.fill("Token", "wrong");
     await page.click("Sign in");
-    await page.see(/token/i);
+    await page.see("the token is wrong");
     await page.fill("Token", TOKEN);
     await page.click("Sign in");
     await page.see("All 3 nodes online");

@@ -4,7 +4,7 @@ import type { Milliseconds } from "../base/ids.ts";
 import { LimitedEvents } from "../base/limited_events.ts";
 import type { Clock, EventSink } from "../base/ports.ts";
 import { RecentMap } from "../base/recent_map.ts";
-import { isDeliberate } from "../sql/statistics/error_summary.ts";
+import { isDeliberate } from "../base/deliberate_errors.ts";
 import { identityOf, type Tally } from "../sql/statistics/tally.ts";
 
 /** These errors are caused by the caller, not by the procedure. */

@@ -1,3 +1,4 @@
+import { DELIBERATE } from "../../base/deliberate_errors.ts";
 import { ERROR_CODES, type ErrorCode, type ErrorRecord } from "../../base/errors.ts";
 
 /** An error whose message quotes no values. */
@@ -27,12 +28,6 @@ const PHRASE = new RegExp(
 );
 /** SQLITE_CONSTRAINT_TRIGGER. The message is any text that the trigger passed to RAISE. */
 const RAISED = 1811;
-const DELIBERATE = { thrown: "The procedure threw ProcedureError", raised: "A trigger raised an error" };
-
-/** Whether the application rejected the request on purpose. */
-export function isDeliberate({ message }: Pick<ErrorSummary, "message">): boolean {
-  return Object.values(DELIBERATE).some((start) => message.startsWith(start));
-}
 
 /**
  * Keeps only the parts of a message that are known to contain no values.

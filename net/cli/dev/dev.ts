@@ -57,7 +57,8 @@ const OWN = [
     kind: "list",
     name: "databases",
     value: "NAME",
-    help: "more databases, or patterns such as 'team-*'; without --database, the first name replaces main",
+    help:
+      "more databases, or patterns such as 'team-*' (command line only); without --database, the first name replaces main",
   },
   {
     kind: "text",
@@ -106,7 +107,7 @@ without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops th
     const flags = network.map((option) => `--${option.spec.name}=${optionText(option)}`);
     return {
       ...reader.valuesOf(OWN),
-      database: firstDatabase(reader),
+      ...databasesOf(reader),
       ...reader.tokens(),
       modules,
       flags: [...flags, ...tuningFlags(reader)],
@@ -115,15 +116,16 @@ without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops th
   run: async (options, context) => await (await import("./run_dev.ts")).runDev(options, context),
 });
 
-/** Returns the database that receives each change first, and whose schema determines the types. */
-function firstDatabase(reader: OptionReader): string {
+/** `database` receives each change first, and its schema determines the types. */
+function databasesOf(reader: OptionReader): Pick<DevOptions, "database" | "databases"> {
   const { database, databases } = reader.valuesOf(OWN);
   if (database.includes("*")) {
     throw new UsageError(
       `Cannot use the pattern ${database} for ${reader.origin("database")}: use --databases`,
     );
   }
-  // A config file or variable may list the databases for other commands, so only the flag replaces the default.
-  const isReplaced = reader.source("database") === "default" && reader.source("databases") === "flag";
-  return databases.find((name) => isReplaced && !name.includes("*")) ?? database;
+  // A config file or variable may list the databases for other commands, and --reset must not drop those.
+  if (reader.source("databases") !== "flag") return { database, databases: [] };
+  const isReplaced = reader.source("database") === "default";
+  return { database: databases.find((name) => isReplaced && !name.includes("*")) ?? database, databases };
 }

@@ -162,7 +162,7 @@ for (const engine of ENGINE_NAMES) {
       ["DROP INDEX covering", true],
       ["ANALYZE", true],
       ["DROP INDEX near", false],
-      // An index that lacks the check admits invalid vectors, as those of 0.4.0 do.
+      // An index that lacks the check admits invalid vectors, as indexes from 0.4.0 do.
       [
         "CREATE INDEX near ON doc (e) WHERE /* vector index v1: l2, 3 dimensions */ CASE WHEN (1) THEN NULL END",
         true,

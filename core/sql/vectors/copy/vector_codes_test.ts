@@ -28,7 +28,7 @@ const DISTRIBUTIONS: Record<string, (r: SeededRandom) => [(at: number) => number
   "all magnitudes": (r) => [() => r.next() - 0.5, 10 ** r.integer(-25, 25)],
   // These have no rounding error, so only the bounds for the query and for SQL's arithmetic apply.
   "exact codes": (r) => [(at) => at === 0 ? 127 : r.integer(-1, 1) * 127, 1],
-  "tiny beside the query": (r) => [() => r.pick([-1, 1]), r.chance(0.3) ? 1e5 : r.next() / 100],
+  "much shorter than the query": (r) => [() => r.pick([-1, 1]), r.chance(0.3) ? 1e5 : r.next() / 100],
 };
 
 for (const [name, distribution] of Object.entries(DISTRIBUTIONS)) {
@@ -60,7 +60,7 @@ for (const [name, distribution] of Object.entries(DISTRIBUTIONS)) {
 }
 
 Deno.test("the bounds cover the query's rounding when all of its errors favor the wrong row", () => {
-  // Of the small elements, 63 round to 0 and one stays at -28. Their sum changes from positive to negative.
+  // Rounding turns the sum of the small elements from positive to negative.
   const query = blob([32_767, -28, ...new Array(63).fill(0.49)]);
   const rows = [1, -1].map((sign) => blob([0, ...new Array(64).fill(sign)]));
   ok(distance("cosine", rows[0]!, query) < distance("cosine", rows[1]!, query));

@@ -33,7 +33,7 @@ class Board {
     session.on("Network.dataReceived", ({ requestId, data = "" }) => {
       streamed.get(requestId)?.push(Buffer.from(data, "base64"));
     });
-    session.on("Network.responseReceived", ({ requestId, type, response }) => {
+    session.on("Network.responseReceived", ({ requestId, type }) => {
       if (type === "Preflight") return;
       const chunks: Buffer[] = [];
       streamed.set(requestId, chunks);

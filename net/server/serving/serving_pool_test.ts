@@ -57,7 +57,7 @@ class FakeChild implements Child {
         stop: leave,
         report: () => {
           const [http, responseBytes] = [this.metrics.take(), this.metrics.responses.bytes];
-          const reads = { counts: [], timesMs: [] };
+          const reads = { counts: [], timesMs: [], tallies: [] };
           return Promise.resolve({ seen: 0, http, reads, responseBytes, cpuMs: this.cpuMs });
         },
       },

@@ -401,6 +401,23 @@ Deno.test("clients see traffic only for databases that they may read, and none f
   await cluster.close();
 });
 
+Deno.test("the disk report names only the databases that the token may see", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  await cluster.execute("CREATE TABLE t (a)", "shop");
+  await cluster.finish(access.tokens.create(TOKEN_REQUEST));
+  // Wait for the next disk survey.
+  await cluster.advance(6_000);
+  const seen = async (role: Principal["role"], ...grants: Principal["grants"]) => {
+    const { members } = await cluster.finish(access.nodeFor({ id: undefined, role, grants }).traffic());
+    return members.flatMap(({ disk }) => disk?.largest ?? []).map(({ name }) => name).sort();
+  };
+  deepStrictEqual(await seen("admin"), ["_walraft", "shop"]);
+  deepStrictEqual(await seen("monitor"), ["_walraft", "shop"]);
+  deepStrictEqual(await seen("client", { database: "blog", right: "read" }), []);
+  await cluster.close();
+});
+
 Deno.test("clients see statistics only for databases that they may read", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");

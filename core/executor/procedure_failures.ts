@@ -1,14 +1,10 @@
 import { BUILT_IN_PERMISSIONS } from "../base/call_statement.ts";
-import { ERROR_CODES, type ErrorCode } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { LimitedEvents } from "../base/limited_events.ts";
 import type { Clock, EventSink } from "../base/ports.ts";
 import { RecentMap } from "../base/recent_map.ts";
-import { isDeliberate } from "../base/deliberate_errors.ts";
 import { identityOf, type Tally } from "../sql/statistics/tally.ts";
 
-/** These errors are caused by the caller, not by the procedure. */
-const CALLER_ERRORS: readonly ErrorCode[] = ["bad_request", "cancelled", "forbidden", "not_found"];
 /** The same error is logged once in this period, so that a frequent error does not use up the rate limit. */
 const REPEAT_MS = 10_000;
 /** Far more errors than the rate limit admits in that period. */
@@ -26,10 +22,10 @@ export class ProcedureFailures {
   }
 
   report(database: string, { key, error }: Tally): void {
+    if (!error?.isUnexpected) return;
     const { kind, procedure } = identityOf(key);
-    if (kind !== "procedure" || !error || BUILT_IN_PERMISSIONS.has(procedure!.split(".")[0]!)) return;
+    if (kind !== "procedure" || BUILT_IN_PERMISSIONS.has(procedure!.split(".")[0]!)) return;
     const { code, message } = error;
-    if (isDeliberate(error) || CALLER_ERRORS.includes(code) || ERROR_CODES[code].retry !== "never") return;
     const id = `${database} ${procedure} ${message}`;
     const nowMs = this.#clock.nowMs();
     if (nowMs - (this.#loggedMs.get(id) ?? -Infinity) < REPEAT_MS) return;

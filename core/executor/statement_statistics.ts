@@ -1,11 +1,19 @@
-import type { ErrorCode } from "../base/errors.ts";
+import { type ErrorCode, NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { MemoryShares } from "../base/memory_budget.ts";
 import type { Clock } from "../base/ports.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { Database } from "../pages/database.ts";
-import type { ErrorSummary } from "../sql/statistics/error_summary.ts";
-import { addTally, addTotals, isInProcedure, keyOf, newTally, type Tally } from "../sql/statistics/tally.ts";
+import { type ErrorSummary, summarizeError } from "../sql/statistics/error_summary.ts";
+import {
+  addTally,
+  addTotals,
+  isAlike,
+  isInProcedure,
+  keyOf,
+  newTally,
+  type Tally,
+} from "../sql/statistics/tally.ts";
 import type { ProcedureFailures } from "./procedure_failures.ts";
 
 /** A slow or failed run. */
@@ -29,14 +37,31 @@ const NODE_BYTES = { max: 32 * 1024 * 1024, shareOfBudget: 1 / 128 };
 const DATABASE_BYTES = { max: 512 * 1024, min: 16 * 1024 };
 /** An upper estimate for a tally with its histogram and error, or for an empty table. */
 const ENTRY_BYTES = 1024;
-/** The length of each recent list. The limit per statement keeps a frequent error from hiding a rare one. */
-const RECENT = { max: 30, perStatementMax: 5 };
+/** The length of each recent list. The limit on repetitions keeps a frequent error from hiding a rare one. */
+const RECENT = { max: 30, alikeMax: 5 };
 /** Eviction frees a quarter of the space at a time, which spreads the cost of sorting. */
 const KEPT_SHARE = 0.75;
 /** For eviction, an error weighs as much as this execution time. */
 const ERROR_MS = 1;
 /** The threshold if the slow statement log is off. */
 const SLOW_MS_DEFAULT = 1_000;
+/** These errors occur before or after a statement runs, so no executor's tally includes them. */
+const REQUEST_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  "commit_unknown",
+  "database_mounted",
+  "disk_full",
+  "queue_full",
+  "rate_limited",
+  "timeout",
+  "transaction_conflict",
+]);
+/** Limits the main thread's work for a failed request, because an overloaded node rejects many. */
+const READ_LENGTH_MAX = 2_000;
+const LOST: ErrorSummary = {
+  code: "engine_failed",
+  message: "The executor crashed or hung",
+  isUnexpected: true,
+};
 
 /**
  * The lightest entries are evicted. As in the Space-Saving algorithm, a new entry starts with the weight of the
@@ -74,7 +99,7 @@ export class StatementTable implements Weighted {
   remember(list: RecentRun[], { key, maxMs: ms, error }: Tally, wallMs: Milliseconds): void {
     list.unshift({ key, wallMs, ms, error });
     this.bytes += bytesOf({ key });
-    const surplus = list.filter((run) => run.key === key)[RECENT.perStatementMax] ?? list[RECENT.max];
+    const surplus = list.filter((run) => isAlike(run, list[0]!))[RECENT.alikeMax] ?? list[RECENT.max];
     if (surplus === undefined) return;
     list.splice(list.indexOf(surplus), 1);
     this.bytes -= bytesOf(surplus);
@@ -131,9 +156,21 @@ export class StatementStatistics {
 
   /** Counts a statement whose executor was lost, and so could not report it. */
   addLost(database: Database, sql: string, ms: Milliseconds, code: ErrorCode): void {
-    const exact = keyOf(sql, "exact");
-    const key = this.tables.get(database)?.statements.has(exact) ? exact : keyOf(sql, "broken");
-    this.add(database, [newTally(key, 1, ms, { code, message: "The executor crashed or hung" })]);
+    this.add(database, [
+      newTally(this.#keyOf(database, sql), 1, ms, REQUEST_ERRORS.has(code) ? undefined : LOST),
+    ]);
+  }
+
+  /** Counts a request's error if it occurred outside SQLite. It adds no run, because the executor reports those. */
+  addFailure(database: Database | undefined, sql: string, error: unknown): void {
+    if (database === undefined || !(error instanceof NodeError) || !REQUEST_ERRORS.has(error.code)) return;
+    this.add(database, [newTally(this.#keyOf(database, sql), 0, 0, summarizeError(error))]);
+  }
+
+  /** A statement's quotes can be trusted only if it has compiled before. */
+  #keyOf(database: Database, sql: string): string {
+    const exact = keyOf(sql, "exact", READ_LENGTH_MAX);
+    return this.tables.get(database)?.statements.has(exact) ? exact : keyOf(sql, "broken", READ_LENGTH_MAX);
   }
 
   delete(database: Database): void {
@@ -142,17 +179,23 @@ export class StatementStatistics {
   }
 
   #newTable(database: Database): StatementTable {
-    const { size } = this.tables;
-    if (size >= this.#bytesMax / DATABASE_BYTES.min) {
-      for (const [light, table] of lightestFirst(this.tables).slice(0, size * (1 - KEPT_SHARE))) {
-        this.#evictedWeight = weightOf(table);
-        this.delete(light);
-      }
-    }
+    if (this.tables.size >= this.#bytesMax / DATABASE_BYTES.min) this.#evictTables();
     const table = new StatementTable(this.#evictedWeight);
     this.tables.set(database, table);
     this.#bytes += table.bytes;
     return table;
+  }
+
+  /** Evicts the lightest databases, except for those with the latest failures. */
+  #evictTables(): void {
+    const count = this.tables.size * (1 - KEPT_SHARE);
+    const failing = [...this.tables.values()].filter(({ failed }) => failed.length > 0);
+    const spared = new Set(failing.sort((a, b) => b.failed[0]!.wallMs - a.failed[0]!.wallMs).slice(0, count));
+    const candidates = lightestFirst(this.tables).filter(([, table]) => !spared.has(table));
+    for (const [database, table] of candidates.slice(0, count)) {
+      this.#evictedWeight = Math.max(this.#evictedWeight, weightOf(table));
+      this.delete(database);
+    }
   }
 
   /** Lowers a limit that is the same for all databases, so that a flood in one does not empty the others. */

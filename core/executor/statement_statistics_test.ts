@@ -1,7 +1,7 @@
 import { ok, strictEqual } from "node:assert/strict";
 import { MEMORY_BYTES_MIN } from "../base/memory_budget.ts";
 import type { Database } from "../pages/database.ts";
-import { addTally, newTally, p99Of } from "../sql/statistics/tally.ts";
+import { addTally, collect, newTally, p99Of } from "../sql/statistics/tally.ts";
 import { StatementStatistics } from "./statement_statistics.ts";
 
 Deno.test("floods of statements and databases stay within the budget and evict no heavy hitter", () => {
@@ -30,4 +30,16 @@ Deno.test("merged histograms give the 99th percentile of all runs", () => {
   addTally(sum, other);
   ok(Math.abs(p99Of(sum) - 10) < 2);
   strictEqual(p99Of(other), 900);
+});
+
+Deno.test("a rare error outlasts a frequent one and a flood of busier databases", () => {
+  const statistics = new StatementStatistics({ clock: { wallMs: () => 1 } });
+  const quiet = { name: "quiet" } as Database;
+  const failure = (message: string) => newTally(" CALL m.p", 1, 0.1, { code: "procedure_failed", message });
+  const batch = [failure("rare")];
+  collect(batch, failure("frequent"));
+  statistics.add(quiet, batch);
+  for (let at = 0; at < 100; at++) statistics.add(quiet, [failure("frequent")]);
+  for (let at = 0; at < 5_000; at++) statistics.add({ name: "busy" } as Database, [newTally(" a", 1, 500)]);
+  strictEqual(statistics.tables.get(quiet)?.failed.at(-1)?.error?.message, "rare");
 });

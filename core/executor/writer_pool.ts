@@ -469,10 +469,10 @@ export class WriterPool {
     }
   }
 
-  /** Blames a request's first statement. Several requests are not counted yet, because each is rerun alone. */
+  /** Blames a request's last statement. Several requests are not counted yet, because each is rerun alone. */
   #countLost(slot: ExecutorSlot, { database, work }: WriterJob): void {
     const [only, other] = worksIn(database, work);
-    const sql = only?.statements[0]?.sql;
+    const sql = only?.statements.at(-1)?.sql;
     if (sql === undefined || other !== undefined) return;
     this.#deps.statistics?.addLost(database, sql, this.#deps.clock.nowMs() - slot.beganMs, "engine_failed");
   }

@@ -4,6 +4,7 @@ import type { Milliseconds, NodeId } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, PeerAddress, Random, Transport } from "../base/ports.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { SlowStatements } from "../executor/slow_statements.ts";
+import type { StatementStatistics } from "../executor/statement_statistics.ts";
 import type { Quarantine } from "../executor/quarantine.ts";
 import type { Membership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
@@ -32,6 +33,7 @@ export interface GroupOptions extends GroupFiles {
   readonly calls: GroupCalls;
   readonly pool: SqlPool;
   readonly slow: SlowStatements;
+  readonly statistics: StatementStatistics;
   readonly quarantine: Quarantine;
   /** The number of executors that may run queries concurrently. */
   readonly readerCount: number;

@@ -171,7 +171,10 @@ export class Node implements NodeService {
     const startMs = traffic.startRead();
     const answer = this.#query(trustedStatement(request));
     if (answer instanceof Promise) {
-      answer.then(() => traffic.countRead(request.database, startMs), () => {});
+      answer.then(
+        () => traffic.countRead(request.database, startMs),
+        (error) => traffic.countFailure(request.database, request.sql, error),
+      );
     } else {
       traffic.countRead(request.database, startMs);
     }
@@ -248,8 +251,14 @@ export class Node implements NodeService {
   }
 
   async beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {
-    const transaction = await this.#beginTransaction(database, options);
-    return this.member.traffic.counting(database, trustedTransaction(transaction), options.access);
+    const { traffic } = this.member;
+    try {
+      const transaction = await this.#beginTransaction(database, options);
+      return traffic.counting(database, trustedTransaction(transaction), options.access);
+    } catch (error) {
+      traffic.countFailure(database, "BEGIN", error);
+      throw error;
+    }
   }
 
   #beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {

@@ -81,6 +81,7 @@ export class NodeRuntime implements TransportHandler {
       calls: remote,
       pool,
       slow,
+      statistics,
       quarantine,
       firstNumber,
       beganWithFirstRelease: beganWithFirstRelease(options.disk),
@@ -100,7 +101,7 @@ export class NodeRuntime implements TransportHandler {
     const passed = this.passed = new ForwardedMessages(nodeId);
     const transactions = this.transactions = new HeldTransactions(writes, clock, nodeId, firstNumber);
     const activities = this.activities = new Activities({ ...options, store, known, remote, pool, writes });
-    const traffic = this.traffic = new Traffic({ ...options, store, log, known, remote, reads });
+    const traffic = this.traffic = new Traffic({ ...options, store, log, known, remote, reads, statistics });
     const reports = this.reports = new StatisticsReports({ ...options, statistics, store, known, remote });
     const queued = this.queued = new QueuedWrites({ ...options, raft: driver.raft, writes });
     const handlers = this.handlers = peerHandlers({

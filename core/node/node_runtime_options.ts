@@ -14,6 +14,7 @@ type OfGroup =
   | "calls"
   | "pool"
   | "slow"
+  | "statistics"
   | "quarantine"
   | "beganWithFirstRelease"
   | "firstNumber"

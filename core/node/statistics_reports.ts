@@ -1,7 +1,7 @@
 import { NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
 import { matches } from "../base/name_pattern.ts";
-import type { StatementStatistics } from "../executor/statement_statistics.ts";
+import type { RecentRun, StatementStatistics } from "../executor/statement_statistics.ts";
 import type { KnownMembers } from "../group/members/known_members.ts";
 import type { PageStore } from "../pages/page_store.ts";
 import type { StatisticsReport } from "../service/statistics.ts";
@@ -52,14 +52,8 @@ export class StatisticsReports {
       const isWanted = name === (only ?? name) && (patterns?.some((each) => matches(each, name)) ?? true);
       return isWanted && store.find(name) === database ? [{ table, owner: { database: name, id } }] : [];
     });
-    const recent = (list: "slow" | "failed"): OwnStatistics["slow"] => {
-      const affected = tables.filter(({ table }) => table[list].length > 0);
-      const latest = top(affected, LISTED_MAX.recent, ({ table }) => table[list][0]!.wallMs);
-      // Each database gets an equal part of the list.
-      return latest.flatMap(({ table, owner }) =>
-        table[list].slice(0, LISTED_MAX.recent / latest.length).map((run) => ({ ...run, ...owner, node }))
-      );
-    };
+    const recent = (list: "slow" | "failed"): OwnStatistics["slow"] =>
+      latest(tables, ({ table }) => table[list]).map(([run, { owner }]) => ({ ...run, ...owner, node }));
     const busiest = top(tables, LISTED_MAX.databases, ({ table }) => table.tally.totalMs);
     const all = busiest.flatMap(({ table, owner }) =>
       Array.from(table.statements.values(), ({ tally }) => ({ tally, owner }))
@@ -93,11 +87,15 @@ export class StatisticsReports {
       reports.flatMap<OwnStatistics[K][number]>((each) => each?.[list] ?? []).filter(({ database, id }) =>
         id > store.publishedIndex || spares.includes(nodeId) || store.find(database)?.id === id
       );
+    const recent = (list: "slow" | "failed"): StatisticsReport["slow"] => {
+      const byDatabase = Map.groupBy(current(list).sort((a, b) => b.wallMs - a.wallMs), ({ id }) => id);
+      return latest([...byDatabase.values()], (runs) => runs).map(([run]) => run);
+    };
     return {
       statements: merged(current("statements"), LISTED_MAX.statements),
       databases: merged(current("databases"), LISTED_MAX.databases),
-      slow: top(current("slow"), LISTED_MAX.recent, ({ wallMs }) => wallMs),
-      failed: top(current("failed"), LISTED_MAX.recent, ({ wallMs }) => wallMs),
+      slow: recent("slow"),
+      failed: recent("failed"),
       unreachable: unreachable.sort((a, b) => a - b),
     };
   }
@@ -111,6 +109,21 @@ function merged(tallies: OwnStatistics["statements"], count: number): (Tally & {
     return sum;
   });
   return top(sums, count, ({ totalMs }) => totalMs);
+}
+
+/**
+ * Returns the latest runs with their databases, newest first. Each database gets an equal part of the list.
+ * @param runsOf returns a database's runs, newest first
+ */
+function latest<D, R extends RecentRun>(
+  databases: readonly D[],
+  runsOf: (database: D) => readonly R[],
+): [R, D][] {
+  const affected = databases.filter((each) => runsOf(each).length > 0);
+  const listed = top(affected, LISTED_MAX.recent, (each) => runsOf(each)[0]!.wallMs);
+  const share = LISTED_MAX.recent / listed.length;
+  return listed.flatMap((each) => runsOf(each).slice(0, share).map((run): [R, D] => [run, each]))
+    .sort(([a], [b]) => b.wallMs - a.wallMs);
 }
 
 /** Returns the items with the highest scores, highest first. */

@@ -1,8 +1,13 @@
 import { deepStrictEqual, doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
 import { deployment } from "../../tests/support/module_text.ts";
-import { NodeCluster } from "../../tests/support/node_cluster.ts";
+import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { createRows, ViewBorrower } from "../../tests/support/view_borrower.ts";
-import type { Tally } from "../sql/statistics/tally.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
+import { IDLE_MS_MAX } from "../executor/pool_timing.ts";
+import { CREATE_QUOTAS } from "../service/quota_table.ts";
+import type { Transaction } from "../service/sql.ts";
+import type { ModuleTimers } from "../sql/procedures/built_in/timers.ts";
+import { newTally, type Tally } from "../sql/statistics/tally.ts";
 
 const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
 const INSERT = "INSERT INTO t (v) VALUES (?)";
@@ -135,4 +140,105 @@ test("a serving process's queries count, but not toward a recreated database", 1
   borrower.lender.count(reads);
   strictEqual(await calls(), initial);
   await cluster.until(() => node.member.statistics.tables.size === 1, 100);
+});
+
+function begin(cluster: NodeCluster, id: number, access: "write" | "deferred"): Promise<Transaction> {
+  return cluster.finish(cluster.node(id).beginTransaction("main", { access, timeoutMs: 300 }));
+}
+
+function run(cluster: NodeCluster, open: Transaction, sql: string): Promise<unknown> {
+  return cluster.finish(
+    open.run({ sql, parameters: [] }, { ...OPTIONS, needsWriter: !sql.startsWith("SELECT") }),
+  );
+}
+
+async function assertFailures(cluster: NodeCluster, expected: readonly string[]): Promise<void> {
+  const { failed, databases } = await report(cluster);
+  deepStrictEqual(failed.map(({ key, error }) => `${error?.code}${key}`).sort(), expected);
+  strictEqual(databases[0]?.errors, expected.length);
+}
+
+test("lock timeouts and conflicts through a follower count as one error each", 2, async (cluster) => {
+  const update = `UPDATE t SET "v" = 'secret' WHERE id = 2`;
+  const [reader, holder] = [await begin(cluster, 2, "deferred"), await begin(cluster, 2, "write")];
+  await run(cluster, reader, "SELECT * FROM t");
+  await run(cluster, holder, update);
+  await rejects(cluster.finish(cluster.write(2, update, { timeoutMs: 300 })));
+  await rejects(begin(cluster, 2, "write"));
+  await cluster.finish(holder.commit(5_000));
+  await rejects(run(cluster, reader, "DELETE FROM t"));
+  await cluster.finish(reader.rollback());
+  await assertFailures(cluster, [
+    "timeout BEGIN",
+    'timeout UPDATE t SET "v" = ? WHERE id = ?',
+    "transaction_conflict DELETE FROM t",
+  ]);
+  strictEqual((await tallyOf(cluster, "BEGIN")).error?.message, "timed out while waiting for the write lock");
+});
+
+test("commits that exceed a quota or the disk count as one error each", 1, async (cluster) => {
+  await cluster.finish(cluster.node(1).createDatabase(SETTINGS_DATABASE, false, 5_000));
+  await cluster.execute(CREATE_QUOTAS, SETTINGS_DATABASE);
+  await cluster.execute("INSERT INTO quotas VALUES ('main', 100000, NULL, NULL)", SETTINGS_DATABASE);
+  await rejects(cluster.execute("UPDATE t SET v = zeroblob(100000)"));
+  const { disk } = cluster.member(1);
+  disk.capacityBytes = disk.usedBytes;
+  // This write uses up the reserve.
+  await cluster.execute("CREATE TABLE t AS SELECT randomblob(2000000)", "other").catch(() => {});
+  await rejects(cluster.execute("INSERT INTO t VALUES (4, randomblob(50000))"));
+  const last = await begin(cluster, 1, "write");
+  await run(cluster, last, "INSERT INTO t VALUES (5, randomblob(50000))");
+  await rejects(cluster.finish(last.commit(5_000)));
+  await assertFailures(cluster, [
+    "database_full UPDATE t SET v = zeroblob(?)",
+    "disk_full COMMIT",
+    "disk_full INSERT INTO t VALUES (?, randomblob(?))",
+  ]);
+});
+
+test("a query whose executor hangs counts as one error", 1, async (cluster) => {
+  const gates = [cluster.member(1).readerGate, cluster.member(1).writerGate];
+  for (const gate of gates) gate.hold();
+  await rejects(cluster.rows(1, "SELECT 1", { timeoutMs: 100 }), { code: "timeout" });
+  for (const gate of gates) gate.release();
+  strictEqual((await tallyOf(cluster, "SELECT ?")).errors, 1);
+});
+
+test("timers and live queries count once per run, and outlast their executors", 1, async (cluster) => {
+  const sql = "SELECT count(*) FROM t";
+  let updates = 0;
+  const request = { ...OPTIONS, database: "main", sql, parameters: [], level: "stale" } as const;
+  const unsubscribe = cluster.node(1).live(request, () => updates++);
+  await cluster.until(() => updates === 1);
+  const deploy = (timers: ModuleTimers) => {
+    const parameters = [deployment("m", `add: () => ask("${INSERT}", 1)`, [], timers)];
+    return cluster.finish(
+      cluster.write(1, "", { statements: [{ sql: "CALL modules.deploy(?)", parameters }] }),
+    );
+  };
+  await deploy({ add: { every_ms: 1_000 } });
+  await cluster.until(() => updates === 4, 100);
+  unsubscribe();
+  await deploy({});
+  await cluster.advance(2 * IDLE_MS_MAX, 500);
+  strictEqual((await tallyOf(cluster, "CALL m.add")).calls, 3);
+  strictEqual((await tallyOf(cluster, INSERT, "m.add")).calls, 3);
+  strictEqual((await tallyOf(cluster, sql)).calls, metric(cluster.node(1), "live_runs_total"));
+});
+
+test("the errors of noisy databases on several nodes do not hide a quiet database's", 3, async (cluster) => {
+  await rejects(cluster.rows(1, "SELECT missing"));
+  for (const name of ["a", "b"]) {
+    await cluster.execute("CREATE TABLE t (v)", name);
+    await cluster.advance(200);
+    for (const { node: { member } } of cluster.members) {
+      const flood = Array.from(
+        { length: 50 },
+        (_, at) => newTally(` ${at}`, 1, 1, { code: "sql_error", message: "" }),
+      );
+      member.statistics.add(member.group.options.store.find(name)!, flood);
+    }
+  }
+  const { failed } = await cluster.finish(cluster.node(2).clusterStatistics());
+  strictEqual(failed.at(-1)?.database, "main");
 });

@@ -1,3 +1,5 @@
+import { TOKEN, TRUNCATED, valueAliasTest } from "./statistics/normalized_text.ts";
+
 /** The number of characters shown, which is enough to recognize a statement. */
 const SHOWN_LENGTH_MAX = 200;
 /**
@@ -5,35 +7,28 @@ const SHOWN_LENGTH_MAX = 200;
  * or comment.
  */
 const READ_LENGTH_MAX = 4_000;
-
-/**
- * Matches comments and literals. Parameters, quoted names and words are matched too, so that their digits and
- * quotes are not mistaken for literals.
- */
-const PARTS = new RegExp(
-  [
-    String.raw`(?:--[^\n]*|/\*[^]*?(?:\*/|$)|\s)+`,
-    String.raw`([xX]?'[^']*(?:''[^']*)*(?:'|$)|\.?\d[\w.]*)`,
-    String
-      .raw`([?:@$#]\w+|"[^"]*(?:"|$)|${"`"}[^${"`"}]*(?:${"`"}|$)|\[[^\]]*(?:\]|$)|[\p{L}_][\p{L}\p{N}_$]*)`,
-  ].join("|"),
-  "gu",
-);
+/** Distinguishes strings, blobs and numbers from parameters and booleans. */
+const LITERAL = /^[x'.\d]/i;
 
 /**
  * Returns the start of a statement, to be shown to administrators and in logs. Literals are replaced with `?`
- * because they may be sensitive.
+ * because they may be sensitive. Unlike `normalizedText`, it keeps parameter names and list lengths.
  */
 export function textWithoutValues(sql: string): string {
   const read = sql.slice(0, READ_LENGTH_MAX);
-  let text = "";
-  let at = 0;
-  for (const { index, 0: part, 1: value, 2: other } of read.matchAll(PARTS)) {
-    text += read.slice(at, index) + (other ?? (value === undefined ? " " : "?"));
-    at = index + part.length;
-    if (text.length > SHOWN_LENGTH_MAX) break;
+  const namesValue = valueAliasTest(read);
+  let [text, at] = ["", 0];
+  while (at < read.length && text.length <= SHOWN_LENGTH_MAX) {
+    TOKEN.lastIndex = at;
+    const { 0: token, 1: blank, 2: value = "" } = TOKEN.exec(read)!;
+    at += token.length;
+    if (blank !== undefined) text &&= `${text} `;
+    else text += LITERAL.test(value) ? "?" : namesValue(token, text) ? '"?"' : token;
+    // After a wrongly escaped quote, as in 'it's' or 'it\'s', the rest of the string would appear as SQL.
+    if (value.endsWith("'") && (/\p{L}/u.test(read[at] ?? "") || /\w\\'$/.test(value))) break;
   }
-  text = (text + read.slice(at, at + SHOWN_LENGTH_MAX)).trim();
-  const isWhole = sql.length <= READ_LENGTH_MAX && text.length <= SHOWN_LENGTH_MAX;
-  return isWhole ? text : `${text.slice(0, SHOWN_LENGTH_MAX)}…`;
+  text = text.trimEnd();
+  return at === sql.length && text.length <= SHOWN_LENGTH_MAX
+    ? text
+    : text.slice(0, SHOWN_LENGTH_MAX) + TRUNCATED;
 }

@@ -11,6 +11,10 @@ Deno.test("textWithoutValues() keeps a statement's structure and hides its value
     ["SELECT\n  1, -- it's 5\n  2 /* 'a */, 'secret'", "SELECT ?, ? , ?"],
     [`SELECT "it's 5", [it's], \`it's\`, 'secret'`, `SELECT "it's 5", [it's], \`it's\`, ?`],
     ["SELECT max('secret', 'größe') AS größe2", "SELECT max(?, ?) AS größe2"],
+    ["SELECT 'secret' AS `secret`, a + 7 AS `a + 7`, b AS `c`", 'SELECT ? AS "?", a + ? AS "?", b AS `c`'],
+    ["SELECT 'it's a secret'", "SELECT ?…"],
+    ["SELECT 'dogs\\' secret'", "SELECT ?…"],
+    ["SELECT TRUE, NULL, a IN (1, 2);", "SELECT TRUE, NULL, a IN (?, ?);"],
     ["SELECT 'never closed, secret", "SELECT ?"],
     ["SELECT 1 /* never closed, secret", "SELECT ?"],
   ];

@@ -14,6 +14,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { ActiveStatement } from "../../executor/active_statement.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
+import type { StatementStatistics } from "../../executor/statement_statistics.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import { CatalogChanges } from "./catalog_changes.ts";
 import { CommitNotices } from "./commit_notices.ts";
@@ -49,6 +50,7 @@ interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGat
   readonly createDatabases: boolean;
   readonly versions: MemberVersions;
   readonly slow: SlowStatements;
+  readonly statistics: StatementStatistics;
   readonly quarantine: Quarantine;
   readonly quotas: Quotas;
   readonly systemTables: SystemTableList;
@@ -149,6 +151,7 @@ export class WritePath {
       if (request.database === SETTINGS_DATABASE) await quotas.reading;
       return { ...result, index, committedMs: isForwarded ? undefined : committedMs };
     } catch (error) {
+      this.#deps.statistics.addFailure(database, request.statements.at(-1)?.sql ?? "COMMIT", error);
       throw await this.#afterFailure(database, error, deadlineMs);
     }
   }

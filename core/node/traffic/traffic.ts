@@ -1,8 +1,9 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { andThen } from "../../base/maybe_promise.ts";
+import { attempt } from "../../base/maybe_promise.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import type { StatementStatistics } from "../../executor/statement_statistics.ts";
 import type { ReadPath } from "../../group/reads/read_path.ts";
 import type { RemoteCalls } from "../calls/member_calls.ts";
 import type { OwnTraffic } from "../calls/peer_calls.ts";
@@ -25,6 +26,8 @@ interface Counts {
   readonly startRead: () => Milliseconds | undefined;
   readonly read: (startMs: Milliseconds | undefined) => void;
   readonly write: Count;
+  /** Counts the error and rejects with it. */
+  readonly fail: (sql: string, error: unknown) => Promise<never>;
 }
 
 export interface TrafficDeps
@@ -34,6 +37,7 @@ export interface TrafficDeps
   readonly known: Pick<KnownMembers, "current" | "isSpare">;
   readonly remote: Pick<RemoteCalls, "to">;
   readonly reads: Pick<ReadPath, "age">;
+  readonly statistics: Pick<StatementStatistics, "addFailure">;
 }
 
 const STEP_MS = 5_000;
@@ -105,6 +109,11 @@ export class Traffic {
     this.#databases.count(database, "writes");
   }
 
+  /** Counts the failure of a query or of a call in a transaction. The leader's `WritePath` counts failed writes. */
+  countFailure(database: string, sql: string, error: unknown): void {
+    this.#deps.statistics.addFailure(this.#deps.store.find(database), sql, error);
+  }
+
   counting(database: string, transaction: Transaction, access: TransactionAccess): Transaction {
     return countedTransaction(transaction, access, this.#countsOf(database));
   }
@@ -119,6 +128,10 @@ export class Traffic {
       startRead: () => this.startRead(),
       read: (startMs) => this.countRead(database, startMs),
       write: (startMs) => this.countWrite(database, startMs),
+      fail: (sql, error) => {
+        this.countFailure(database, sql, error);
+        return Promise.reject(error);
+      },
     };
   }
 
@@ -214,15 +227,15 @@ function countedTransaction(
   return replacing(transaction, {
     run(statement, options) {
       const startMs = counts.startRead();
-      return andThen(transaction.run(statement, options), (fields) => {
+      return attempt(() => transaction.run(statement, options), (fields) => {
         if (options.needsWriter === true) hasWriter = true;
         else if (options.isDescribed !== true) counts.read(startMs);
         return fields;
-      });
+      }, (error) => counts.fail(statement.sql, error));
     },
     async commit(timeoutMs) {
       const startMs = counts.nowMs();
-      const response = await transaction.commit(timeoutMs);
+      const response = await transaction.commit(timeoutMs).catch((error) => counts.fail("COMMIT", error));
       if (hasWriter) counts.write(startMs);
       return response;
     },

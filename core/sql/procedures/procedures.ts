@@ -22,7 +22,7 @@ import {
 import { requireAccess } from "./built_in/module_facts.ts";
 import { WriteFence } from "./built_in/write_fence.ts";
 import { CallCounts, type JobCount } from "./call_counts.ts";
-import { isRejection } from "../statistics/error_summary.ts";
+import { isUnexpected } from "../statistics/error_summary.ts";
 import { LoadedModules } from "./loaded_modules.ts";
 import { type ProcedureResponse, RESPONSE_LIMITS, type RunStatement, toParameters } from "./procedure_run.ts";
 import type { ScriptEngine } from "./script_engine.ts";
@@ -184,10 +184,11 @@ export class Procedures {
       return [writeCallResult(call, result), caller?.seesDiagnostics === false ? null : printed];
     } catch (error) {
       this.#counts.add("failedCalls", 1);
-      if (error instanceof NodeError && !isRejection(error)) {
-        this.#counts.add("unexpectedErrors", 1);
+      const failure = error instanceof SqliteError ? this.#session.toNodeError(error) : error;
+      if (failure instanceof NodeError) {
+        if (isUnexpected(failure)) this.#counts.add("unexpectedErrors", 1);
+        this.#onFailed?.(title, failure.message);
       }
-      if (error instanceof NodeError) this.#onFailed?.(title, error.message);
       throw error;
     } finally {
       this.#counts.add("calls", 1);

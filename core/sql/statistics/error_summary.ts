@@ -5,6 +5,8 @@ import { ERROR_CODES, type ErrorCode, type ErrorRecord } from "../../base/errors
 export interface ErrorSummary {
   readonly code: ErrorCode;
   readonly message: string;
+  /** See `isUnexpected`. */
+  readonly isUnexpected?: boolean;
 }
 
 const MESSAGE_LENGTH_MAX = 200;
@@ -24,10 +26,19 @@ const CONSTRAINT_ERROR = new RegExp(
 /** Phrases that are kept without the text around them. */
 const PHRASE = new RegExp(
   "(?:fts5: )?syntax error|unrecognized token|incomplete input|unterminated string|malformed JSON|bad JSON path|" +
-    "no such (?:table|column|procedure)|datatype mismatch|integer overflow|string or blob too big|already exists",
+    "no such (?:table|column|procedure)|datatype mismatch|integer overflow|string or blob too big|already exists|" +
+    "timed out while waiting for (?:the write lock|an executor)",
 );
 /** SQLITE_CONSTRAINT_TRIGGER. The message is any text that the trigger passed to RAISE. */
 const RAISED = 1811;
+/** These errors are the caller's mistake, unless a procedure's own statement caused them. */
+const CALLER_ERRORS: readonly ErrorCode[] = [
+  "bad_request",
+  "forbidden",
+  "not_found",
+  "parameter_mismatch",
+  "statement_refused",
+];
 
 /**
  * Keeps only the parts of a message that are known to contain no values.
@@ -41,7 +52,11 @@ export function summarizeError(
   const [, place] = /\(([\w./-]+:\d+)\)$/.exec(error.message) ?? [];
   const suffix = place !== undefined && error.details.thrown?.stack?.includes(place) ? ` (${place})` : "";
   const message = (cause?.message ?? safeMessage(error, isCompileError)) + suffix;
-  return { code: error.code, message: message.slice(0, MESSAGE_LENGTH_MAX) };
+  return {
+    code: error.code,
+    message: message.slice(0, MESSAGE_LENGTH_MAX),
+    isUnexpected: isUnexpected(error),
+  };
 }
 
 function safeMessage({ code, message, details }: ErrorRecord, isCompileError: boolean): string {
@@ -61,7 +76,12 @@ function safeMessage({ code, message, details }: ErrorRecord, isCompileError: bo
   return (allowed?.exec(text) ?? PHRASE.exec(text))?.[0] ?? ERROR_CODES[code].meaning;
 }
 
-/** Whether the application rejected a call on purpose, with `ProcedureError` or a trigger's `RAISE`. */
-export function isRejection({ details }: Pick<ErrorRecord, "details">): boolean {
-  return details.thrown?.message !== undefined || details.sqlite_code === RAISED;
+/**
+ * Whether a call's error indicates a fault in the procedure. Deliberate rejections (`ProcedureError` or a trigger's
+ * `RAISE`), cancellations, temporary failures and the caller's mistakes do not.
+ */
+export function isUnexpected({ code, details: { thrown, sqlite_code } }: ErrorRecord): boolean {
+  if (thrown?.message !== undefined || sqlite_code === RAISED) return false;
+  if (CALLER_ERRORS.includes(code)) return thrown !== undefined;
+  return code !== "cancelled" && ERROR_CODES[code].retry === "never";
 }

@@ -11,7 +11,7 @@ const VALUE = String
 const ITEM = String.raw`\s*(?:[+-]?(?:${VALUE})|null)\s*`;
 const ROW = String.raw`\s*\(${ITEM}(?:,${ITEM})*\)`;
 /** Captures blank text, a value or a quoted name. */
-const TOKEN = new RegExp(
+export const TOKEN = new RegExp(
   String.raw`((?:\s|--[^\n]*|/\*[^]*?(?:\*/|$))+)|(${VALUE})|` +
     String.raw`((?:"[^"]*"?)+|(?:\x60[^\x60]*\x60?)+|\[[^\]]*\]?)|${WORD}+|[^]`,
   "iy",
@@ -21,7 +21,7 @@ const MORE_ROWS = new RegExp(String.raw`(?:\s*,${ROW})+`, "iy");
 const EQUAL_ROWS = /\b(VALUES ?(\(.*?\)))(?: ?, ?\2)+/i;
 const BEFORE_NAME = /^(?:\.|FROM|JOIN|INTO|UPDATE|TABLE|INDEX|EXISTS)$/;
 const PLAIN_NAME = /^.[\p{L}_][\p{L}\d_]*(?:(?:\.|->)[\p{L}_][\p{L}\d_]*)*.$/u;
-const ALIAS = /(?<= AS )(?:`[^`]*`)+/g;
+const ALIAS = /(?<= AS )(?:`[^`]*`?)+/g;
 /** Matches any text between two quotes, which includes every string that could be a plain name. */
 const BETWEEN_QUOTES = /(?<=')[^']+(?=')/g;
 
@@ -37,9 +37,13 @@ export type Quoting = "exact" | "ambiguous" | "broken";
  * Returns the text under which a statement is counted. Values and parameters become `?`, comments are removed,
  * and `IN` lists and `VALUES` rows are reduced to one item. A valid query stays valid.
  */
-export function normalizedText(whole: string, quoting: Quoting): string {
-  const sql = whole.slice(0, READ_LENGTH_MAX);
-  const valueAliases = aliasesWithValues(sql);
+export function normalizedText(
+  whole: string,
+  quoting: Quoting,
+  readLengthMax: number = READ_LENGTH_MAX,
+): string {
+  const sql = whole.slice(0, readLengthMax);
+  const namesValue = valueAliasTest(sql);
   let [text, last] = ["", ""];
   let [at, hasRows] = [0, false];
   const skip = (pattern: RegExp): boolean => {
@@ -63,9 +67,7 @@ export function normalizedText(whole: string, quoting: Quoting): string {
     } else if (name !== undefined) {
       const isName = quoting === "exact" || (quoting === "ambiguous" && name[0] !== '"') ||
         (PLAIN_NAME.test(name) && (BEFORE_NAME.test(last) || sql[at] === "."));
-      const namesValue = valueAliases.has(name) ||
-        (last === "AS" && name[0] === "`" && text.endsWith("? AS "));
-      if (!isName || namesValue || name.includes("'")) shown = '"?"';
+      if (!isName || namesValue(name, text) || name.includes("'")) shown = '"?"';
     }
     const word = shown.toUpperCase();
     if (word === "-" && "(,=<>".includes(last) && /\d/.test(sql[at] ?? "")) continue;
@@ -84,11 +86,15 @@ export function normalizedText(whole: string, quoting: Quoting): string {
   return isWhole ? text.replace(/ ?;$/, "") : text.replace(/, ?(?:\([^()]*)?$/, "") + TRUNCATED;
 }
 
-/** The MySQL translator names a result column after its expression or string, so such an alias contains values. */
-function aliasesWithValues(sql: string): ReadonlySet<string> {
-  if (!sql.includes(" AS `")) return new Set();
+/**
+ * The MySQL translator names a result column after its expression or string, so such an alias contains values.
+ * Returns a test for these aliases, which takes a quoted name and the output that precedes it.
+ */
+export function valueAliasTest(sql: string): (name: string, before: string) => boolean {
+  if (!sql.includes(" AS `")) return () => false;
   const strings = new Set(sql.match(BETWEEN_QUOTES)?.map((text) => text.trim()));
-  return new Set(
+  const aliases = new Set(
     sql.match(ALIAS)?.filter((name) => !PLAIN_NAME.test(name) || strings.has(name.slice(1, -1))),
   );
+  return (name, before) => aliases.has(name) || (name[0] === "`" && before.endsWith("? AS "));
 }

@@ -58,9 +58,7 @@ export class StatementMeter {
     let error: ErrorRecord | undefined;
     try {
       const result = run();
-      if (callKey === undefined) {
-        totals.rows += rowsOf(result);
-      }
+      if (callKey === undefined) totals.rows += rowsOf(result);
       return result;
     } catch (thrown) {
       if (thrown instanceof SqliteError) error = this.#session.toNodeError(thrown);
@@ -98,7 +96,7 @@ export class StatementMeter {
    */
   take(isQuery = true): Tally[] | undefined {
     const isResent = this.#error?.details.module_code !== undefined ||
-      (isQuery && this.#error?.code === "read_only");
+      (isQuery && this.#error?.code === "read_only" && this.#error.details.thrown === undefined);
     const tallies = isResent ? undefined : this.#tallies;
     this.#tallies = this.#failure = this.#error = undefined;
     return tallies;
@@ -174,8 +172,10 @@ function rowsOf(result: EncodedFields | StatementOutcome): number {
 
 function statementKey(sql: string, compiled?: CompiledStatement, error?: ErrorSummary): string {
   if (compiled === undefined) {
-    // SQLite resolves names only after it has parsed the statement.
-    return keyOf(sql, /^(?:no such|table|ambiguous) /.test(error?.message ?? "") ? "ambiguous" : "broken");
+    // SQLite resolves names only after it has parsed the statement, except in CREATE and ALTER.
+    const isParsed = /^(?:no such|table|ambiguous) /.test(error?.message ?? "") &&
+      !/\b(?:CREATE|ALTER)\b/i.test(sql);
+    return keyOf(sql, isParsed ? "ambiguous" : "broken");
   }
   const isExact = !compiled.needsQuotedTexts && !compiled.facts.changesSchema && !compiled.facts.isPragma;
   return keyOf(sql, isExact ? "exact" : "ambiguous");

@@ -43,9 +43,9 @@ const OTHERS = ` (other statements)${TRUNCATED}`;
 const CALL_LENGTH_MAX = 200;
 
 /** Returns the key of a statement that no procedure ran. */
-export function keyOf(sql: string, quoting: Quoting): string {
+export function keyOf(sql: string, quoting: Quoting, readLengthMax?: number): string {
   const call = parseCall(sql);
-  if (call === undefined) return ` ${normalizedText(sql, quoting)}`;
+  if (call === undefined) return ` ${normalizedText(sql, quoting, readLengthMax)}`;
   return ` CALL ${call.module}.${call.procedure}`.slice(0, CALL_LENGTH_MAX);
 }
 
@@ -108,9 +108,14 @@ function addTimes(sum: Record<number, number>, { buckets, calls, maxMs }: Tally)
   return sum;
 }
 
+/** Whether two runs have the same statement and the same error, if any. */
+export function isAlike(a: Pick<Tally, "key" | "error">, b: Pick<Tally, "key" | "error">): boolean {
+  return a.key === b.key && (a.error?.message === b.error?.message || a.key === OTHERS);
+}
+
 /** Adds a tally to a job's list, which takes ownership of it. A procedure's statements leave space for its call. */
 export function collect(list: Tally[], tally: Tally): void {
-  for (const known of list) if (known.key === tally.key) return addTally(known, tally);
+  for (const known of list) if (isAlike(known, tally)) return addTally(known, tally);
   const isInner = isInProcedure(tally);
   if (list.length < (isInner ? TALLIES_MAX / 2 : TALLIES_MAX) || tally.key === OTHERS) list.push(tally);
   else if (!isInner) collect(list, { ...tally, key: OTHERS });

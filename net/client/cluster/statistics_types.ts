@@ -4,6 +4,7 @@ import type { Json } from "../calls/attempt.ts";
 export interface StatementTotals {
   /** The number of runs, including failed ones. */
   readonly calls: number;
+  /** Failed runs, and failures before or after a run, such as lock timeouts. It can exceed `calls`. */
   readonly errors: number;
   /** Execution time. It excludes waiting for an executor, the write lock or replication. */
   readonly totalMs: number;

@@ -3,7 +3,7 @@ import { z } from "zod";
 
 const TOTALS = {
   calls: z.int().describe("Runs, including failed ones"),
-  errors: z.int(),
+  errors: z.int().describe("Failed runs, and failures before or after a run, such as lock timeouts"),
   total_ms: z.number().describe(
     "Execution time, without waiting for an executor, the write lock or replication",
   ),

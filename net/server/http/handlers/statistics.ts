@@ -46,7 +46,8 @@ function toTotals(totals: Totals): Omit<Body["databases"][number], "name"> {
 
 function toRun({ database, key, wallMs, node, ms, error }: ReportedRun): Body["slow"][number] {
   const time = new Date(wallMs).toISOString();
-  return { database, ...identityOf(key), time, node, ms: rounded(ms), error: error ?? null };
+  const summary = error ? { code: error.code, message: error.message } : null;
+  return { database, ...identityOf(key), time, node, ms: rounded(ms), error: summary };
 }
 
 function rounded(ms: number): number {

@@ -165,6 +165,7 @@ for (
     ["idle_node_bench.ts", "--settle", "0.1", "--seconds", "0.5"],
     ["archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],
     ["processes_bench.ts", "--smoke", "--processes", "2", "--workloads", "insert"],
+    ["statistics_bench.ts", "--rounds", "1"],
     ["mounted_bench.ts", "--smoke"],
     ["large_bench.ts", "--smoke"],
     ["branch_bench.ts", "4"],

@@ -16,6 +16,12 @@ const DEFERRAL = assignment("defer_foreign_keys");
 
 export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 
+/**
+ * Fails if an interactive transaction has orphaned rows of existing tables since it first ran this statement.
+ * Release 0.4 and earlier reject it.
+ */
+export const CHECK_ORPHANS = "PRAGMA walraft_foreign_keys = orphans";
+
 /** With `guarded`, foreign keys are enforced, but a statement fails if a foreign key action changes rows. */
 export type ForeignKeyMode = "on" | "off" | "guarded";
 

@@ -283,6 +283,8 @@ export interface Transaction {
    * write permission.
    */
   readonly isReadOnly?: boolean | undefined;
+  /** Whether a deferred transaction on this node has taken the write lock. */
+  readonly hasWriter?: boolean | undefined;
   /** Whether a returned result is still unconfirmed. See `TransactionOptions.isPipelined`. */
   readonly isProvisional?: boolean | undefined;
   /**

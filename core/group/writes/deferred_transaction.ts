@@ -88,6 +88,10 @@ export class DeferredTransaction implements Transaction {
     return this.#options.access === "read";
   }
 
+  get hasWriter(): boolean {
+    return this.#writer !== undefined;
+  }
+
   get isProvisional(): boolean {
     return this.#writer?.isProvisional === true;
   }

@@ -1,4 +1,5 @@
 import {
+  CHECK_ORPHANS,
   type ForeignKeyMode,
   foreignKeysSwitch,
   modeOf,
@@ -23,8 +24,8 @@ export class ForeignKeys {
   #areOn = true;
   #isGuarded = false;
   /**
-   * The check for the current batch. The check starts when foreign keys are turned off. This is undefined if
-   * the client opted out of the check.
+   * The check for the current batch or interactive transaction. A batch's check starts when foreign keys are
+   * turned off, unless the client opted out of it.
    */
   #check: ForeignKeyCheck | undefined;
 
@@ -39,14 +40,19 @@ export class ForeignKeys {
 
   /** Sets the mode for a client's request or transaction. */
   load(client: ClientState | undefined): void {
+    this.#check = undefined;
     this.#setMode(modeOf(client));
   }
 
   /**
-   * Applies a `modeStatement` in an interactive transaction.
+   * Applies a `modeStatement` or `CHECK_ORPHANS` in an interactive transaction.
    * @returns the SQL to run in place of `sql`
    */
   obeyMode(sql: string): string {
+    if (sql === CHECK_ORPHANS) {
+      (this.#check ??= new ForeignKeyCheck(this.#session)).finish();
+      return SETTLED_SWITCH;
+    }
     const found = MODES.find((each) => each.sql === sql);
     if (found === undefined) return sql;
     this.#setMode(found.mode);

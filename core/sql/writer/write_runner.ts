@@ -190,10 +190,10 @@ export class WriteRunner {
       if (change !== undefined) return this.#changeSchema(change, target);
       if (job.isDescribed) return describeStatement(this.#session, sql, target);
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(job.statement, target));
-      return this.#use(
-        this.foreignKeys.obeyMode(sql),
-        (compiled) => this.#inside(compiled, parameters, target),
-      );
+      return this.#use(this.foreignKeys.obeyMode(sql), (compiled) => {
+        this.foreignKeys.beforeChange(compiled.facts);
+        return this.#inside(compiled, parameters, target);
+      });
     };
     try {
       return this.#session.withDeadline(this.#clock.nowMs() + job.runMsMax, () => policy.inTransaction(run));

@@ -7,8 +7,6 @@ export interface DotCommand {
   readonly help: string;
   /** Set if the command always uses the current state, regardless of `.asof`. */
   readonly ignoresAsOf?: true;
-  /** Set if the command accesses the database, but cannot join a transaction on the server. */
-  readonly outsideTransaction?: "reads" | "writes";
   /** Runs the command. A thrown error is shown to the user. */
   readonly run: (session: ShellSession, args: readonly string[], signal: AbortSignal) => Promise<void> | void;
 }

@@ -77,12 +77,6 @@ export async function runDotCommand(session: ShellSession, line: string, signal:
       `Note: ${word} uses the current state; .asof applies only to queries, .dump and .backup\n`,
     );
   }
-  if (command.outsideTransaction && session.runner.serverTransaction !== undefined) {
-    if (command.outsideTransaction === "writes") {
-      throw new Error(`Cannot run ${word} in a transaction: COMMIT or ROLLBACK first`);
-    }
-    session.output.stderr(`Note: ${word} does not include uncommitted changes\n`);
-  }
   await command.run(session, args, signal);
 }
 

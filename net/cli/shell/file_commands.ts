@@ -25,13 +25,11 @@ export const FILE_COMMANDS: DotCommands = [
     usage: ".import [OPTIONS…] FILE TABLE",
     help: "import a CSV or JSON file into a table; accepts walraft load options, such as --skip 1",
     ignoresAsOf: true,
-    outsideTransaction: "writes",
     run: importFile,
   }],
   ["dump", {
     usage: ".dump [TABLE…]",
     help: "print the database, or tables LIKE these names, as SQL",
-    outsideTransaction: "reads",
     run: dump,
   }],
   ["output", {
@@ -47,7 +45,6 @@ export const FILE_COMMANDS: DotCommands = [
   ["backup", {
     usage: ".backup FILE",
     help: "save the database as a SQLite file; respects .asof and .level stale",
-    outsideTransaction: "reads",
     run: backup,
   }],
   ["cd", {
@@ -73,7 +70,14 @@ function pointInTimeOf({ runner }: ShellSession) {
   } as const;
 }
 
+function noteUncommitted({ runner, output }: ShellSession): void {
+  if (runner.serverTransaction?.state === "locked") {
+    output.stderr("Note: uncommitted changes are not included\n");
+  }
+}
+
 async function dump(session: ShellSession, tables: readonly string[], signal: AbortSignal): Promise<void> {
+  noteUncommitted(session);
   await withCopy(session.runner.database, { ...pointInTimeOf(session), signal }, (copy) => {
     for (const chunk of dumpDatabase(copy, tables)) {
       signal.throwIfAborted();
@@ -86,6 +90,7 @@ async function backup(session: ShellSession, args: readonly string[], signal: Ab
   const path = required(args, ".backup FILE");
   const { database, asOf } = session.runner;
   const options = { ...pointInTimeOf(session), replace: true, signal };
+  noteUncommitted(session);
   const bytes = await saveDatabase(database, path, options, session.output);
   const past = asOf === undefined ? "" : `, as of ${asOf}`;
   session.output.stderr(`${targetName(path)}: ${formatBytes(bytes)}${past}\n`);

@@ -5,6 +5,7 @@ import { OptionReader } from "../options/option_reader.ts";
 import { loadTable } from "../tables/load_table.ts";
 import { READ_OPTIONS, toReadOptions } from "../tables/table_options.ts";
 import type { ShellSession } from "./shell_session.ts";
+import { importInside } from "./transaction_import.ts";
 
 const USAGE = ".import [OPTIONS…] FILE TABLE";
 /** The time limit for each batch. */
@@ -30,14 +31,15 @@ export async function importFile(
   if (path.startsWith("|")) {
     throw new Error("Cannot import from a program: pipe it into walraft load DB - --table TABLE");
   }
-  const { database, dryRun } = session.runner;
+  const { serverTransaction: server, dryRun } = session.runner;
   if (dryRun) throw new Error("Cannot import in a dry run: the rows would be written");
+  const timeoutMs = Math.max(TIMEOUT_MS, session.runner.timeoutMs);
+  const database = server ? importInside(server, { timeoutMs, signal }) : session.runner.database;
   const target = await readTable(database, table, { signal });
   const read = toReadOptions(new OptionReader(READ_OPTIONS, { flags }).valuesOf(READ_OPTIONS));
   const input = { isTerminal: false, bytes: () => session.takeInput() };
   const context = { input, output: session.output, signal };
   const source = await openSource(path, context);
-  const timeoutMs = Math.max(TIMEOUT_MS, session.runner.timeoutMs);
   const load = { table, read, isPositional: true, replace: false, timeoutMs };
   const summary = await loadTable(database, source, load, context).catch((cause: Error) => {
     if (target === undefined || !/\bline 1 has\b/.test(cause.message)) throw cause;

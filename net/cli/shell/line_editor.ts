@@ -17,7 +17,7 @@ export interface LineEditor {
   onInterrupt(handler: () => void): void;
   /** Registers the Tab handler. */
   onComplete(handler: Completer): void;
-  /** Whether any entered lines have not been yielded yet. */
+  /** Whether any entered text has not been yielded yet. */
   hasTypeAhead(): boolean;
   /** Discards the line being typed. Returns whether it had any text. */
   clearLine(): boolean;
@@ -62,7 +62,7 @@ export function terminalEditor(history: readonly string[]): LineEditor {
         yield line;
       }
     },
-    hasTypeAhead: () => waitingCount > 0,
+    hasTypeAhead: () => waitingCount > 0 || editor.line !== "",
     onComplete: (handler) => {
       complete = handler;
     },

@@ -64,7 +64,6 @@ export const SCHEMA_COMMANDS: DotCommands = [
     usage: ".checkpoint [full]",
     help: "update the leader's .db file; full also discards earlier history",
     ignoresAsOf: true,
-    outsideTransaction: "writes",
     run: checkpoint,
   }],
 ];

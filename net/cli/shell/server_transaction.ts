@@ -1,39 +1,57 @@
 /** Runs a transaction that is typed on a terminal as an interactive transaction, over libSQL's pipeline protocol. */
+import { CHECK_ORPHANS, modeStatement } from "../../../core/base/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Json } from "../../client/calls/attempt.ts";
-import { Database, type SqlStatement, type WalraftError } from "../../client/mod.ts";
+import { Database, type WalraftError } from "../../client/mod.ts";
 import type { QueryTarget } from "../../client/query_calls.ts";
-import { type HranaResult, toHranaStatement } from "../../client/transactions/hrana_values.ts";
+import { withMessage } from "../../client/tabular/rejected_row.ts";
+import type { HranaResult, HranaStatement } from "../../client/transactions/hrana_values.ts";
 import { type BatchResult, timeoutRequest, toError } from "../../client/transactions/transaction_stream.ts";
-import { callsOneOf, statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../common/sql_text.ts";
 
 /** `ended` means that the transaction is over on the server, but the user has not typed ROLLBACK yet. */
 export type TransactionState = "open" | "locked" | "ended";
 
-interface RequestOptions {
+export interface RequestOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
 }
 
 interface PipelineResult {
-  readonly response?: { readonly result?: BatchResult; readonly is_autocommit?: boolean };
+  readonly response?: {
+    readonly result?: BatchResult;
+    readonly is_autocommit?: boolean;
+    readonly holds_lock?: boolean;
+  };
   readonly error?: { readonly error: object };
 }
 
 const KEEP_ALIVE_MS = LIMITS.hranaStreamIdleMsMax / 3;
 /** The time allowed for a round trip, in addition to the time for any SQL. */
 const ROUND_TRIP_MS = 5_000;
-const GET_AUTOCOMMIT = { type: "get_autocommit" };
+const GET_STATE = { type: "get_autocommit", want_lock: true };
+const IN_TRANSACTION = { type: "not", cond: { type: "is_autocommit" } };
+/** The HTTP statuses of a node or proxy that serves only the HTTP API. */
+const NO_PIPELINE = [403, 404, 405];
 /** The server may keep the transaction after these errors, but it would then lack a valid statement. */
 const ENDING_CODES = /^(?:timeout|cancelled|view_expired|transaction_conflict)$/;
-const callsRandom = callsOneOf("random", "randomblob");
+/** Matches the queries whose result can depend on the foreign key setting. */
+const USES_SETTING = /foreign_keys\b|\bcall\s*\(/i;
 
 export class ServerTransaction {
-  /** Whether the current line was entered before an error was shown, as happens in pasted text. */
-  hasUnseenError = false;
   readonly #target: QueryTarget;
-  #state: TransactionState = "open";
-  #isReadOnly = false;
+  readonly #foreignKeys: () => "on" | "off";
+  /** The setting that was last sent. Undefined if foreign keys have been on since BEGIN. */
+  #sentForeignKeys: "on" | "off" | undefined;
+  /**
+   * An error that blocks COMMIT. A `new` error becomes `unseen` if more input follows it, as in pasted text, and
+   * `reported` once a COMMIT was rejected.
+   */
+  #error: "new" | "unseen" | "reported" | undefined;
+  #hasEnded = false;
+  /** Undefined if the server does not report it. */
+  #holdsLock: boolean | undefined;
+  #hasLostLock = false;
   #mayHaveCommitted = false;
   #baton: string | undefined;
   #timeoutMs: number = LIMITS.requestMsDefault;
@@ -41,12 +59,13 @@ export class ServerTransaction {
   #previous: Promise<unknown> = Promise.resolve();
   #stopKeepAlive = (): void => {};
 
-  constructor(database: Database) {
+  constructor(database: Database, foreignKeys: () => "on" | "off") {
+    this.#foreignKeys = foreignKeys;
     this.#target = Database.targetOf(database);
   }
 
   get state(): TransactionState {
-    return this.#state;
+    return this.#hasEnded || this.#hasLostLock ? "ended" : this.#holdsLock ? "locked" : "open";
   }
 
   /** Describes the transaction after it has ended. */
@@ -56,68 +75,96 @@ export class ServerTransaction {
       : "The transaction was rolled back";
   }
 
+  /** Updates `state`. This runs no SQL, so the transaction remains idle. The next statement reports any failure. */
+  async refresh(): Promise<void> {
+    if (!this.#hasEnded) await this.#send([GET_STATE]).catch(() => {});
+  }
+
+  /** The first statement after a lost lock is still sent, because the server's error gives the reason. */
   requireOpen(): void {
-    if (this.#state === "ended") {
+    if (this.#hasEnded) {
       throw new Error(`${this.outcome}; statements are rejected until you run ROLLBACK`);
     }
   }
 
-  /** @param statements any connection settings, followed by BEGIN */
-  async begin(statements: readonly string[], options: RequestOptions): Promise<void> {
-    const steps = statements.map((sql, i) => ({
-      stmt: { sql },
-      condition: i === 0 ? undefined : { type: "ok", step: i - 1 },
-    }));
-    await this.#batch(steps, options, false);
-    const [begin] = statementsOf(statements.at(-1)!);
-    this.#isReadOnly = begin?.kind === "begin_read_only";
-    if (begin?.kind === "begin_immediate") this.#state = "locked";
+  noteError(): void {
+    this.#error ??= "new";
   }
 
-  async run(statement: SqlStatement, options: RequestOptions): Promise<HranaResult> {
-    this.requireOpen();
-    const stmt = toHranaStatement(statement, "params");
-    const before = this.#state;
-    // A permitted write takes the lock even if it then fails.
-    if (!this.#isReadOnly && takesLock(statement.sql)) this.#state = "locked";
-    return await this.#batch(
-      [{ stmt, condition: { type: "not", cond: { type: "is_autocommit" } } }],
-      options,
-      false,
-    ).catch((error) => {
-      if (this.#state !== "ended" && error.code === "forbidden") this.#state = before;
-      throw error;
+  /** @param hasTypeAhead whether more input has already been entered */
+  endLine(hasTypeAhead: boolean): void {
+    if (hasTypeAhead && this.#error === "new") this.#error = "unseen";
+    else if (!hasTypeAhead && this.#error !== "unseen") this.#error = undefined;
+  }
+
+  /**
+   * Returns false if the server lacks what the shell needs. Nodes before 0.5 do not report the lock, and cannot
+   * switch or check foreign keys inside a transaction.
+   * @param statements any connection settings, followed by BEGIN
+   */
+  async begin(statements: readonly string[], options: RequestOptions): Promise<boolean> {
+    await this.#batch(statements.map((sql) => ({ stmt: { sql } })), options).catch((error) => {
+      if (!NO_PIPELINE.includes(error.status)) throw error;
     });
+    if (this.#holdsLock === undefined) await this.end();
+    return !this.#hasEnded;
   }
 
-  /** As in SQLite, a deferred foreign key violation leaves the transaction open. */
+  async run(statement: HranaStatement, options: RequestOptions): Promise<HranaResult> {
+    const setting = this.#foreignKeys();
+    // Changing the setting takes the write lock, so it waits for a statement that depends on it.
+    if (setting !== (this.#sentForeignKeys ?? "on") && usesForeignKeys(statement.sql)) {
+      if (this.#sentForeignKeys === undefined) await this.#checkOrphans(options);
+      await this.#run({ sql: modeStatement(setting) }, options);
+      this.#sentForeignKeys = setting;
+    }
+    return await this.#run(statement, options);
+  }
+
+  /** As in SQLite, a foreign key violation leaves the transaction open. */
   async commit(options: RequestOptions): Promise<void> {
-    this.requireOpen();
-    if (this.hasUnseenError) {
+    if (this.#error !== undefined) {
+      this.#error = "reported";
       throw new Error(
         "Cannot COMMIT: an earlier pasted statement failed; run ROLLBACK, or COMMIT again to keep the others",
       );
     }
+    if (this.#sentForeignKeys !== undefined) await this.#checkOrphans(options);
     await this.#batch([{ stmt: { sql: "COMMIT" } }], options, true);
     await this.end();
   }
 
   /** Rolls back any uncommitted changes. Never rejects, because an unreachable transaction times out. */
   async end(): Promise<void> {
-    this.#state = "ended";
+    this.#hasEnded = true;
     this.#stopKeepAlive();
     await this.#previous;
     if (this.#baton !== undefined) await this.#send([{ type: "close" }]).catch(() => {});
     this.#baton = undefined;
   }
 
-  async #batch(steps: readonly Json[], options: RequestOptions, isCommit: boolean): Promise<HranaResult> {
+  async #checkOrphans(options: RequestOptions): Promise<void> {
+    await this.#run({ sql: CHECK_ORPHANS }, options).catch((error) => {
+      // The server's messages name the internal PRAGMA, or give advice for batches.
+      const message = error.code === "statement_refused"
+        ? "Cannot run the statement with foreign keys off: the transaction or the token is read-only"
+        : error.message.replace(/ the batch(:.*, or ).*/, "$1run ROLLBACK");
+      throw withMessage(error, message);
+    });
+  }
+
+  #run(stmt: HranaStatement, options: RequestOptions): Promise<HranaResult> {
+    return this.#batch([{ stmt, condition: IN_TRANSACTION }], options);
+  }
+
+  async #batch(steps: readonly Json[], options: RequestOptions, isCommit = false): Promise<HranaResult> {
+    this.requireOpen();
     const settings = options.timeoutMs === this.#timeoutMs ? [] : [timeoutRequest(options.timeoutMs)];
     this.#timeoutMs = options.timeoutMs;
     this.#stopKeepAlive();
     let isOpen = false;
     try {
-      const requests = [...settings, { type: "batch", batch: { steps } }, GET_AUTOCOMMIT];
+      const requests = [...settings, { type: "batch", batch: { steps } }, GET_STATE];
       const [batch, status] = (await this.#send(requests, options, isCommit)).slice(-2);
       isOpen = status?.response?.is_autocommit === false;
       const outcomes = batch?.response?.result;
@@ -129,22 +176,18 @@ export class ServerTransaction {
       // A baton is also rejected if a proxy delivers the request twice.
       this.#mayHaveCommitted ||= isCommit && (mayHaveCommitted || details.field === "baton");
       if (!isOpen || retry !== "never" || ENDING_CODES.test(code)) await this.end();
-      else if (code === "read_only") [this.#isReadOnly, this.#state] = [true, "open"];
       throw error;
     } finally {
       this.#keepAlive(LIMITS.transactionAloneMsMax);
     }
   }
 
-  /**
-   * Keeps the stream from expiring while the user thinks. These requests run no SQL, so the transaction remains
-   * idle and still loses its lock to waiting writers. The next statement reports any failure.
-   */
+  /** Keeps the stream from expiring while the user thinks. The transaction still loses its lock to waiting writers. */
   #keepAlive(remainingMs: number): void {
     this.#stopKeepAlive();
-    if (this.#state === "ended" || remainingMs <= 0) return;
+    if (this.#hasEnded || remainingMs <= 0) return;
     this.#stopKeepAlive = this.#target.runner.runtime.startTimer(KEEP_ALIVE_MS, () => {
-      this.#send([GET_AUTOCOMMIT]).catch(() => {});
+      this.refresh();
       this.#keepAlive(remainingMs - KEEP_ALIVE_MS);
     });
   }
@@ -163,15 +206,18 @@ export class ServerTransaction {
         signal: options?.signal,
       });
       this.#baton = (response.baton ?? baton) as string | undefined;
-      return response.results as PipelineResult[];
+      const list = response.results as PipelineResult[];
+      const holdsLock = list.at(-1)?.response?.holds_lock;
+      this.#hasLostLock ||= this.#holdsLock === true && holdsLock === false;
+      this.#holdsLock = holdsLock ?? this.#holdsLock;
+      return list;
     });
     this.#previous = results.catch(() => {});
     return results;
   }
 }
 
-/** The protocol does not report the write lock, so this follows the rule of the server's `Session`. */
-function takesLock(sql: string): boolean {
+function usesForeignKeys(sql: string): boolean {
   const [statement] = statementsOf(sql);
-  return statement?.kind !== "read" || statement.keyword === "PRAGMA" || callsRandom(sql);
+  return statement?.kind !== "read" || USES_SETTING.test(sql);
 }

@@ -60,11 +60,25 @@ test("a typed transaction sees its changes, has savepoints and survives SQL erro
   for (const sql of [INSERT, "SELEC;", "BEGIN;", "VACUUM;"]) await enter(sql, /^Error[^]*lock\)> $/);
   await enter(`END; ${COUNT}`, /^Committed.\nn\n1\nmain> $/);
   await enter("BEGIN TRANSACTION READONLY; DELETE FROM t;", /read_only\]\nmain\*> $/);
+  await enter("PRAGMA foreign_keys = OFF; DELETE FROM t;", /is read-only/);
 });
 
 test("a pasted COMMIT is rejected after an error", async (enter) => {
   await enter(`BEGIN;\nSELEC;\n${INSERT}\nCOMMIT;`, /Cannot COMMIT.*\nmain\*/);
   await enter("COMMIT;", /^Committed/);
+  // A paste can arrive in parts, or lack its last newline.
+  await enter("BEGIN;\nSELEC;\nDELETE FROM t;", LOCKED);
+  await enter("COMMIT;\nCOMMIT;\nSELECT 1;", /Cannot COMMIT.*\n.*Cannot COMMIT/);
+  await enter("COMMIT;", /^Committed/);
+});
+
+test("the prompt shows the lock that the server reports", async (enter, { db }) => {
+  await enter(`${INSERT} BEGIN; SELECT last_insert_rowid(); PRAGMA foreign_keys = OFF;`, /main\*> $/);
+  await enter(INSERT, /UNIQUE[^]*lock\)> $/);
+  await db.execute("DELETE FROM t");
+  await enter(".tables", /^t\nmain!/);
+  await enter(COUNT, /it was idle/);
+  await assertEnded(enter, 0);
 });
 
 test(
@@ -102,6 +116,17 @@ test("a lost COMMIT response is not reported as a rollback", async (enter, fixtu
   await enter(`ROLLBACK; ${COUNT}`, /may or may not have committed.\nn\n1\n/);
 });
 
+test("a server that does not report the lock gets a buffered transaction", async (enter, fixture) => {
+  const hrana = fixture.serve(fixture.cluster.leader!);
+  const handle = hrana.handle.bind(hrana);
+  hrana.handle = (message, ...rest) =>
+    handle(JSON.parse(JSON.stringify(message).replace("want_lock", "unknown")), ...rest);
+  await enter(
+    `PRAGMA statement_timeout = 500; BEGIN IMMEDIATE; ${INSERT} COMMIT;`,
+    /1 buffered.\n1 statement committed/,
+  );
+});
+
 test("losing the leader ends a typed transaction", async (enter, fixture) => {
   await enter(`BEGIN; ${INSERT}`, LOCKED);
   fixture.kill(fixture.cluster.leader!);
@@ -123,13 +148,39 @@ test("foreign key pragmas work before and inside a typed transaction", async (en
   await enter("INSERT INTO t VALUES (2); COMMIT;", /Committed/);
 });
 
+test("with foreign keys off, COMMIT rejects new orphans", async (enter) => {
+  await enter(`${INSERT} CREATE TABLE c (a REFERENCES t); PRAGMA foreign_keys = OFF;`, /main> $/);
+  await enter("INSERT INTO c VALUES (1), (7); BEGIN; PRAGMA foreign_keys;", /foreign_keys\n0\n/);
+  await enter("CREATE TABLE u (a INTEGER PRIMARY KEY); DROP TABLE t; ALTER TABLE u RENAME TO t;", LOCKED);
+  await enter("PRAGMA foreign_keys = ON; COMMIT;", /rows of c \(1\).* ROLLBACK[^]*lock\)> $/);
+  await enter(`${INSERT} COMMIT;`, /Committed/);
+});
+
+test("a pasted script restores foreign keys even if its transaction ended", async (enter) => {
+  const failing = "INSERT OR ROLLBACK INTO t VALUES (1), (1);";
+  await enter(`PRAGMA foreign_keys = OFF; BEGIN; ${failing}\nCOMMIT;\nPRAGMA foreign_keys = ON;`, ENDED);
+  await enter("ROLLBACK; BEGIN; PRAGMA foreign_keys; ROLLBACK;", /foreign_keys\n1\n/);
+});
+
+test(".import joins a typed transaction", async (enter) => {
+  await using stack = new AsyncDisposableStack();
+  const path = stack.adopt(await Deno.makeTempFile({ suffix: ".csv" }), Deno.remove);
+  await Deno.writeTextFile(path, "a\n2\n1\n");
+  const line = `.import --skip 1 ${path} t`;
+  await enter(`BEGIN; ${INSERT}\n${line}`, /line 3: UNIQUE.*nothing was imported[^]*lock\)> $/);
+  await enter(`.tables\n${COUNT}`, /^t\nn\n1\n/);
+  await enter(`DELETE FROM t;\n${line}\nCOMMIT; ${COUNT}`, /2 rows into table t\nCommitted.\nn\n2\n/);
+  await enter(`BEGIN;\n.import ${path} u\n.tables\nROLLBACK;\n.tables`, /\nt\nu\n.*rolled back.\nt\ncolumn/);
+  await enter("BEGIN; INSERT OR ROLLBACK INTO t VALUES (1);", ENDED);
+  await enter(`.import ${path} u`, /until you run ROLLBACK/);
+});
+
 test("dot commands and scripts commit nothing during a typed transaction", async (enter, _, session) => {
   const read = (sql: string) =>
     session.nestedScript(ReadableStream.from([sql]), new AbortController().signal);
   await enter("BEGIN; CREATE TABLE u (b);\n.tables", /\nt\nu\n/);
-  for (const line of [".import rows.csv t", ".open other", ".asof 1", ".checkpoint"]) {
-    await enter(line, /ROLLBACK first/);
-  }
+  for (const line of [".open other", ".asof 1"]) await enter(line, /ROLLBACK first/);
+  for (const line of [".checkpoint", ".checkpoint full"]) await enter(line, /^main is checkpointed/);
   await read(`${INSERT} SELEC;`);
   await enter("COMMIT;", /Cannot COMMIT/);
   await enter(`${COUNT} ROLLBACK; ${COUNT}`, /^n\n1\n.*\nn\n0\n/);

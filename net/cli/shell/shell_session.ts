@@ -326,8 +326,7 @@ export class ShellSession implements Disposable {
   #fail(message: string): void {
     this.output.stderr(`Error: ${message}\n`);
     this.hasFailed = true;
-    const server = this.runner.serverTransaction;
-    if (server !== undefined) server.hasUnseenError = true;
+    this.runner.serverTransaction?.noteError();
     if (this.bail || this.isInteractive) this.#state = "failed";
   }
 
@@ -336,8 +335,7 @@ export class ShellSession implements Disposable {
    * @param hasTypeAhead whether the next line has already been entered
    */
   resume(hasTypeAhead: boolean): void {
-    const server = this.runner.serverTransaction;
-    if (server !== undefined) server.hasUnseenError &&= hasTypeAhead;
+    this.runner.serverTransaction?.endLine(hasTypeAhead);
     if (this.#state === "failed") this.#state = "running";
   }
 }

@@ -3,7 +3,6 @@ import {
   DEFER_FOREIGN_KEYS,
   defersAfter,
   foreignKeysSwitch,
-  modeStatement,
 } from "../../../core/base/foreign_keys_switch.ts";
 import type {
   AsOf,
@@ -21,7 +20,7 @@ import { LastWrite } from "../../client/last_write.ts";
 import type { StatementText } from "../../common/sql_text.ts";
 import { createsTemporary } from "../../common/temporary_names.ts";
 import type { LargeTransaction } from "./large_transaction.ts";
-import { toStatementResult } from "../../client/transactions/hrana_values.ts";
+import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
 import { ServerTransaction } from "./server_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
 import { LONGEST_MS } from "../../client/calls/long_call.ts";
@@ -118,9 +117,12 @@ export class StatementRunner implements Disposable {
 
   /** Runs a query for the shell itself. The query sees uncommitted changes, and cannot cause a conflict. */
   async inspect(statement: SqlStatement, signal: AbortSignal): Promise<readonly SqlRowArray[]> {
+    await this.#server?.refresh();
     if (this.#server?.state === "locked") {
       // The signal is not passed, because canceling the request would end the transaction.
-      const result = await this.#server.run(statement, { timeoutMs: this.timeoutMs });
+      const result = await this.#server.run(toHranaStatement(statement, "params"), {
+        timeoutMs: this.timeoutMs,
+      });
       return toStatementResult<SqlRowArray>(result, EXACT_ROWS).rows;
     }
     const options = { ...EXACT_ROWS, ...this.view, signal };
@@ -152,15 +154,6 @@ export class StatementRunner implements Disposable {
 
   /** Emulates `PRAGMA foreign_keys`. Unlike in SQLite, it also works inside a transaction. */
   async switchForeignKeys(to: "on" | "off", signal: AbortSignal): Promise<StatementOutcome> {
-    const server = this.#server;
-    await server?.run({ sql: modeStatement(to) }, { timeoutMs: this.timeoutMs, signal }).catch(
-      async (error) => {
-        // With the wrong setting, the next statements could delete child rows.
-        await server.end();
-        if (!isWalraftError(error, "statement_refused")) throw error;
-        throw reject("Cannot change foreign_keys in a transaction on this server; change it before BEGIN");
-      },
-    );
     this.#foreignKeys = to;
     const sql = `PRAGMA foreign_keys = ${to}`;
     if (this.#transaction !== undefined) return await this.#buffer({ sql }, signal);
@@ -169,11 +162,12 @@ export class StatementRunner implements Disposable {
 
   /** @param isTyped whether the statement was entered on a terminal, where BEGIN starts a transaction on the server */
   async run(statement: StatementText, signal: AbortSignal, isTyped = false): Promise<StatementOutcome[]> {
-    if (statement.kind !== "rollback") this.#server?.requireOpen();
     this.#defersForeignKeys = !this.isInTransaction &&
       defersAfter(statement, this.#defersForeignKeys);
     const foreignKeys = foreignKeysSwitch(statement.text);
     if (foreignKeys !== undefined) return [await this.switchForeignKeys(foreignKeys, signal)];
+    // The switch above works even in an ended transaction, so that a failed script turns foreign keys back on.
+    if (statement.kind !== "rollback") this.#server?.requireOpen();
     const timeout = timeoutPragma(statement.text);
     if (timeout !== undefined) return [this.#runTimeoutPragma(timeout.ms)];
     if (this.#server !== undefined && statement.keyword !== "BEGIN") {
@@ -237,18 +231,13 @@ export class StatementRunner implements Disposable {
   /** If BEGIN fails, the transaction remains as `ended`, so that the statements after it do not autocommit. */
   async #beginOnServer(begin: string, signal: AbortSignal): Promise<StatementOutcome> {
     this.#checkWritable();
-    const settings = this.#foreignKeys === "off" ? ["PRAGMA foreign_keys = OFF"] : [];
-    if (this.#defersForeignKeys) settings.push(DEFER_FOREIGN_KEYS);
-    this.#server = new ServerTransaction(this.#database);
-    try {
-      await this.#server.begin([...settings, begin], { timeoutMs: this.timeoutMs, signal });
+    const settings = this.#defersForeignKeys ? [DEFER_FOREIGN_KEYS] : [];
+    this.#server = new ServerTransaction(this.#database, () => this.#foreignKeys);
+    if (await this.#server.begin([...settings, begin], { timeoutMs: this.timeoutMs, signal })) {
       return noted("Transaction started.");
-    } catch (error) {
-      // The node, or a proxy in front of it, may serve only the HTTP API.
-      if (!isWalraftError(error) || error.status !== 404) throw error;
-      this.#server = undefined;
-      return this.#begin();
     }
+    this.#server = undefined;
+    return this.#begin();
   }
 
   async #continueOnServer(
@@ -269,7 +258,10 @@ export class StatementRunner implements Disposable {
     signal: AbortSignal,
   ): Promise<StatementOutcome> {
     const [rewritten = statement] = this.#lastWrite.rewrite([statement]);
-    const response = await server.run(rewritten, { timeoutMs: this.timeoutMs, signal });
+    const response = await server.run(toHranaStatement(rewritten, "params"), {
+      timeoutMs: this.timeoutMs,
+      signal,
+    });
     const result = toStatementResult<SqlRowArray>(response, EXACT_ROWS);
     this.#lastWrite.note([statement], [result]);
     const { rows, changes } = result;

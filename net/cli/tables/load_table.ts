@@ -1,11 +1,15 @@
 /** Loads the rows of a file into one table, for `walraft load` and the shell's `.import`. */
-import { type ImportOptions, type ImportResult, importRows } from "../../client/tabular/import_rows.ts";
+import {
+  type ImportDatabase,
+  type ImportOptions,
+  type ImportResult,
+  importRows,
+} from "../../client/tabular/import_rows.ts";
 import { encodingOf } from "../../client/tabular/file_text.ts";
 import { inspectFile } from "../../client/tabular/inspect_file.ts";
 import { storedForm } from "../../client/tabular/row_encoder.ts";
 import { readTable } from "../../client/tabular/target_table.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
-import type { Database } from "../../client/mod.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { openStream, readChunks } from "../backup/file_stream.ts";
 import { type Source, spool } from "../backup/source.ts";
@@ -66,7 +70,7 @@ function tableNameOf(source: Source): string {
 
 /** Inspects the file, prompts about anything ambiguous, and writes the rows atomically. */
 export async function loadTable(
-  database: Database,
+  database: ImportDatabase,
   source: Source,
   { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, isPositional, customWriter }:
     TableLoad,
@@ -105,10 +109,10 @@ export async function loadTable(
   });
 }
 
+/** @param result its index is 0 if the rows are not committed yet */
 function summaryOf({ rows, isAppended, index }: ImportResult, table: string): string {
-  return `${rows} ${rows === 1 ? "row" : "rows"} ${
-    isAppended ? "into" : "as"
-  } table ${table}, index ${index}`;
+  const summary = `${rows} ${rows === 1 ? "row" : "rows"} ${isAppended ? "into" : "as"} table ${table}`;
+  return index === 0 ? summary : `${summary}, index ${index}`;
 }
 
 async function inspect(

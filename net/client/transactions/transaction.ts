@@ -25,14 +25,14 @@ export type TransactionCallOptions = Pick<WriteOptions, "rows" | "integers">;
 
 /** An open transaction. Its calls run in order and see its uncommitted changes. */
 export class Transaction {
-  readonly #stream: TransactionStream;
+  readonly #stream: Pick<TransactionStream, "run">;
   #last: Promise<unknown> = Promise.resolve();
   #isOver = false;
   /** Adds jobs with `tx.jobs.add(…)`. They are enqueued only if the transaction commits. */
   readonly jobs: JobAdder = transactionJobs((sql, values) => this.run(sql, values));
 
   /** Do not call this directly. Use `Database.transaction`. */
-  constructor(stream: TransactionStream) {
+  constructor(stream: Pick<TransactionStream, "run">) {
     this.#stream = stream;
   }
 

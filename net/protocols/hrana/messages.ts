@@ -86,7 +86,8 @@ export const StreamRequest = z.discriminatedUnion("type", [
   z.object({ type: z.literal("describe"), ...SQL_OR_ID }),
   StoreSql,
   z.object({ type: z.literal("close_sql"), sql_id: sqlId }),
-  z.object({ type: z.literal("get_autocommit") }),
+  // `want_lock` is an extension for walraft's shell. It adds `holds_lock` to the response.
+  z.object({ type: z.literal("get_autocommit"), want_lock: z.boolean().optional() }),
   z.object({ type: z.literal("close") }),
 ]);
 export type StreamRequest = z.output<typeof StreamRequest>;

@@ -128,8 +128,10 @@ export class Stream {
         this.#storedSql.remove(request.sql_id);
         this.#endings.delete(request.sql_id);
         break;
-      case "get_autocommit":
-        return [JSON.stringify({ type, is_autocommit: this.#session.isAutocommit })];
+      case "get_autocommit": {
+        const holdsLock = request.want_lock ? this.#session.blocksWriters : undefined;
+        return [JSON.stringify({ type, is_autocommit: this.#session.isAutocommit, holds_lock: holdsLock })];
+      }
       case "close":
         await this.close();
     }

@@ -160,6 +160,13 @@ export class Session {
     return this.#state.kind === "open" && this.#hasWriter;
   }
 
+  /** Unlike `holdsLock`, this is true after a failed first write, and false as soon as the lock times out. */
+  get blocksWriters(): boolean {
+    if (this.#state.kind !== "open") return false;
+    const { isOpen, hasWriter = this.#hasWriter } = this.#state.transaction;
+    return isOpen && hasWriter;
+  }
+
   /** False from BEGIN until the transaction ends for any reason. */
   get isAutocommit(): boolean {
     return this.#state.kind === "none" || this.#state.kind === "lost";

@@ -1,0 +1,42 @@
+import { DEFER_FOREIGN_KEYS } from "../../../core/base/foreign_keys_switch.ts";
+import type { QueryOptions, SqlParameters } from "../../client/mod.ts";
+import type { ImportDatabase } from "../../client/tabular/import_rows.ts";
+import { Transaction } from "../../client/transactions/transaction.ts";
+import type { SqlText } from "../../client/values/call_arguments.ts";
+import type { RequestOptions, ServerTransaction } from "./server_transaction.ts";
+
+/** Lets an import write into an open transaction. Savepoints replace the import's own transactions. */
+export function importInside(server: ServerTransaction, options: RequestOptions): ImportDatabase {
+  const tx = new Transaction({
+    // Deferring foreign keys would affect the rest of the user's transaction.
+    run: (list) =>
+      Array.fromAsync(
+        list,
+        (each) => server.run(each.sql === DEFER_FOREIGN_KEYS ? { sql: "SELECT 1" } : each, options),
+      ),
+  });
+  const transaction: ImportDatabase["transaction"] = async (work) => {
+    await server.run({ sql: "SAVEPOINT import" }, options);
+    try {
+      return await work(tx);
+    } catch (error) {
+      if (server.state !== "ended") await server.run({ sql: "ROLLBACK TO import" }, options);
+      throw error;
+    } finally {
+      if (server.state !== "ended") await server.run({ sql: "RELEASE import" }, options);
+    }
+  };
+  const uncommitted = { index: 0, timeMs: 0, ageMs: 0, level: "linearizable", replayed: false } as const;
+  return {
+    lastIndex: 0,
+    transaction,
+    async query<Row extends object>(
+      sql: SqlText<Row>,
+      params?: SqlParameters,
+      { rows = "objects" }: QueryOptions = {},
+    ) {
+      return { ...await tx.query<Row>(sql, params, { rows }), ...uncommitted };
+    },
+    batch: (statements) => transaction(async () => ({ ...await tx.batch(statements), ...uncommitted })),
+  };
+}

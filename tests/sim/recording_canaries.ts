@@ -70,6 +70,18 @@ export const RECORDING_CANARIES: readonly Canary[] = [
     "false",
   ),
   canary(
+    "leaves are split despite auto_vacuum",
+    "view_files.ts",
+    "u32(header, Header.autoVacuum) === 0",
+    "true",
+  ),
+  canary(
+    "leaves with reserved bytes are split",
+    "view_files.ts",
+    "header[Header.reservedBytes] === 0",
+    "true",
+  ),
+  canary(
     "invented pages stay in SQLite's cache",
     "view_files.ts",
     "if (this.#hasParts) this.#cachedIndex = undefined;",

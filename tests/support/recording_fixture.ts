@@ -66,8 +66,14 @@ export class RecordingFixture {
     this.#key = newMarkKey(database.random);
   }
 
-  static async open(engine: EngineName, pageSize = 4_096, cacheKib = 2_000): Promise<RecordingFixture> {
-    const database = await SqlDatabase.open({ engine, pages: new TrackedPages(pageSize) });
+  /** @param start a page size, or a database file */
+  static async open(
+    engine: EngineName,
+    start: number | Uint8Array,
+    cacheKib = 2_000,
+  ): Promise<RecordingFixture> {
+    const pages = typeof start === "number" ? new TrackedPages(start) : MemoryPages.fromFile(start, 1);
+    const database = await SqlDatabase.open({ engine, pages });
     const [reader, oracle] = [await database.openReader({ cacheKib }), await database.openReader()];
     for (const session of [database.writer, reader, oracle]) await session.prepareCalls();
     deployModule(database, "m", moduleText(EACH, ["each"]));
@@ -137,7 +143,7 @@ export async function compareWithReruns(engine: EngineName, seed: number, steps:
   // With the smaller cache, SQLite evicts and rereads split leaves.
   using fixture = await RecordingFixture.open(
     engine,
-    [512, 4_096, 1_024, 65_536][seed % 4],
+    [512, 4_096, 1_024, 65_536][seed % 4]!,
     random.pick([4, 2_000]),
   );
   const { database } = fixture;

@@ -1,7 +1,7 @@
 import type { LogIndex, PageNumber } from "../../base/ids.ts";
 import type { ViewSource } from "../page_source.ts";
 
-const COPIES_BYTES = 4 * 1024 * 1024;
+export const COPIES_BYTES = 4 * 1024 * 1024;
 
 /**
  * Holds recently read pages of one database outside SQLite. A query whose reads are recorded starts with an

@@ -4,7 +4,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { BtreePage, PageType } from "../changes/btree_file.ts";
 import type { ViewSource } from "../page_source.ts";
 import { type MarkKey, markOf, WHOLE_PAGE } from "./cell_marks.ts";
-import type { PageCopies } from "./page_copies.ts";
+import { COPIES_BYTES, type PageCopies } from "./page_copies.ts";
 import { LEAF_PARTS_MAX, partCountOf, slotsOf, writeParent, writePart } from "./split_leaf.ts";
 
 /** In a smaller file, no overflow page starts like a b-tree page. Parts are numbered from here. */
@@ -13,6 +13,11 @@ export const FIRST_PART = 2 ** 25;
 const READS_MAX = 320;
 /** So does a query that reads more consecutive parts. It uses most of each leaf, so marks would gain little. */
 const CONSECUTIVE_MAX = 32;
+/**
+ * A scan through an index returns to its split leaves, and reads a part for each row. If those leaves have many
+ * parts and the scan has only just begun, it is cheaper to restart it.
+ */
+const RESTART = { partsMin: 1_024, readsMax: 2 * READS_MAX };
 /** The page numbers per split leaf. An odd number spreads the parts over SQLite's hash table. */
 const STRIDE = LEAF_PARTS_MAX + 1;
 /** The size that the file must appear to have while it contains parts. */
@@ -38,12 +43,18 @@ export class PageRecording {
   readonly #splitLeaves: PageNumber[] = [];
   /** The parts that were read, by leaf. */
   readonly #parts = new Map<PageNumber, number[]>();
+  /** The number of parts in `#splitLeaves`. */
+  #partCount = 0;
   #readCount = 0;
   #consecutiveCount = 0;
   #lastPart: PageNumber = 0;
   #wasAtEdge = false;
   /** Set this if a statement may have stopped at an interior index entry. Index pages then count as a whole. */
   hasProbed = false;
+  /** Whether a read may fail in order to restart a scan. */
+  mayInterrupt = false;
+  /** If set, the run's outcome is invalid, and the query must run again without splitting. */
+  mustRestart = false;
 
   /** @param key without it, no leaf is split */
   constructor(source: ViewSource, copies: PageCopies, key: MarkKey | undefined) {
@@ -54,6 +65,10 @@ export class PageRecording {
 
   get isSplitting(): boolean {
     return this.#key !== undefined;
+  }
+
+  get hasSplit(): boolean {
+    return this.#splitLeaves.length > 0;
   }
 
   get pageCount(): number {
@@ -74,9 +89,11 @@ export class PageRecording {
   /** Like `source.readPage`, for any page but the first. */
   readPage(pageNumber: PageNumber, into: Uint8Array): boolean {
     if (++this.#readCount > READS_MAX) this.stopSplitting();
-    if (pageNumber >= FIRST_PART && this.#splitLeaves.length > 0) return this.#readPart(pageNumber, into);
-    if (this.#pages.size > LIMITS.livePagesMax) return this.#source.readPage(pageNumber, into);
-    this.#pages.add(pageNumber);
+    if (pageNumber >= FIRST_PART && this.hasSplit) return this.#readPart(pageNumber, into);
+    if (this.#pages.size <= LIMITS.livePagesMax) this.#pages.add(pageNumber);
+    // Copying further pages would evict the scan's first pages before its next run.
+    const isCopied = this.isSplitting || this.#pages.size * into.length <= COPIES_BYTES;
+    if (!isCopied) return this.#source.readPage(pageNumber, into);
     const bytes = this.#copies.page(this.#source, pageNumber);
     const isLeaf = bytes[0] === PageType.tableLeaf || bytes[0] === PageType.indexLeaf;
     if (!(this.isSplitting && isLeaf && this.#split(pageNumber, into))) into.set(bytes);
@@ -84,18 +101,23 @@ export class PageRecording {
   }
 
   #split(pageNumber: PageNumber, into: Uint8Array): boolean {
-    if (!writeParent(this.#page(pageNumber), FIRST_PART + this.#splitLeaves.length * STRIDE, into)) {
+    const leaf = this.#page(pageNumber);
+    if (!writeParent(leaf, FIRST_PART + this.#splitLeaves.length * STRIDE, into)) {
       this.#detectScan(pageNumber, true);
       return false;
     }
     this.#splitLeaves.push(pageNumber);
+    this.#partCount += partCountOf(leaf);
     if (!this.#parts.has(pageNumber)) this.#parts.set(pageNumber, []);
     return true;
   }
 
   #readPart(partNumber: PageNumber, into: Uint8Array): boolean {
     const pageNumber = this.#splitLeaves[Math.floor((partNumber - FIRST_PART) / STRIDE)];
-    if (pageNumber === undefined) return false;
+    const isEarlyScan = this.#readCount > READS_MAX && this.#readCount <= RESTART.readsMax;
+    this.mustRestart ||= this.mayInterrupt && isEarlyScan && this.#partCount >= RESTART.partsMin;
+    // SQLite reports a missing part as corrupt, which ends the statement.
+    if (pageNumber === undefined || this.mustRestart) return false;
     const leaf = this.#page(pageNumber);
     const part = (partNumber - FIRST_PART) % STRIDE;
     if (this.isSplitting) {

@@ -6,7 +6,7 @@ import type { ViewFiles } from "../view_files.ts";
 import type { MarkKey } from "./cell_marks.ts";
 import { type Access, accessOf, readOperation } from "./opcodes.ts";
 import type { PageCopies } from "./page_copies.ts";
-import type { ReadSet } from "./page_recording.ts";
+import type { PageRecording, ReadSet } from "./page_recording.ts";
 
 export interface RecordedQuery {
   readonly fields: EncodedFields;
@@ -35,8 +35,6 @@ export class QueryRecorder {
   /** SQLite recompiles a statement whenever its plan may change, for example with its parameters. */
   readonly #programs = new WeakMap<EngineStatement, { access: Access; recompilations: number }>();
   #schema: SchemaFacts | undefined;
-  /** Splitting adds a level to each tree, and SQLite reports a tree of more than 20 levels as corrupt. */
-  #mayBeTooDeep = false;
 
   constructor(session: SqlSession, files: ViewFiles) {
     this.#session = session;
@@ -50,24 +48,26 @@ export class QueryRecorder {
   /**
    * Runs a query on the session's current view, whose schema must be loaded.
    * @param key without it, the result depends on whole pages
+   * @param mayInterrupt false for a procedure, which could observe the interruption
    */
-  record(query: () => EncodedFields, copies: PageCopies, key: MarkKey | undefined): RecordedQuery {
-    if (key !== undefined && !this.#session.guard(() => this.#schemaFacts().seesLayout)) {
-      this.#mayBeTooDeep = false;
-      try {
-        const recorded = this.#recordOnce(query, copies, key);
-        // A procedure can catch the error.
-        if (!this.#mayBeTooDeep) return recorded;
-      } catch (error) {
-        if (!this.#mayBeTooDeep || this.#session.isDead) throw error;
-      }
+  record(query: () => EncodedFields, copies: PageCopies, key?: MarkKey, mayInterrupt = false): RecordedQuery {
+    const session = this.#session;
+    const recording = session.guard(() =>
+      this.#files.record(copies, key && !this.#schemaFacts().seesLayout ? key : undefined)
+    );
+    recording.mayInterrupt = mayInterrupt;
+    try {
+      const recorded = this.#run(query, recording);
+      // A procedure can catch the error.
+      if (!recording.mustRestart) return recorded;
+    } catch (error) {
+      if (!recording.mustRestart || session.isDead) throw error;
     }
-    return this.#recordOnce(query, copies, undefined);
+    return this.record(query, copies);
   }
 
-  #recordOnce(query: () => EncodedFields, copies: PageCopies, key: MarkKey | undefined): RecordedQuery {
+  #run(query: () => EncodedFields, recording: PageRecording): RecordedQuery {
     const session = this.#session;
-    const recording = session.guard(() => this.#files.record(copies, key));
     const { pragmaCount } = session.policy;
     session.volatileInput = undefined;
     session.hasReadRawPages = false;
@@ -101,7 +101,9 @@ export class QueryRecorder {
       if (recording.isSplitting) access = this.#accessOf(statement, sql, values);
       return result;
     } catch (error) {
-      this.#mayBeTooDeep ||= error instanceof SqliteError && error.primaryCode === ResultCode.corrupt;
+      // Splitting adds a level to each tree, and SQLite reports a tree of more than 20 levels as corrupt.
+      const isCorrupt = error instanceof SqliteError && error.primaryCode === ResultCode.corrupt;
+      recording.mustRestart ||= isCorrupt && recording.hasSplit;
       throw error;
     } finally {
       if (access === "unknown") recording.stopSplitting();

@@ -1,12 +1,16 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { callEach, RecordingFixture } from "../../../tests/support/recording_fixture.ts";
-import { codeOf } from "../../../tests/support/sql_database.ts";
+import { codeOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { BtreePage, PageType, TREE_DEPTH_MAX } from "../changes/btree_file.ts";
 import { DEFAULT_ENGINE, ENGINE_NAMES, type EngineName } from "../engine.ts";
+import { PageRecording } from "./page_recording.ts";
 
 /** Fills both tables with the even keys from 2 to 1,000. */
-async function open(engine: EngineName = DEFAULT_ENGINE, pageSize = 4_096): Promise<RecordingFixture> {
-  const fixture = await RecordingFixture.open(engine, pageSize);
+async function open(
+  engine: EngineName = DEFAULT_ENGINE,
+  start: number | Uint8Array = 4_096,
+): Promise<RecordingFixture> {
+  const fixture = await RecordingFixture.open(engine, start);
   fixture.database.batch([
     "CREATE TABLE t (id INTEGER PRIMARY KEY, v)",
     "CREATE TABLE w (id PRIMARY KEY, v) WITHOUT ROWID",
@@ -153,3 +157,82 @@ Deno.test("a tree of the maximum depth is recorded by page", async () => {
     deepStrictEqual([rows, reads?.marks.length], [fixture.rows(sql), 0]);
   }
 });
+
+for (const engine of ENGINE_NAMES) {
+  Deno.test(`${engine}: a scan's first run reads a bounded number of extra pages`, async () => {
+    using fixture = await open(engine);
+    fixture.database.batch([
+      "CREATE TABLE large AS SELECT (t.id * 31 + w.id) * 7919 % 1009 AS g, t.v FROM t, w LIMIT 20000",
+      "CREATE INDEX scattered ON large (g)",
+    ]);
+    const { readPage } = PageRecording.prototype;
+    let readCount = 0;
+    PageRecording.prototype.readPage = function (pageNumber, into) {
+      readCount++;
+      return readPage.call(this, pageNumber, into);
+    };
+    using _restore = { [Symbol.dispose]: () => void (PageRecording.prototype.readPage = readPage) };
+    const byIndex = "SELECT v FROM large ORDER BY g LIMIT 5000";
+    for (const sql of ["SELECT max(v) FROM large", "SELECT count(*) FROM large", byIndex]) {
+      readCount = 0;
+      const { rows, reads } = fixture.record(sql);
+      deepStrictEqual(rows, fixture.rows(sql));
+      ok(
+        readCount <= reads!.pages.length + 330,
+        `${sql}: ${readCount} reads of ${reads!.pages.length} pages`,
+      );
+    }
+    deepStrictEqual(fixture.record(callEach(byIndex)).rows, fixture.rows(callEach(byIndex)));
+  });
+}
+
+Deno.test("a scan that is larger than the page copies does not evict its own pages", async () => {
+  using fixture = await open(DEFAULT_ENGINE, 65_536);
+  const { pages } = fixture.database;
+  fixture.database.execute("CREATE TABLE large AS SELECT id, zeroblob(40000) FROM t LIMIT 80");
+  const sql = "SELECT sum(id) FROM large";
+  fixture.record(sql);
+  pages.reads = 0;
+  const run = fixture.record(sql);
+  // The copies hold 64 of the 81 pages.
+  strictEqual(pages.reads, 17);
+  fixture.database.execute("UPDATE large SET id = 161 WHERE id = 160");
+  ok(!fixture.isCurrent(run));
+});
+
+/** Edits to page 1 of an empty database (https://sqlite.org/fileformat2.html#the_database_header). */
+const LAYOUTS: Record<string, (page: DataView) => void> = {
+  "auto_vacuum": (page) => page.setUint32(52, 1),
+  "reserved bytes": (page) => {
+    page.setUint8(20, 32);
+    // The cell content area ends before the reserved bytes.
+    page.setUint16(105, page.byteLength - 32);
+  },
+};
+
+for (const [layout, edit] of Object.entries(LAYOUTS)) {
+  Deno.test(`a database with ${layout} is recorded by page`, async () => {
+    const empty = await SqlDatabase.open();
+    empty.execute("PRAGMA user_version = 1");
+    const file = empty.pages.toFile(empty.pages.tip);
+    edit(new DataView(file.buffer));
+    using fixture = await open(DEFAULT_ENGINE, file);
+    fixture.database.execute("UPDATE w SET v = zeroblob(9000) WHERE id = 2");
+    const sql = "SELECT * FROM t WHERE id < 6";
+    const writes: [write: string, isKept: boolean][] = [
+      ["UPDATE t SET v = printf('%.9000c', 'x') WHERE id = 4", false],
+      ["UPDATE t SET v = 0 WHERE id = 1000", true],
+      // With auto_vacuum, this moves the overflow pages of row 4.
+      ["DELETE FROM w", layout !== "auto_vacuum"],
+      ["UPDATE t SET v = printf('%.8999cy', 'x') WHERE id = 4", false],
+      ["UPDATE t SET v = 0 WHERE id = 12", false],
+    ];
+    for (const [write, isKept] of writes) {
+      const run = fixture.record(sql);
+      deepStrictEqual([run.rows, run.reads?.marks.length], [fixture.rows(sql), 0]);
+      fixture.database.execute(write);
+      strictEqual(fixture.isCurrent(run), isKept, write);
+    }
+    deepStrictEqual(fixture.rows("PRAGMA integrity_check"), [["ok"]]);
+  });
+}

@@ -1,7 +1,7 @@
 /** Vector copies in a node's executors. `sql/vectors/copy` tests them without checkpoints and scheduling. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { deployment } from "../../tests/support/module_text.ts";
-import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
+import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { Subscription } from "../../tests/support/subscription.ts";
 import { VectorWorkload } from "../../tests/support/vector_workload.ts";
@@ -27,12 +27,16 @@ function countLeaves() {
 }
 
 /** The table has 100 leaves, and row 1 is the nearest. */
-async function startDocs(size: number): Promise<NodeCluster> {
-  const cluster = await NodeCluster.start(size, { retainMs: 0 });
+async function createDocs(cluster: NodeCluster): Promise<void> {
   await cluster.execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, padding, e F32_BLOB(2))");
   await cluster.execute("CREATE INDEX near ON doc (libsql_vector_idx(e))");
   await cluster.execute(`WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 200)
     INSERT INTO doc SELECT i, zeroblob(1500), vector32(json_array(1, i)) FROM n`);
+}
+
+async function startDocs(size: number, tuning: NodeTuning = { retainMs: 0 }): Promise<NodeCluster> {
+  const cluster = await NodeCluster.start(size, tuning);
+  await createDocs(cluster);
   return cluster;
 }
 
@@ -69,6 +73,54 @@ Deno.test("a copy that missed checkpointed versions is rebuilt", async () => {
   } finally {
     CopyHolders.prototype.beforeCheckpoint = beforeCheckpoint;
   }
+  await cluster.close();
+});
+
+Deno.test("a copy is rebuilt when its database or table is replaced by one with the same layout", async () => {
+  using leaves = countLeaves();
+  const cluster = await startDocs(2, { retainMs: 60_000 });
+  const leader = cluster.node(1);
+  const expect = async (id: number, leavesMin = 100): Promise<void> => {
+    for (const node of [1, 2]) {
+      deepStrictEqual(await cluster.rows(node, NEAREST), [[id]]);
+      ok(leaves.take() >= leavesMin);
+    }
+  };
+  const { index } = await cluster.execute(moveNear(50));
+  await cluster.execute(moveNear(100));
+  await expect(100);
+  const { chunks } = await cluster.finish(leader.backup("main", 10_000));
+  await cluster.finish(leader.rollback("main", { target: { index }, keepAs: "kept", timeoutMs: 10_000 }));
+  await expect(50);
+  await cluster.finish(leader.restore("main", chunks, 10_000));
+  await expect(100);
+  await cluster.finish(leader.dropDatabase("main", 10_000));
+  await createDocs(cluster);
+  await expect(1);
+  await cluster.execute(moveNear(150));
+  await expect(150, 1);
+  await cluster.execute("DROP TABLE doc");
+  await createDocs(cluster);
+  await expect(1, 1);
+  await cluster.close();
+});
+
+Deno.test("a follower's copy is rebuilt after it installs a snapshot", async () => {
+  using leaves = countLeaves();
+  const cluster = await startDocs(3, { retainMs: 0, logBytesMax: 1024 * 1024 });
+  await cluster.execute("CREATE TABLE other (x)");
+  await cluster.rows(3, NEAREST);
+  ok(leaves.take() >= 100);
+  cluster.network.partition([3], [1, 2]);
+  await cluster.execute(moveNear(100));
+  for (let i = 0; i < 20; i++) {
+    await cluster.execute("INSERT INTO other VALUES (zeroblob(200000))");
+    await cluster.advance(200, 50);
+  }
+  cluster.network.partition([3], [1, 2], false);
+  await cluster.until(() => metric(cluster.node(3), "snapshots_installed_total") === 1);
+  deepStrictEqual(await cluster.rows(3, NEAREST), [[100]]);
+  ok(leaves.take() >= 100);
   await cluster.close();
 });
 

@@ -16,6 +16,11 @@ const PROBE = "vector_top_k(name, at, 2)";
 /** Each query with its column names and rows, as `formatResult` writes them. */
 export const CORRELATED_SEARCHES: readonly (readonly [sql: string, result: string])[] = [
   [`SELECT ${NEIGHBOR} FROM spot s`, `${NEIGHBOR}: 2 1 2`],
+  [`SELECT ${NEIGHBOR} + 1 FROM spot s`, `${NEIGHBOR} + 1: 3 2 3`],
+  [`SELECT ${NEIGHBOR} IS NOT type FROM spot s`, `${NEIGHBOR} IS NOT type: 1 0 1`],
+  [`SELECT * FROM (SELECT ${NEIGHBOR} FROM spot s)`, `${NEIGHBOR}: 2 1 2`],
+  [`SELECT CASE ${NEIGHBOR} WHEN 1 THEN 5 END FROM spot s`, `CASE ${NEIGHBOR} WHEN 1 THEN 5 END:  5 `],
+  [`SELECT ${NEIGHBOR} + 1 a, ${NEIGHBOR} 'b', ${NEIGHBOR} end FROM spot s`, "a,b,end: 3,2,2 2,1,1 3,2,2"],
   ["SELECT (SELECT count(*) FROM vector_top_k('spots', value, type)) c FROM spot WHERE type", "c: 1 3"],
   [`SELECT id FROM spot s WHERE 1 IN (SELECT rowid FROM ${CALL})`, "id: 1 2"],
   [`SELECT id FROM spot s WHERE 3 IN ${CALL}`, "id: 3"],

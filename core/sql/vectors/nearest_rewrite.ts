@@ -6,14 +6,8 @@
  */
 import type { SqlToken } from "../../base/sql_tokens.ts";
 import type { EngineStatement } from "../engine.ts";
-import {
-  type NearestSelect,
-  nearestSelectAt,
-  PARAMETER,
-  type ScanProbe,
-  wholeTokensOf,
-} from "./nearest_select.ts";
-import { type Edit, edited, insertion, literal, type Tokens, wordOf } from "./select_text.ts";
+import { type NearestSelect, nearestSelectAt, PARAMETER, type ScanProbe } from "./nearest_select.ts";
+import { type Edit, edited, insertion, literal, type Tokens, wholeTokensOf, wordOf } from "./select_text.ts";
 import type { VectorIndex } from "./vector_index.ts";
 import { candidateTable, FIND_CANDIDATES } from "./vector_search.ts";
 

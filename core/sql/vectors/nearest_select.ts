@@ -1,11 +1,12 @@
 /** Recognizes `SELECT … FROM table ORDER BY vector_distance_…(column, constant) LIMIT k`. */
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
 import {
   clausesOf,
   identifierOf,
   resultColumnsOf,
   split,
   type Tokens,
+  wholeTokensOf,
   withoutParentheses,
   wordOf,
 } from "./select_text.ts";
@@ -42,18 +43,6 @@ const METRICS = new Map<string | undefined, VectorMetric>([["vector_distance_cos
 /** The functions that accept any value, and the keywords that can precede a parenthesis. */
 const NEVER_FAILS =
   /^(?:cast|coalesce|hex|ifnull|iif|length|lower|nullif|round|substr|substring|trim|typeof|upper|and|case|else|in|not|or|then|when)$/;
-
-/** Like `tokensOf`, but each parameter, blob literal and JSON arrow is a single token. */
-export function wholeTokensOf(sql: string): Tokens {
-  const tokens: SqlToken[] = [];
-  for (const token of tokensOf(sql)) {
-    const last = tokens.at(-1);
-    const text = last?.end === token.start && last.text.length === 1 ? last.text + token.text : "";
-    if (/^(?:\?\d|[:@#]|x'|->)/i.test(text)) tokens[tokens.length - 1] = { ...last!, text, end: token.end };
-    else tokens.push(token);
-  }
-  return tokens;
-}
 
 /** Returns the SELECT at `start` if its result depends only on the nearest rows of one of the indexes. */
 export function nearestSelectAt(

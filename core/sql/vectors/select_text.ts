@@ -1,5 +1,5 @@
 /** Finds and edits the parts of a SELECT. SQLite has already checked the statement's syntax. */
-import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
 import { quoted } from "../writer/stored_table.ts";
 
 export type Tokens = readonly SqlToken[];
@@ -13,6 +13,20 @@ export interface Edit {
 
 const CLAUSE = /^(?:from|where|group|having|order|limit)$/;
 const SELECT_END = /^(?:;|union|intersect|except|returning)$/;
+/** An alias cannot follow these tokens. LIKE and similar operators are omitted, because they can also be names. */
+const OPERATOR = /^(?:[-+*/%<>=|&~]|->|and|collate|escape|from|in|is|not|or)$/;
+
+/** Like `tokensOf`, but each parameter, blob literal and JSON arrow is a single token. */
+export function wholeTokensOf(sql: string): Tokens {
+  const tokens: SqlToken[] = [];
+  for (const token of tokensOf(sql)) {
+    const last = tokens.at(-1);
+    const text = last?.end === token.start && last.text.length === 1 ? last.text + token.text : "";
+    if (/^(?:\?\d|[:@#]|x'|->)/i.test(text)) tokens[tokens.length - 1] = { ...last!, text, end: token.end };
+    else tokens.push(token);
+  }
+  return tokens;
+}
 
 /** Returns the token in lowercase. It keeps its quotes, so a quoted name never equals a keyword. */
 export function wordOf(token: SqlToken | undefined): string {
@@ -62,7 +76,8 @@ export function clausesOf(tokens: Tokens, start: number): ReadonlyMap<string, To
 }
 
 export function resultColumnsOf(clauses: ReadonlyMap<string, Tokens>): Tokens[] {
-  const list = clauses.get("select")!;
+  // In an upsert, ON CONFLICT can directly follow the columns.
+  const list = split(clauses.get("select")!, "on")[0]!;
   return split(/^(?:all|distinct)$/.test(wordOf(list[0])) ? list.slice(1) : list, ",");
 }
 
@@ -70,18 +85,33 @@ export function insertion(offset: number, text: string): Edit {
   return { start: offset, end: offset, text };
 }
 
+/** Whether the result column is an expression that certainly has no alias. */
+function lacksAlias(column: Tokens): boolean {
+  const [last, previous] = [wordOf(column.at(-1)), wordOf(column.at(-2))];
+  if (last === "end") return split(column, "case").length === split(column, "end").length;
+  if (previous === ".") {
+    return last !== "*" && (/^\d/.test(last) || identifierOf(column.at(-3)) !== undefined);
+  }
+  return last === ")" || OPERATOR.test(previous);
+}
+
 /**
  * Applies edits that do not overlap. SQLite names a result column after its text, so an edited subquery in the
  * result gets its original text as an alias.
  */
 export function edited(sql: string, tokens: Tokens, edits: readonly Edit[]): string {
-  const select = tokens.findIndex((token) => token.depth === 0 && wordOf(token) === "select");
-  const aliases = (select < 0 ? [] : resultColumnsOf(clausesOf(tokens, select))).flatMap((column) => {
-    if (column.at(-1)?.text !== ")") return [];
-    const [start, end] = [column[0]!.start, column.at(-1)!.end];
-    const isEdited = edits.some((edit) => edit.start >= start && edit.start < end);
-    return isEdited ? [insertion(end, ` AS ${quoted(sql.slice(start, end))}`)] : [];
-  });
+  const aliases: Edit[] = [];
+  let namedEnd = 0;
+  for (const [at, token] of tokens.entries()) {
+    // The names inside a result column never appear in the result.
+    if (wordOf(token) !== "select" || token.start < namedEnd) continue;
+    for (const column of resultColumnsOf(clausesOf(tokens, at)).filter(lacksAlias)) {
+      const [start, end] = [column[0]!.start, column.at(-1)!.end];
+      const isEdited = edits.some((edit) => edit.start >= start && edit.start < end);
+      if (isEdited) aliases.push(insertion(end, ` AS ${quoted(sql.slice(start, end))}`));
+      namedEnd = end;
+    }
+  }
   const all = [...edits, ...aliases].sort((a, b) => a.start - b.start || a.end - b.end);
   return all.map(({ start, text }, at) => sql.slice(all[at - 1]?.end ?? 0, start) + text).join("") +
     sql.slice(all.at(-1)?.end ?? 0);

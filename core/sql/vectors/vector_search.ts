@@ -1,10 +1,10 @@
 /** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that ranks the rows. */
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { asSubquery, correlatedEdits, type SearchCall, selectAs } from "./correlated_search.ts";
 import type { IndexSearches } from "./index_searches.ts";
-import { edited, identifierOf, literal } from "./select_text.ts";
+import { edited, identifierOf, literal, wholeTokensOf } from "./select_text.ts";
 import { closingOf, type VectorIndex } from "./vector_index.ts";
 import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
 
@@ -28,7 +28,7 @@ const AFTER_TABLE =
  * @throws VectorError
  */
 export function translateSearches(searches: IndexSearches, sql: string, isCorrelated: boolean): string {
-  const tokens = [...tokensOf(sql)];
+  const tokens = wholeTokensOf(sql);
   const words = tokens.map((token) => token.text.startsWith("'") ? "'" : foldCase(nameOf(token)));
   const calls = words.flatMap((word, at) => word === "vector_top_k" && words[at + 1] === "(" ? [at] : []);
   if (calls.length === 0) {
@@ -55,9 +55,7 @@ export function translateSearches(searches: IndexSearches, sql: string, isCorrel
 }
 
 function mayUseColumn(tokens: readonly SqlToken[]): boolean {
-  return tokens.some((token, at) =>
-    identifierOf(token) !== undefined && tokens[at + 1]?.text !== "(" && !/^[:@]$/.test(tokens[at - 1]!.text)
-  );
+  return tokens.some((token, at) => identifierOf(token) !== undefined && tokens[at + 1]?.text !== "(");
 }
 
 /** @param words the tokens in lowercase and without quotes */

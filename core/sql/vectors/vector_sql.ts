@@ -1,9 +1,10 @@
 import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
+import { FIND_KEYS } from "./correlated_search.ts";
 import type { IndexSearches } from "./index_searches.ts";
 import { VECTOR_FUNCTIONS } from "./vector_functions.ts";
-import { translateCreateIndex } from "./vector_index.ts";
+import { closingOf, translateCreateIndex } from "./vector_index.ts";
 import { translateSearches } from "./vector_search.ts";
 import { VectorError } from "./vector_values.ts";
 
@@ -11,7 +12,7 @@ import { VectorError } from "./vector_values.ts";
 const OTHER_CONSTRUCTOR = /^no such function: (vector(?:64|16|b16|8|1bit))(?: |$)/i;
 const MISSING_INDEX = /^no such function: libsql_vector_idx(?: |$)/i;
 const MISSING_SEARCH = /^no such table: (?:main\.)?vector_top_k(?: |$)/i;
-const MISSING_COLUMN = /^no such column: /;
+const MISSING_COLUMN = /^no such column: (\S+)/;
 const JOIN_ADVICE =
   "if it is an argument of vector_top_k from a joined table, put the call after that table " +
   "in a SELECT, and join it with a comma or ON, without parentheses";
@@ -55,8 +56,20 @@ function compileSearches<T>(searches: IndexSearches, sql: string, compile: (sql:
     return compile(correlated);
   } catch (error) {
     const message = messageOf(error);
-    throw MISSING_COLUMN.test(message) ? new VectorError(`${message}; ${JOIN_ADVICE}`) : error;
+    const column = MISSING_COLUMN.exec(message)?.[1];
+    if (!column || !/\b(?:join|update)\b/i.test(sql) || !isSubqueryArgument(correlated, column)) throw error;
+    throw new VectorError(`${message}; ${JOIN_ADVICE}`);
   }
+}
+
+/** Whether the column is an argument of a call that became a subquery, which cannot see the tables next to it. */
+function isSubqueryArgument(translation: string, column: string): boolean {
+  const tokens = [...tokensOf(translation)];
+  return tokens.some(({ text }, at) =>
+    text === FIND_KEYS && tokens[at - 1]?.text === "SELECT" &&
+    ` ${tokens.slice(at, closingOf(tokens, at + 1)).map(nameOf).join(" ")} `
+      .includes(` ${column.replaceAll('"', "").replaceAll(".", " . ")} `)
+  );
 }
 
 /**

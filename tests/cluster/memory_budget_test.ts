@@ -1,4 +1,6 @@
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { processMemory } from "../../bench/process_memory.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/memory_budget.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
 /** Selects `count` rows of 100,000 bytes. */
@@ -44,3 +46,41 @@ Deno.test("under --memory, a statement that does not fit gets an error that name
     }
   }
 });
+
+Deno.test(
+  "under --memory, vector copies stay within the budget",
+  { ignore: Deno.build.os !== "linux" },
+  async () => {
+    await using cluster = await ProcessCluster.start(1, [
+      "--memory",
+      String(MEMORY_BYTES_MIN),
+      "--processes",
+      "0",
+    ]);
+    const node = await cluster.leader();
+    const execute = async (sql: string) => strictEqual((await node.execute(sql)).body.error, undefined);
+    const vector = (id: string): string => `vector32('[' || ${id} || '${",0".repeat(479)}]')`;
+    await execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, e F32_BLOB(480))");
+    await execute(`INSERT INTO doc SELECT i, ${vector("i")} FROM (${rows(20_000)})`);
+    const { executorCount, statementBytes } = divideMemory(MEMORY_BYTES_MIN, 2);
+    let firstBytes: number | undefined;
+    const search = async (index: number): Promise<void> => {
+      const { body } = await node.query(`SELECT id FROM vector_top_k('near${index}', ${vector("0.5")}, 1)`);
+      deepStrictEqual(body.rows, [[index + 1]]);
+      const { resident, anonymous } = processMemory(node.processId);
+      const grown = anonymous - (firstBytes ??= anonymous);
+      ok(grown < executorCount * statementBytes, `the node grew by ${grown} bytes`);
+      ok(resident < MEMORY_BYTES_MIN, `the node uses ${resident} bytes`);
+    };
+    // Each index needs a copy of 10 MiB, and only two fit.
+    for (let i = 0; i < 12; i++) {
+      await execute(`CREATE INDEX near${i} ON doc (libsql_vector_idx(e, 'metric=l2')) WHERE id > ${i}`);
+    }
+    for (let i = 0; i < 12; i++) await search(i);
+    // A new table definition replaces the copy, whose memory must be released.
+    for (let i = 0; i < 12; i++) {
+      await execute(`ALTER TABLE doc ADD COLUMN c${i}`);
+      await search(0);
+    }
+  },
+);

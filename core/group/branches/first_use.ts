@@ -14,11 +14,11 @@ import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import { type BranchMaker, failureOf } from "./branch_maker.ts";
 
-interface FirstUseDeps extends Pick<GroupOptions, "clock" | "events" | "pool" | "store"> {
+interface FirstUseDeps extends Pick<GroupOptions, "clock" | "events" | "log" | "pool" | "store"> {
   readonly driver: Pick<Driver, "role" | "term">;
   readonly versions: Pick<MemberVersions, "firstUseRejection">;
-  readonly writes: Pick<WritePath, "catalog" | "changeSettings">;
-  readonly systemTables: Pick<SystemTableList, "outsideCarryOver">;
+  readonly writes: Pick<WritePath, "catalog" | "changeSettings" | "templateCopy">;
+  readonly systemTables: Pick<SystemTableList, "areInUse" | "outsideCarryOver">;
   readonly branches: Pick<BranchMaker, "make">;
 }
 
@@ -66,11 +66,11 @@ export class FirstUse {
     const { driver, store } = this.#deps;
     // A creation in progress may already have checked the name.
     if (this.#creating.has(name)) await Promise.allSettled([this.#creating.get(name)]);
-    // A drop must not add the settings database to a cluster. Without it, no database has procedures.
+    // A drop must not add the settings database to a cluster.
     const isRecorded = driver.role === "leader" && name !== SETTINGS_DATABASE &&
       [name, SETTINGS_DATABASE].every((each) => store.findAtTip(each) !== undefined);
     if (!isRecorded) return await change();
-    await this.#record([{ name }], deadlineMs).catch((error) => {
+    await this.#recordFreed(name, deadlineMs).catch((error) => {
       // A drop frees disk space, so it must work on a full disk.
       if (!(error instanceof NodeError) || (error.code !== "disk_full" && error.retry !== "never")) {
         throw error;
@@ -99,7 +99,9 @@ export class FirstUse {
       await this.#requireWithinLimits(request, deadlineMs);
       if (driver.term !== term) throw failure(request, "not_leader", "the leader changed; try again");
     }
-    const response = await branches.make(request, deadlineMs);
+    const making = branches.make(request, deadlineMs);
+    writes.templateCopy = { from, settled: Promise.allSettled([making]) };
+    const response = await making.finally(() => writes.templateCopy = undefined);
     events.event("database_created", { database: name, template: from });
     const row = { name, created_ms: Math.floor(clock.wallMs()) };
     await this.#record([row], deadlineMs).catch((error) => this.#recordLater(row, error));
@@ -176,6 +178,15 @@ export class FirstUse {
     } finally {
       view.close();
     }
+  }
+
+  /** Skips a cluster without system tables, because it has no modules for end users to call. */
+  async #recordFreed(name: string, deadlineMs: Milliseconds): Promise<void> {
+    const { driver, log, store, systemTables } = this.#deps;
+    // A new leader may not have published the first deployment yet.
+    const mayHaveModules = systemTables.areInUse || log.termAt(store.publishedIndex) !== driver.term ||
+      await this.#countRows("own_tables", [], deadlineMs) > 0;
+    if (mayHaveModules) await this.#record([{ name }], deadlineMs);
   }
 
   async #record(rows: readonly UsedName[], deadlineMs: Milliseconds): Promise<void> {

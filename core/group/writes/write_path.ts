@@ -71,6 +71,11 @@ export class WritePath {
   readonly #notices: CommitNotices;
   readonly #deferredDeps: DeferredTransactionDeps;
   #isStopped = false;
+  /**
+   * The creation on first use that is in progress. Responses to writes to its template wait for it, so a
+   * client that changes the template and then lists the databases finds every copy that lacks the change.
+   */
+  templateCopy: { readonly from: string; readonly settled: Promise<unknown> } | undefined;
 
   constructor(deps: WritePathDeps) {
     this.#deps = deps;
@@ -149,6 +154,7 @@ export class WritePath {
       else this.catalog.keep(database);
       // Apply changed quotas before responding.
       if (request.database === SETTINGS_DATABASE) await quotas.reading;
+      if (request.database === this.templateCopy?.from) await this.templateCopy.settled;
       return { ...result, index, committedMs: isForwarded ? undefined : committedMs };
     } catch (error) {
       this.#deps.statistics.addFailure(database, request.statements.at(-1)?.sql ?? "COMMIT", error);

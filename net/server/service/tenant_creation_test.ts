@@ -1,61 +1,11 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { NodeError } from "../../../core/base/errors.ts";
-import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { BranchCluster } from "../../../tests/support/branch_cluster.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
-import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { Access } from "./access.ts";
-import { GrantRules } from "./provider/grant_rules.ts";
-
-const TIMEOUT_MS = 30_000;
-const DESK = `add: () => ask("INSERT INTO ticket VALUES (1)"), team: (_, { user }) => user.tenant`;
-const DROPPED = { code: "database_not_found", message: /was dropped/ };
-
-/** Starts a cluster with the template `main`. The functions that it returns act as a member of the team. */
-async function start(countMax = 100, perMinuteMax = 100, size = 3) {
-  const cluster = await BranchCluster.start(size);
-  await cluster.execute("CREATE TABLE ticket (a)");
-  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [deployment("desk", DESK, ["team"])] }];
-  await cluster.finish(cluster.write(1, "", { statements }));
-  const name = { prefix: "team-", suffix: "" };
-  const template = { ...name, from: "main", countMax, perMinuteMax };
-  const rules = new GrantRules([{ ...name, claim: "team", modules: ["desk"], template }]);
-  const node = (via: number, team: string) =>
-    new Access(cluster.node(via), { clock: cluster.network.clock, random: new SeededRandom(1) }).nodeFor({
-      id: undefined,
-      role: "client",
-      grants: rules.grantsOf({ team }),
-      user: { subject: "ann", claims: "{}" },
-      isEndUser: true,
-    });
-  const target = (team: string) => ({ database: `team-${team}`, timeoutMs: TIMEOUT_MS, ...AS_ROWS });
-  const query = (team: string, sql: string) => ({
-    ...target(team),
-    sql,
-    parameters: [],
-    level: "stale" as const,
-  });
-  const add = (via: number, team: string, sql = "CALL desk.add()") =>
-    node(via, team).write({ ...target(team), kind: "execute", statements: [{ sql, parameters: [] }] });
-  const read = async (via: number, team: string) =>
-    toRows((await node(via, team).query(query(team, "CALL desk.team()"))).fields.bytes);
-  const watch = async (via: number, team: string, sql = "CALL desk.team()") => {
-    const { promise, resolve, reject } = Promise.withResolvers();
-    await promise.finally(
-      node(via, team).live(
-        query(team, sql),
-        (update) => update instanceof NodeError ? reject(update) : resolve(update),
-      ),
-    );
-  };
-  const tickets = async (team: string) =>
-    (await cluster.rows(cluster.leaderId, "SELECT * FROM ticket", target(team))).length;
-  const drop = (team: string) => cluster.finish(cluster.node(2).dropDatabase(`team-${team}`, TIMEOUT_MS));
-  return { cluster, add, read, watch, tickets, drop };
-}
+import { DROPPED, startTeams, TIMEOUT_MS } from "../../../tests/support/team_cluster.ts";
 
 Deno.test("the first authorized call creates a database exactly once", async () => {
-  const { cluster, add, read, watch, tickets } = await start();
+  const { cluster, add, read, watch, tickets } = await startTeams();
   await rejects(cluster.finish(add(2, "a", "CALL other.add()")), { code: "forbidden" });
   await rejects(cluster.finish(watch(2, "a", "CALL other.team()")), { code: "forbidden" });
   await rejects(cluster.finish(add(2, "a", "CALL nonsense")));
@@ -83,7 +33,7 @@ Deno.test("the first authorized call creates a database exactly once", async () 
 });
 
 Deno.test("a dropped or renamed database is recreated only by an administrator", async () => {
-  const { cluster, add, read, watch, tickets, drop } = await start();
+  const { cluster, add, read, watch, tickets, drop } = await startTeams();
   const admin = cluster.node(2);
   const backup = await cluster.finish(admin.backup(SETTINGS_DATABASE, TIMEOUT_MS));
   const settings = await cluster.finish(Array.fromAsync(backup.chunks, (chunk) => chunk.slice()));
@@ -106,7 +56,7 @@ Deno.test("a dropped or renamed database is recreated only by an administrator",
 });
 
 Deno.test("the limits on creation hold across nodes and leaders", async () => {
-  const { cluster, add, drop } = await start(3, 2);
+  const { cluster, add, drop } = await startTeams({ countMax: 3, perMinuteMax: 2 });
   const outcomes = await cluster.finish(Promise.allSettled([1, 2, 3].map((via) => add(via, `${via}`))));
   equal(outcomes.filter(({ status }) => status === "fulfilled").length, 2);
   cluster.crash(1);
@@ -122,7 +72,7 @@ Deno.test("the limits on creation hold across nodes and leaders", async () => {
 });
 
 Deno.test("no database is created during an archive restore or an upgrade", async () => {
-  const { cluster, add } = await start();
+  const { cluster, add } = await startTeams();
   await cluster.execute("CREATE TABLE unfinished_restores AS SELECT 1", SETTINGS_DATABASE);
   await rejects(cluster.finish(add(2, "a")), { code: "timeout" });
   await cluster.execute("DROP TABLE unfinished_restores", SETTINGS_DATABASE);
@@ -135,7 +85,7 @@ Deno.test("no database is created during an archive restore or an upgrade", asyn
 });
 
 Deno.test("a drop on a full disk succeeds, and is recorded once there is space", async () => {
-  const { cluster, add } = await start(100, 100, 1);
+  const { cluster, add } = await startTeams({ size: 1 });
   await cluster.branch("main", "team-a");
   const { disk } = cluster.member(1);
   disk.capacityBytes = 3 * 1024 * 1024;
@@ -147,5 +97,27 @@ Deno.test("a drop on a full disk succeeds, and is recorded once there is space",
   await cluster.advance(5_000, 100);
   await cluster.restart(1);
   await rejects(cluster.finish(add(1, "a")), DROPPED);
+  await cluster.close();
+});
+
+Deno.test("a listing after a deployment to the template includes every copy of the old module", async () => {
+  const { cluster, add } = await startTeams();
+  cluster.holdCopies(2, 3);
+  const added = add(2, "a");
+  await cluster.until(() => cluster.store(1).staged().length > 0);
+  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [deployment("desk", "add: () => 2")] }];
+  const listed = cluster.write(3, "", { statements }).then(() => cluster.node(3).listDatabases());
+  await cluster.advance(500);
+  cluster.releaseCopies(2, 3);
+  deepEqual((await cluster.finish(listed)).map(({ name }) => name), [SETTINGS_DATABASE, "main", "team-a"]);
+  await cluster.finish(added);
+  await cluster.close();
+});
+
+Deno.test("a cluster without procedures does not record drops", async () => {
+  const cluster = await BranchCluster.start(1);
+  const { index } = await cluster.execute("CREATE TABLE other (a)", SETTINGS_DATABASE);
+  await cluster.finish(cluster.node(1).dropDatabase("main", TIMEOUT_MS));
+  equal(cluster.node(1).changeIndex(SETTINGS_DATABASE), index);
   await cluster.close();
 });

@@ -64,13 +64,13 @@ export async function eachDatabase<Result>(
   }
   const patterns = [databases].flat() as string[];
   const named = new Set(patterns.filter((pattern) => !pattern.includes("*")));
-  let found: string[] = [];
-  if (patterns.some((pattern) => !named.has(pattern))) {
+  let names = [...named];
+  const addMatches = async (onReport?: typeof onPatterns): Promise<void> => {
+    if (patterns.every((pattern) => named.has(pattern))) return;
     const { selected, ...report } = matchDatabases(await client.databases(call), patterns);
-    found = selected.map(({ name }) => name).sort();
-    onPatterns?.(report);
-  }
-  const names = [...new Set([...named, ...found])];
+    names = [...new Set([...names, ...selected.map(({ name }) => name).sort()])];
+    onReport?.(report);
+  };
   const errors: Error[] = [];
   let next = 0;
   let isStopped = false;
@@ -91,6 +91,10 @@ export async function eachDatabase<Result>(
       if (call.signal?.aborted) isStopped = true;
     }
   };
+  await addMatches(onPatterns);
+  await Promise.all(Array.from({ length: concurrency }, proceed));
+  // Databases may have been copied from a template before its turn. Later copies already have the change.
+  if (!isStopped) await addMatches();
   await Promise.all(Array.from({ length: concurrency }, proceed));
   call.signal?.throwIfAborted();
   if (errors.length > 0) throw failure(verb, errors, names.length - next);

@@ -75,3 +75,16 @@ Deno.test("migrateAll() stops early if the cluster is unreachable", async () => 
     return true;
   });
 });
+
+Deno.test("migrateAll() includes a database that was created during the run", async () => {
+  await using node = new SqliteNode();
+  const client = connect(node.url);
+  await client.database("hidden").migrate([CREATE]);
+  const results = await client.migrateAll(["template", "team-*"], [CREATE, FILL], {
+    onPatterns() {
+      node.databases.set("team-late", node.databases.get("hidden")!);
+      node.databases.delete("hidden");
+    },
+  });
+  assert.deepEqual(results, [{ database: "template", applied: 2 }, { database: "team-late", applied: 1 }]);
+});

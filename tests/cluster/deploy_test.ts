@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { deploying } from "../../net/cli/procedures/call_modules.ts";
+import { runCommandLine } from "../../net/cli/command_line.ts";
+import { capturedContext } from "../support/captured_context.ts";
+import { SqliteNode } from "../support/sqlite_node.ts";
 import { moduleText } from "../support/module_text.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { runCommand } from "../support/run_command.ts";
@@ -120,4 +123,14 @@ Deno.test("deploy rejects an invalid module and explains why", async () => {
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
+});
+
+Deno.test("deploy does not recreate a database that was dropped after a pattern matched it", async () => {
+  await using node = new SqliteNode();
+  await connect(node.url).database("team-a").execute("CREATE TABLE note(text)");
+  const context = capturedContext();
+  // The command reports the unmatched pattern between the listing and the first deployment.
+  context.output.stderr = (text) => void (text.includes("none-*") && node.databases.delete("team-a"));
+  const code = await runCommandLine(["deploy", node.url, ORDERS, "--databases", "team-*", "none-*"], context);
+  assert.deepEqual([code, [...node.databases.keys()]], [0, []]);
 });

@@ -76,7 +76,11 @@ Static SQL that does not prepare against the schema of the first deployed databa
     const isOne = databases.length === 1 && !databases[0]!.includes("*");
     const warnings = new Set<string>();
     const send = deploying<Deployed>(module, { signal }, (lines) => warnings.add(lines));
-    const deploy = (database: string) => send(client.database(database));
+    const deploy = async (database: string, isNamed: boolean): Promise<Deployed> => {
+      // The write would recreate a database that was dropped since it was listed.
+      if (!isNamed) await client.describeDatabase(database, { signal });
+      return await send(client.database(database));
+    };
     let sample: string | undefined;
     const notify = ({ database, result, error }: DatabaseOutcome<Deployed>, left: number): void => {
       counts.left = left;
@@ -87,7 +91,7 @@ Static SQL that does not prepare against the schema of the first deployed databa
       }
       if (error !== undefined) output.stderr(`${database}: ${describeError(error)}\n`);
     };
-    const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
+    const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report, databases));
     try {
       await eachDatabase(client, databases, "deploy to", { concurrency, signal, onPatterns }, deploy, notify);
     } catch (error) {

@@ -123,7 +123,7 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
         output.stderr(`${database}: ${describeError(error)}${hintFor(error)}\n`);
       }
     };
-    const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
+    const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report, databases));
     try {
       await eachDatabase(client, databases, "migrate", { concurrency, signal, onPatterns }, work, onProgress);
     } catch (error) {

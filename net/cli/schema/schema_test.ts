@@ -84,6 +84,10 @@ Deno.test("migrate reports missing databases and files", async () => {
     (await runCommand("migrate", node.url, directory.path, "--databases", "a*")).err,
     /^No database matches a\*; a name without \* creates a database\n$/,
   );
+  match(
+    (await runCommand("migrate", node.url, directory.path, "--databases", "template", "a*")).err,
+    /^Skipped a\*: it matches no database yet\n$/,
+  );
 });
 
 const [CREATE, DROP] = ["CREATE TABLE a (id);", "DROP TABLE IF EXISTS a;"];

@@ -3,6 +3,7 @@ import { assert } from "./assert.ts";
 interface Entry<V> {
   value: V;
   isUsed: boolean;
+  readonly weight: number;
 }
 
 /**
@@ -11,13 +12,15 @@ interface Entry<V> {
  * entries.
  */
 export class RecentMap<K, V> {
-  readonly #countMax: number;
+  readonly #capacity: number;
+  #weight = 0;
   /** Entries in eviction order. */
   readonly #entries = new Map<K, Entry<V>>();
 
-  constructor(countMax: number) {
-    assert(countMax >= 1, () => `RecentMap needs a capacity of at least 1, got ${countMax}`);
-    this.#countMax = countMax;
+  /** @param capacity the maximum total weight, which by default is the number of entries */
+  constructor(capacity: number) {
+    assert(capacity >= 1, () => `RecentMap needs a capacity of at least 1, got ${capacity}`);
+    this.#capacity = capacity;
   }
 
   get(key: K): V | undefined {
@@ -27,8 +30,11 @@ export class RecentMap<K, V> {
     return entry.value;
   }
 
-  /** @returns the value that was replaced or evicted, if any */
-  set(key: K, value: V): V | undefined {
+  /**
+   * @param weight at most the capacity; an existing key keeps its weight
+   * @returns the value that was replaced or last evicted, if any
+   */
+  set(key: K, value: V, weight = 1): V | undefined {
     const known = this.#entries.get(key);
     if (known !== undefined) {
       const { value: before } = known;
@@ -36,13 +42,20 @@ export class RecentMap<K, V> {
       known.isUsed = true;
       return before;
     }
-    const gone = this.#entries.size === this.#countMax ? this.#forgetOne() : undefined;
-    this.#entries.set(key, { value, isUsed: false });
+    let gone: V | undefined;
+    this.#weight += weight;
+    while (this.#weight > this.#capacity) {
+      const evicted = this.#forgetOne();
+      this.#weight -= evicted.weight;
+      gone = evicted.value;
+    }
+    this.#entries.set(key, { value, isUsed: false, weight });
     return gone;
   }
 
   /** @returns whether the key was present */
   delete(key: K): boolean {
+    this.#weight -= this.#entries.get(key)?.weight ?? 0;
     return this.#entries.delete(key);
   }
 
@@ -52,13 +65,14 @@ export class RecentMap<K, V> {
 
   clear(): void {
     this.#entries.clear();
+    this.#weight = 0;
   }
 
-  #forgetOne(): V {
+  #forgetOne(): Entry<V> {
     // The loop terminates because it revisits a requeued entry at most once.
     for (const [key, entry] of this.#entries) {
       this.#entries.delete(key);
-      if (!entry.isUsed) return entry.value;
+      if (!entry.isUsed) return entry;
       entry.isUsed = false;
       this.#entries.set(key, entry);
     }

@@ -48,3 +48,16 @@ Deno.test("RecentMap returns every displaced value and never exceeds its capacit
     }
   }));
 });
+
+Deno.test("RecentMap limits the total weight of its entries", () => {
+  const map = new RecentMap<number, number>(10);
+  const add = (...weights: number[]): number[] => {
+    for (const weight of weights) map.set(weight, weight, weight);
+    return map.values();
+  };
+  deepStrictEqual(add(1, 2, 3, 4, 6), [4, 6]);
+  map.delete(6);
+  deepStrictEqual(add(5, 1), [4, 5, 1]);
+  map.clear();
+  deepStrictEqual(add(3, 7), [3, 7]);
+});

@@ -14,8 +14,11 @@ import type { KeySet, ProviderKeys } from "./provider_keys.ts";
 const ALGORITHMS = "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519".split(" ");
 /** The allowed clock skew. It is small because some providers issue tokens that last only a minute. */
 const LEEWAY_S = 10;
-/** The size of the cache of verified tokens. A typical entry takes 2 KiB. */
-const KNOWN_MAX = 5_000;
+/** The memory budget for verified tokens. A typical entry takes 3 KiB, and one with 100 teams 30 KiB. */
+const KNOWN_BYTES_MAX = 24 * 1024 * 1024;
+/** The estimated memory for an entry's objects, and for each of its grants. */
+const ENTRY_BYTES = 512;
+const GRANT_BYTES = 200;
 
 /** Verifies the JSON Web Tokens that an identity provider issues to end users. */
 export class ProviderTokens {
@@ -25,7 +28,7 @@ export class ProviderTokens {
   readonly #clock: Clock;
   /** An entry is valid only as long as the key set that verified it. */
   readonly #known = new RecentMap<string, { readonly keys: KeySet; readonly principal: Principal }>(
-    KNOWN_MAX,
+    KNOWN_BYTES_MAX,
   );
 
   constructor(options: Omit<ProviderOptions, "keys">, keys: ProviderKeys, clock: Clock) {
@@ -73,7 +76,9 @@ export class ProviderTokens {
       );
     }
     const principal = this.#toPrincipal(payload, claimsOf(token));
-    this.#known.set(token, { keys, principal });
+    // The claims are stored twice: in the token, and decoded.
+    const bytes = ENTRY_BYTES + 2 * token.length + GRANT_BYTES * principal.grants.length;
+    this.#known.set(token, { keys, principal }, bytes);
     return principal;
   }
 

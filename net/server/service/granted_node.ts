@@ -160,11 +160,7 @@ const OVERRIDES: {
   async traffic(client) {
     const { members, databases, ...report } = await client.node.traffic();
     const seen = databases.filter(({ name }) => client.sees(name));
-    const shown = members.map(({ disk, ...member }) => ({
-      ...member,
-      ...disk && { disk: { ...disk, largest: disk.largest.filter(({ name }) => client.sees(name)) } },
-    }));
-    return { ...report, members: client.principal.role === "client" ? [] : shown, databases: seen };
+    return { ...report, members: client.principal.role === "client" ? [] : members, databases: seen };
   },
   clusterStatistics({ node, principal: { role, grants } }) {
     const readable = grants.filter((grant) => rankOf(grant) >= 0).map(({ database }) => database);

@@ -24,7 +24,7 @@ export class GrantRules {
     return this.#rules.flatMap((rule): UserGrant[] => {
       const { prefix, claim, suffix, modules, template, isSingle } = rule;
       if (claim === undefined) return [{ database: prefix, right: "call", modules }];
-      return valuesOf(rule, claims).values.map((tenant): UserGrant => (
+      return tenantsOf(rule, claimOf(claims, claim)).map((tenant): UserGrant => (
         { database: prefix + tenant + suffix, right: "call", modules, template, ...!isSingle && { tenant } }
       )).filter(({ database }) => this.#isSelectable(rule, database));
     });
@@ -37,17 +37,20 @@ export class GrantRules {
         ? rule.prefix === database
         : matches(`${rule.prefix}*${rule.suffix}`, database) && this.#isSelectable(rule, database)
     );
-    if (rules[0] === undefined) return "no --jwks-grant or --jwks-database covers this database";
+    if (rules[0] === undefined) {
+      return this.#reserved.has(database) || isUndoneName(database)
+        ? "no claim can select a template, a rollback copy or the settings database"
+        : "no --jwks-grant or --jwks-database covers this database";
+    }
     const granting = rules.filter(({ modules }) => modules.includes(module));
     if (granting.length === 0) {
       const option = rules[0].isSingle ? "--jwks-call" : "the --jwks-grant for this database";
       return `${option} does not list the module ${module}`;
     }
     const claims = typeof user === "object" && user !== null ? JSON.parse(user.claims) : {};
-    return granting.map((rule) => {
-      const needed = database.slice(rule.prefix.length, database.length - rule.suffix.length);
-      return `its "${rule.claim}" claim ${valuesOf(rule, claims).problem ?? `does not name "${needed}"`}`;
-    }).join(", and ");
+    return granting.map((rule) => `its "${rule.claim}" claim ${claimProblem(rule, claims, database)}`).join(
+      ", and ",
+    );
   }
 
   #isSelectable({ isSingle }: GrantRule, database: string): boolean {
@@ -58,23 +61,32 @@ export class GrantRules {
   }
 }
 
-/** Returns the usable values of a rule's claim, or the reason why it has none. */
-function valuesOf(
-  { claim = "", isSingle }: GrantRule,
-  claims: Claims,
-): { values: string[]; problem?: string } {
-  const none = (problem: string) => ({ values: [], problem });
-  const value = claimOf(claims, claim);
-  if (value === undefined || value === null) return none("is missing");
-  if (isSingle && Array.isArray(value)) {
-    return none("is an array, which needs --jwks-grant instead of --jwks-database");
-  }
-  const all = [value].flat();
-  if (all.length > LIMITS.claimValuesMax) return none(`has more than ${LIMITS.claimValuesMax} values`);
-  const usable = all.filter((each) =>
-    (typeof each === "string" && each !== "") || Number.isSafeInteger(each)
+/** Returns the usable values of a claim. */
+function tenantsOf({ isSingle }: GrantRule, value: unknown): string[] {
+  const values = isSingle ? [value] : [value].flat();
+  if (values.length > LIMITS.claimValuesMax) return [];
+  return values.filter((each) => (typeof each === "string" && each !== "") || Number.isSafeInteger(each)).map(
+    String,
   );
-  return usable.length === 0 ? none("has no non-empty string or integer") : { values: usable.map(String) };
+}
+
+/** Returns the reason why a rule's claim does not select a database that matches the rule. */
+function claimProblem(rule: GrantRule, claims: Claims, database: string): string {
+  const { prefix, claim = "", suffix, isSingle } = rule;
+  const value = claimOf(claims, claim);
+  if (value === undefined || value === null) return "is missing";
+  if (isSingle && Array.isArray(value)) {
+    return "is an array, which needs --jwks-grant instead of --jwks-database";
+  }
+  const { length } = [value].flat();
+  if (length > LIMITS.claimValuesMax) return `has more than ${LIMITS.claimValuesMax} values`;
+  const problem = `does not name "${database.slice(prefix.length, database.length - suffix.length)}"`;
+  const names = tenantsOf(rule, value).map((tenant) => prefix + tenant + suffix);
+  if (names.length < length) return `${problem}; values must be non-empty strings or integers below 2^53`;
+  const invalid = names.find((name) => !DATABASE_NAME_PATTERN.test(name));
+  return invalid === undefined
+    ? problem
+    : `${problem}, and ${JSON.stringify(invalid)} is not a valid database name`;
 }
 
 /** @param name a top-level claim, whose name may contain dots, or a path such as `app_metadata.team` */

@@ -24,8 +24,11 @@ Deno.test("GrantRules names the missing claim or grant", () => {
     [SINGLE, "blue", "desk", "team-red", /does not name "red"/],
     [SINGLE, "red", "chat", "team-red", /--jwks-call does not list the module chat/],
     [RULES, ["all"], "desk", "team-all", /does not list the module desk/],
-    [RULES, ["base"], "desk", "team-base", /no --jwks-grant/],
-    [RULES, { red: 1 }, "desk", "team-red", /no non-empty string or integer/],
+    [RULES, ["base"], "desk", "team-base", /no claim can select a template/],
+    [RULES, ["red"], "desk", "shop", /no --jwks-grant/],
+    [RULES, ["blue", "/red"], "desk", "team-red", /and "team-\/red" is not a valid database name/],
+    [RULES, [1, 2 ** 60], "desk", `team-${2n ** 60n}`, /must be non-empty strings or integers below 2\^53/],
+    [RULES, { red: 1 }, "desk", "team-red", /must be non-empty strings or integers/],
     [RULES, Array(101).fill("red"), "desk", "team-red", /more than 100 values/],
   ];
   for (const [rules, teams, module, database, reason] of cases) {

@@ -25,9 +25,9 @@ async function readRecipe(): Promise<TutorialReader> {
   reader.remaining.push(
     command("npm init"),
     ...files,
-    ...["node users.js", "walraft dev", "export", "npx tsc", "npx esbuild"].map(command),
+    ...["node users.js", "walraft dev", "npx tsc", "npx esbuild"].map(command),
     { ...dev, text: `${dev.text.trim()} --reset` },
-    ...["walraft cluster", "walraft migrate"].map(command),
+    ...["walraft cluster", "export"].map(command),
   );
   return reader;
 }
@@ -41,7 +41,6 @@ Deno.test({
     await reader.run("npm init");
     const link = /^ann: (\S+)/m.exec(await reader.run("node users.js"))![1]!;
     const dev = await reader.start("walraft dev", /^ready /m);
-    await reader.run("export");
     await reader.run("npx tsc");
     await reader.start("npx esbuild", /Local: /);
 
@@ -80,7 +79,7 @@ Deno.test({
     await reset.interrupt();
 
     const cluster = await reader.start("walraft cluster", /^ready /m);
-    await reader.run("walraft migrate");
+    await reader.run("export");
     await useEmptyBoard();
     const nodes = [...cluster.output.matchAll(/pid \d+ (http\S+) /g)].map((found) => found[1]!);
     const teams = await Promise.all(nodes.map((node) => call(node, "team-ann", "board.team")));

@@ -1,3 +1,4 @@
+import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { command } from "../command.ts";
 import { NODE_TUNING, tuningFlags } from "../node/node_options.ts";
 import { SERVE_OPTIONS } from "../node/serve.ts";
@@ -20,6 +21,8 @@ export interface ProjectFiles extends TypeOptions {
 export interface DevOptions extends ProjectFiles {
   /** Names and patterns of further databases to keep in sync. */
   readonly databases: readonly string[];
+  /** The files of `--shared-module`, by database. */
+  readonly shared: ReadonlyMap<string, readonly string[]>;
   readonly data: string;
   readonly reset: boolean;
   readonly logLevel: string;
@@ -61,6 +64,13 @@ const OWN = [
       "more databases, or patterns such as 'team-*' (command line only); without --database, the first name replaces main",
   },
   {
+    kind: "list",
+    name: "shared-module",
+    value: "NAME=FILE",
+    help:
+      "module for a separate database that receives neither the other modules nor --migrations; repeatable",
+  },
+  {
     kind: "text",
     name: "data",
     value: "DIR",
@@ -86,7 +96,7 @@ export const DEV = command({
   examples: [
     "walraft dev board.ts --migrations migrations --types db.ts",
     "walraft dev board.ts mail.ts --database team --cors-origin http://localhost:5173",
-    "walraft dev desk.ts --databases template 'team-*'",
+    "walraft dev desk.ts --databases template 'team-*' --shared-module directory=people.ts",
   ],
   notes:
     `Whenever a migration, a module or a file that it imports changes, the command applies new migrations, deploys the
@@ -98,16 +108,19 @@ without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops th
   endsBySignal: true,
   read(_given, reader): DevOptions {
     const modules = reader.allWords;
-    const names = modules.map(moduleNameOf);
-    const twice = names.find((name, at) => names.indexOf(name) !== at);
-    if (twice !== undefined) {
+    const targets = databasesOf(reader);
+    const shared = sharedModulesOf(reader, [targets.database, ...targets.databases]);
+    for (const names of [modules, ...shared.values()].map((paths) => paths.map(moduleNameOf))) {
+      const twice = names.find((name, at) => names.indexOf(name) !== at);
+      if (twice === undefined) continue;
       throw new UsageError(`Cannot deploy two modules named ${twice}: rename one of the files`);
     }
     const network = reader.given.filter(({ spec }) => NETWORK.includes(spec));
     const flags = network.map((option) => `--${option.spec.name}=${optionText(option)}`);
     return {
       ...reader.valuesOf(OWN),
-      ...databasesOf(reader),
+      ...targets,
+      shared,
       ...reader.tokens(),
       modules,
       flags: [...flags, ...tuningFlags(reader)],
@@ -128,4 +141,20 @@ function databasesOf(reader: OptionReader): Pick<DevOptions, "database" | "datab
   if (reader.source("databases") !== "flag") return { database, databases: [] };
   const isReplaced = reader.source("database") === "default";
   return { database: databases.find((name) => isReplaced && !name.includes("*")) ?? database, databases };
+}
+
+/** @param taken the databases that receive the other modules */
+function sharedModulesOf(reader: OptionReader, taken: readonly string[]): DevOptions["shared"] {
+  const shared = new Map<string, string[]>();
+  for (const text of reader.valuesOf(OWN).sharedModule) {
+    const [, database = "", path = ""] = /^(.*?)=(.+)$/.exec(text) ?? [];
+    if (!DATABASE_NAME_PATTERN.test(database) || taken.includes(database)) {
+      throw new UsageError(
+        `Cannot use "${text}" for ${reader.origin("shared-module")}: ` +
+          "specify a separate database and a file, as in directory=people.ts",
+      );
+    }
+    shared.set(database, [...shared.get(database) ?? [], path]);
+  }
+  return shared;
 }

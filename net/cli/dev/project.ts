@@ -19,7 +19,7 @@ import type { ProjectFiles } from "./dev.ts";
 interface ProjectDeps {
   readonly db: Database;
   /** Lists the further databases that receive the changes that succeeded in `db`. */
-  readonly others: () => Promise<readonly Database[]>;
+  readonly others?: () => Promise<readonly Database[]>;
   readonly connection: ConnectionOptions;
   readonly output: Output;
   readonly signal: AbortSignal;
@@ -102,7 +102,7 @@ export class Project {
     const { db, others, signal } = this.#deps;
     const changes = [await change(db, notes)];
     // List the others only now, to include the databases that were just created from the old template.
-    for (const other of await others()) {
+    for (const other of await others?.() ?? []) {
       try {
         // The warnings would repeat the first database's warnings.
         if (!this.#unmigrated.has(other.name)) changes.push(await change(other, []));

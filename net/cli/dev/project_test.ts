@@ -26,7 +26,6 @@ function migrationProject() {
     { modules: [], migrations, types: undefined, integers: "number", database: "main" },
     {
       db: recordingDatabase(),
-      others: () => Promise.resolve([]),
       connection: { urls: [], token: undefined, timeoutMs: 0 },
       output,
       signal: new AbortController().signal,

@@ -11,7 +11,7 @@ import { openClient } from "../connection/client_command.ts";
 import type { DevOptions } from "./dev.ts";
 import { DevLog } from "./dev_log.ts";
 import { Project } from "./project.ts";
-import { watchProject } from "./watch_project.ts";
+import { watchProjects } from "./watch_project.ts";
 
 const REQUEST_MS = 60_000;
 
@@ -49,10 +49,10 @@ export async function runDev(options: DevOptions, context: CommandContext): Prom
 }
 
 async function develop(url: string, options: DevOptions, { output, signal }: CommandContext): Promise<void> {
-  const { database, token } = options;
+  const { database, shared, token } = options;
   const connection = { urls: [url], token, timeoutMs: REQUEST_MS };
   const client = openClient(connection, output, { discover: false });
-  const patterns = [database, ...options.databases];
+  const patterns = [database, ...options.databases, ...shared.keys()];
   const existing = async (): Promise<string[]> =>
     matchDatabases(await client.databases({ signal }), patterns).selected.map(({ name }) => name);
   for (const name of options.reset ? await existing() : []) {
@@ -63,10 +63,17 @@ async function develop(url: string, options: DevOptions, { output, signal }: Com
     await client.createDatabase(name, { ifNotExists: true, signal });
   }
   const others = async (): Promise<Database[]> =>
-    (await existing()).filter((name) => name !== database).map((name) => client.database(name));
-  const project = new Project(options, { db: client.database(database), others, connection, output, signal });
+    (await existing()).filter((name) => name !== database && !shared.has(name)).map((name) =>
+      client.database(name)
+    );
+  const deps = { connection, output, signal };
+  const projects = [new Project(options, { ...deps, db: client.database(database), others })];
+  for (const [name, modules] of shared) {
+    const files = { ...options, database: name, modules, migrations: undefined, types: undefined };
+    projects.push(new Project(files, { ...deps, db: client.database(name) }));
+  }
   const onReady = (): void => output.stdout(`ready ${url} (database ${database}, console ${url}/console/)\n`);
-  await watchProject(project, onReady, signal);
+  await watchProjects(projects, onReady, signal);
 }
 
 /** Drops a database, and allows it to be created on first use again. */

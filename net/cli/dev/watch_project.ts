@@ -1,5 +1,5 @@
 /**
- * Syncs a project whenever its files change. It polls their metadata instead of using file system events,
+ * Syncs projects whenever their files change. It polls their metadata instead of using file system events,
  * which are lost when an editor saves by rename, when a directory is replaced, and on many container mounts.
  */
 import { statSync } from "node:fs";
@@ -11,27 +11,28 @@ const POLL_MS = 100;
 const RETRY_POLLS = 10;
 
 /** Runs until `signal` is aborted, and then rejects. */
-export async function watchProject(
-  project: Pick<Project, "paths" | "sync" | "hasUnknownImports">,
+export async function watchProjects(
+  projects: readonly Project[],
   onReady: () => void,
   signal: AbortSignal,
 ): Promise<never> {
   // Metadata is read before each sync, so that a change during the sync causes another one.
-  let known = project.paths();
+  let known = projects.flatMap((project) => project.paths());
   let synced = stampOf(known);
-  await project.sync(true);
+  for (const project of projects) await project.sync(true);
   onReady();
   for (let last = synced, polls = 1;; polls++) {
     await sleep(POLL_MS, undefined, { signal });
-    const paths = project.paths();
+    const paths = projects.flatMap((project) => project.paths());
     const stamp = stampOf(paths);
     // An editor may save in several steps, so wait until two polls agree.
     const isSettled = stamp === last;
     last = stamp;
-    if (!isSettled || (stamp === synced && !(project.hasUnknownImports && polls >= RETRY_POLLS))) continue;
+    const isRetryDue = polls >= RETRY_POLLS && projects.some((project) => project.hasUnknownImports);
+    if (!isSettled || (stamp === synced && !isRetryDue)) continue;
     const isEdited = stampOf(known) !== synced;
     [known, synced, polls] = [paths, stamp, 0];
-    await project.sync(isEdited);
+    for (const project of projects) await project.sync(isEdited);
   }
 }
 

@@ -53,7 +53,7 @@ export class InlineRunner {
     const deadlineMs = Number.MAX_VALUE;
     try {
       const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
-      session.meter.isTimed = false;
+      session.meter.isInline = true;
       const { fields } = session.query(job);
       this.#tallies = session.meter.take();
       // Skipping this for point reads saves them a second lookup.

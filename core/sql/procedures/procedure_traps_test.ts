@@ -41,7 +41,7 @@ Deno.test("a procedure that never finishes is stopped, wherever it is stuck", as
     pattern: () => /(a+)+$/.test("a".repeat(50) + "b"),
     caught() { for (;;) try { ask("INSERT INTO t VALUES (1)"); } catch {} }`);
   // Every clock read advances the time, so timing the statements would reach the request deadline first.
-  database.writer.meter.isTimed = false;
+  database.writer.meter.isInline = true;
   database.clock.stepMs = 10;
   for (const name of ["loop", "pattern", "caught"]) {
     const error = await failing(database, name);

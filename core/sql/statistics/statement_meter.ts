@@ -38,8 +38,11 @@ export class StatementMeter {
   /** The error of the latest statement outside a procedure. */
   #error: ErrorRecord | undefined;
   #lastWriteKey: string | undefined;
-  /** False if the session's owner reads the clock anyway, and fills in the times. */
-  isTimed = true;
+  /**
+   * Set for a session that runs only inline queries, where measuring must be cheap. Its owner fills in the times,
+   * and it reads no pages between statements.
+   */
+  isInline = false;
 
   constructor(session: MeteredSession, clock: Pick<Clock, "nowMs">) {
     this.#session = session;
@@ -52,9 +55,9 @@ export class StatementMeter {
     const procedure = this.#procedure;
     this.#procedure ||= callKey?.slice(" CALL ".length) ?? "";
     this.#compiled = undefined;
-    this.#countPages();
+    if (!this.isInline) this.#countPages();
     const { rows, pagesRead, fullScanRows, autoIndexRows } = totals;
-    const beganMs = this.isTimed ? this.#clock.nowMs() : 0;
+    const beganMs = this.isInline ? 0 : this.#clock.nowMs();
     let error: ErrorRecord | undefined;
     try {
       const result = run();
@@ -67,7 +70,7 @@ export class StatementMeter {
     } finally {
       this.#procedure = procedure;
       if (error !== CRASHED) this.#countPages();
-      const tally = this.#newRun(sql, callKey, this.isTimed ? this.#clock.nowMs() - beganMs : 0, error);
+      const tally = this.#newRun(sql, callKey, this.isInline ? 0 : this.#clock.nowMs() - beganMs, error);
       if (tally !== undefined) {
         tally.rows = totals.rows - rows;
         tally.pagesRead = totals.pagesRead - pagesRead;
@@ -141,7 +144,7 @@ export class StatementMeter {
     ms: Milliseconds,
     error?: ErrorRecord,
   ): Tally | undefined {
-    const compiled = this.#compiled?.sql === sql ? this.#compiled : undefined;
+    const compiled = this.isInline || this.#compiled?.sql === sql ? this.#compiled : undefined;
     this.#compiled = undefined;
     const summary = error && this.#summarize(error, callKey !== undefined, compiled !== undefined);
     let label = compiled?.label;
@@ -153,7 +156,7 @@ export class StatementMeter {
     if (this.#procedure === "") this.#error = error;
     if (label.isHousekeeping && ms < HOUSEKEEPING_MS) return undefined;
     if (this.#procedure === "" && !error && !compiled?.isReadOnly) this.#lastWriteKey = label.key;
-    return newTally(this.#procedure + label.key, 1, ms, summary);
+    return newTally(this.#procedure === "" ? label.key : this.#procedure + label.key, 1, ms, summary);
   }
 
   #summarize(error: ErrorRecord, isProcedure: boolean, isCompiled: boolean): ErrorSummary {

@@ -64,6 +64,24 @@ export type AdaptedCalls =
   & Pick<SharedFunctions, keyof typeof INT64_CALLS>
   & { high(): number };
 
+interface HeapOwner {
+  readonly heap: SqliteWasmMemory;
+}
+
+/** All modules share these getters, because V8 stores an object literal with getters as a slow dictionary. */
+const HEAP_VIEWS = {
+  HEAPU8: {
+    get(this: HeapOwner): Uint8Array {
+      return this.heap.bytes;
+    },
+  },
+  HEAP32: {
+    get(this: HeapOwner): Int32Array {
+      return this.heap.words;
+    },
+  },
+};
+
 /**
  * Copies the exports into an object with a fixed shape. In V8, calls through such an object are faster than
  * calls through an instance's exports object.
@@ -74,13 +92,8 @@ export function sqliteWasmModule(
   adapted: AdaptedCalls,
   freeAddress: number,
 ): SqliteModule {
-  return {
-    get HEAPU8() {
-      return memory.bytes;
-    },
-    get HEAP32() {
-      return memory.words;
-    },
+  const module: Omit<SqliteModule, keyof typeof HEAP_VIEWS> & HeapOwner = {
+    heap: memory,
     memory: memory.memory,
     UTF8ToString: (pointer) => memory.textAt(pointer),
     getTempRet0: adapted.high,
@@ -133,6 +146,7 @@ export function sqliteWasmModule(
     _sqlite3_column_bytes: c.sqlite3_column_bytes,
     ...functionParts(c, adapted),
   };
+  return Object.defineProperties<object>(module, HEAP_VIEWS) as SqliteModule;
 }
 
 /** Returns the exports needed to implement SQL functions. */

@@ -80,8 +80,14 @@ Deno.test("activity without a database shows statistics, with timeouts and escap
   const send = (route: string, body: object) => node.request("POST", `/v1/databases/main/${route}`, body);
   await send("execute", { sql: "CREATE TABLE `a\x1b[2J` (v)" });
   await send("query", { sql: ENDLESS, timeout_ms: 1_000 });
+  const noisy = connect(node.url, { database: "noisy" });
+  await noisy.execute("CREATE TABLE t (v)");
+  for (let at = 0; at < 10; at++) await rejects(noisy.query(`SELECT missing${at}`));
   const { stdout } = await walraft(["activity", node.url]);
   match(stdout, /CREATE TABLE[^]*Recent slow runs[^]*Recent failures[^]*statement_timeout/);
   strictEqual(stdout.includes("\x1b"), false);
   strictEqual(JSON.parse(await activity(node, "--statistics", "--json")).databases[0].errors, 1);
+  await node.request("DELETE", "/v1/databases/main");
+  await node.request("POST", "/v1/databases", { name: "main" });
+  strictEqual(await activity(node, "--statistics"), "no statements have run since the nodes started\n");
 });

@@ -32,7 +32,10 @@ function recentSection(title: string, runs: readonly RecentStatement[]): string 
   const groups = Map.groupBy(runs, (run) => [run.database, ...linesOf(run)].join());
   const cellsOf = (run: RecentStatement) => [run.database, run.time, String(run.node), run.ms.toFixed(1)];
   const latest = Array.from(groups.values(), ([run]) => run!);
-  return section(title, ["database", "time", "node", "ms"], latest, cellsOf, linesOf);
+  // Databases take turns, so that a noisy one does not fill the list.
+  const turns = [...Map.groupBy(latest, (run) => run.database).values()].flatMap((own) => [...own.entries()]);
+  const ordered = turns.sort(([a], [b]) => a - b).map(([, run]) => run);
+  return section(title, ["database", "time", "node", "ms"], ordered, cellsOf, linesOf);
 }
 
 /** @param linesOf returns the lines to print below an item's row */

@@ -276,7 +276,7 @@ class App {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return undefined;
     if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
     this.#crossOrigin.requireOwnPage(request);
-    const own = upgradeToRequests(request, (each) => this.handle(each), this.#deps.metrics);
+    const own = upgradeToRequests(request, (each) => this.handle(each), this.#deps.metrics, this.#deps.clock);
     if (own !== undefined) return { extension: { name: "websocket" }, response: Promise.resolve(own) };
     const admit = async (token: string | undefined): Promise<Principal> => {
       const principal = await this.#access.admitProgram(token);

@@ -2,6 +2,8 @@
 import { Buffer } from "node:buffer";
 import { z } from "zod";
 import { Abort } from "../../../core/base/abort.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock } from "../../../core/base/ports.ts";
 import {
   REQUESTS_PROTOCOL,
   SOCKET_REQUEST_BYTES_MAX,
@@ -38,19 +40,27 @@ export function upgradeToRequests(
   handshake: HttpRequest,
   handler: HttpHandler,
   metrics: HttpMetrics,
+  clock: Clock,
 ): HttpResponse | undefined {
   const protocol = handshake.headers.get("sec-websocket-protocol");
   if (protocol !== REQUESTS_PROTOCOL || !WAITING_PATH.test(handshake.path)) return undefined;
   const received = new ReceivedMessages(metrics.memory);
   const serve = (socket: WebSocket, onKnown: () => void): void => {
     let running: Abort | undefined;
+    /** Only an authenticated request stops this timer, so an expired token cannot keep the socket open. */
+    let stopIdleTimer: (() => void) | undefined;
     const admit = (): void => {
+      stopIdleTimer?.();
+      stopIdleTimer = undefined;
       handshake.admit?.();
       received.admit();
       onKnown();
     };
     socket.on("error", () => socket.terminate());
-    socket.on("close", () => running?.abort());
+    socket.on("close", () => {
+      stopIdleTimer?.();
+      running?.abort();
+    });
     socket.on("message", async (data: Buffer) => {
       if (socket.readyState !== socket.OPEN) return;
       if (running !== undefined) return socket.close(1008, "Wait for the previous response to end");
@@ -64,8 +74,10 @@ export function upgradeToRequests(
           : errorResponse(rejection, "json");
         received.end(data.length);
         await sendResponse(socket, response, metrics);
+        if (signal.aborted) return;
         running = undefined;
         socket.send("");
+        stopIdleTimer ??= clock.after(LIMITS.connectionIdleMsMax, () => socket.close(1000, "Idle timeout"));
       } catch {
         // The handler never fails, so either the message is invalid or the socket is already closed.
         signal.abort();

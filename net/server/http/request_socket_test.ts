@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { LIMITS } from "../../../core/base/limits.ts";
 import golden from "../../../tests/formats/v1/socket_requests.json" with { type: "json" };
 import { appFixture, request, serverFixture, until } from "../../../tests/support/http_fixture.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { RequestSockets } from "../../client/calls/request_sockets.ts";
 import { type Runtime, webRuntime } from "../../client/calls/runtime.ts";
 import type { HttpHandler, HttpRequest } from "./http_message.ts";
@@ -17,12 +19,13 @@ const hang: HttpHandler = () => new Promise(() => {});
 /** Starts a server that passes socket requests to `handler`, and responds to HTTP with the text `http`. */
 function fixture(handler: HttpHandler, overrides: Partial<Runtime> = {}) {
   const state = { handshakes: 0, hasSockets: true, requests: [] as HttpRequest[] };
-  const metrics = new HttpMetrics();
+  const [metrics, clock] = [new HttpMetrics(), new ManualClock()];
   const { server, close } = serverFixture((received) => {
     const upgrade = upgradeToRequests(
       received,
       (each) => (state.requests.push(each), handler(each)),
       metrics,
+      clock,
     );
     if (upgrade !== undefined) state.handshakes++;
     return state.hasSockets && upgrade || { status: 200, headers: [], body: ["http"] };
@@ -32,6 +35,7 @@ function fixture(handler: HttpHandler, overrides: Partial<Runtime> = {}) {
   return {
     state,
     metrics,
+    clock,
     openRaw: () => new WebSocket(url, golden.protocol),
     async post(body: string, headers = {}, signal = new AbortController().signal): Promise<string> {
       return await (await sockets.fetch(url, { method: "POST", headers, body, signal }, 60_000)).text();
@@ -83,6 +87,26 @@ Deno.test("an invalid or overlapping request closes its socket", async () => {
     socket.onopen = () => messages.forEach((message) => socket.send(message));
     assert.equal((await new Promise<CloseEvent>((resolve) => socket.onclose = resolve)).code, code);
   }
+});
+
+Deno.test("only authenticated requests keep a socket open", async () => {
+  await using f = fixture((request) => {
+    if (request.query === "valid") {
+      request.admit!();
+      f.clock.advance(2 * LIMITS.connectionIdleMsMax);
+    }
+    return echo(request);
+  });
+  const socket = f.openRaw();
+  await new Promise((resolve) => socket.onopen = resolve);
+  for (const query of ["valid", "valid", "expired"]) {
+    let hasEnded = false;
+    socket.onmessage = ({ data }) => hasEnded = data === "";
+    socket.send(JSON.stringify({ ...golden.request, query }));
+    await until(() => hasEnded, "the end of the response");
+    f.clock.advance(LIMITS.connectionIdleMsMax - 1);
+  }
+  await until(() => socket.readyState === socket.CLOSED, "the idle timeout");
 });
 
 Deno.test("request sockets require an allowed origin and a route that waits", async () => {

@@ -176,7 +176,8 @@ export class ServerTransaction {
       // A baton is also rejected if a proxy delivers the request twice.
       this.#mayHaveCommitted ||= isCommit && (mayHaveCommitted || details.field === "baton");
       if (!isOpen || retry !== "never" || ENDING_CODES.test(code)) await this.end();
-      throw error;
+      if (code !== "network_error" || this.#holdsLock === undefined) throw error;
+      throw withMessage(error as WalraftError, "Lost the connection to the transaction's node; run ROLLBACK");
     } finally {
       this.#keepAlive(LIMITS.transactionAloneMsMax);
     }

@@ -130,7 +130,7 @@ test("a server that does not report the lock gets a buffered transaction", async
 test("losing the leader ends a typed transaction", async (enter, fixture) => {
   await enter(`BEGIN; ${INSERT}`, LOCKED);
   fixture.kill(fixture.cluster.leader!);
-  await enter(COUNT, ENDED);
+  await enter(COUNT, /^Error: Lost the connection .*\nmain!/);
   await assertEnded(enter, 0);
 }, 3);
 
@@ -202,7 +202,7 @@ test("Tab completes names, including uncommitted ones", async (enter, _, { runne
     "SELECT a|": ["a", "amount"],
     "SELECT * FROM t\nWHERE a|": ["a"],
     "SELECT t.|": ["a"],
-    'SELECT o.| FROM t, "order" AS o': ["amount", '"unit price"'],
+    'SELECT o.| FROM t, "order" AS o': ['"unit price"', "amount"],
     "SELECT [unit p|": ['"unit price"'],
     "SELECT broken.|": [],
     "SELECT 'am|": ["\t"],
@@ -213,4 +213,12 @@ test("Tab completes names, including uncommitted ones", async (enter, _, { runne
     assert.deepEqual((await complete(before, after, runner.inspect.bind(runner)))[0], expected, line);
   }
   await enter("COMMIT;", /^Committed/);
+});
+
+Deno.test("Tab keeps the typed prefix of names that differ in case, and shortens a long list", async () => {
+  const candidates = async (names: string[]) =>
+    (await complete("SELECT * FROM un", "", () => Promise.resolve(names.map((name) => [name]))))[0];
+  assert.deepEqual(await candidates(["unit price", "Unit cost"]), ['"unit cost"', '"unit price"']);
+  const many = await candidates(Array.from({ length: 5_000 }, (_, i) => `unit${i}`));
+  assert.deepEqual([many.length, many.at(-1)], [201, "unit999 (4799 more)"]);
 });

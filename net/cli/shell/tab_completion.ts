@@ -14,6 +14,8 @@ type ReadRows = (statement: SqlStatement, signal: AbortSignal) => Promise<readon
 const WAIT_MS_MAX = 1_000;
 /** Limits the size of a response. */
 const NAMES_MAX = 20_000;
+/** A longer list would scroll the screen away. */
+const LISTED_MAX = 200;
 const RELATIONS =
   `SELECT name, type FROM pragma_table_list WHERE type <> 'shadow' AND ${IS_USER_OBJECT} LIMIT ${NAMES_MAX}`;
 const COLUMNS =
@@ -52,7 +54,14 @@ export async function complete(before: string, after: string, read: ReadRows): P
   );
   const isPlain = (name: string): boolean =>
     /^[\p{L}_][\p{L}\d_]*$/u.test(name) && !NEEDS_QUOTES.has(foldCase(name));
-  return [matches.sort().map((name) => !isQuoted && isPlain(name) ? name : quoteName(name)), typed];
+  // The editor replaces the typed text with the candidates' common prefix, so they must agree on its case.
+  const start = matches[0]?.slice(0, prefix.length);
+  const candidates = matches.map((name) => start + name.slice(prefix.length))
+    .map((name) => !isQuoted && isPlain(name) ? name : quoteName(name)).sort();
+  // Keeping the last candidate preserves the common prefix.
+  const omitted = candidates.splice(LISTED_MAX, candidates.length - LISTED_MAX - 1);
+  if (omitted.length > 0) candidates[LISTED_MAX] += ` (${omitted.length} more)`;
+  return [candidates, typed];
 }
 
 /** Returns the names that fit between two parts of a statement. */

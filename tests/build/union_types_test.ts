@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { DatabaseSync } from "node:sqlite";
 import { generateTypes } from "../../net/cli/schema/types.ts";
 import { ClientCluster } from "../support/client_cluster.ts";
 
@@ -43,4 +45,22 @@ Deno.test("--unions generates only certain unions, and the output type-checks", 
   const checked = await new Deno.Command(Deno.execPath(), { args: ["check", "--no-config", path] }).output();
   await Deno.remove(path);
   assert.ok(checked.success, new TextDecoder().decode(checked.stderr));
+});
+
+Deno.test("--unions keeps a restored column with an unknown collation", async () => {
+  const path = await Deno.makeTempFile();
+  const file = new DatabaseSync(path);
+  file.exec("CREATE TABLE u (a TEXT COLLATE NOCASE CHECK (a IN ('a')))");
+  file.close();
+  const bytes = Buffer.from(await Deno.readFile(path));
+  await Deno.remove(path);
+  bytes.write("CUSTOM", bytes.indexOf("NOCASE"));
+  await ClientCluster.with(1, "CREATE TABLE t (a)", async ({ db }) => {
+    await db.restore(bytes);
+    const { signal } = new AbortController();
+    assert.match(
+      await generateTypes(db, { integers: "number", unions: true }, signal, assert.fail),
+      /a: string/,
+    );
+  });
 });

@@ -1,7 +1,7 @@
 /** Converts `CHECK (column IN (…))` constraints to TypeScript literal types. */
 import { unquote } from "../../../core/base/sql_tokens.ts";
 import { type Affinity, affinityOf } from "../../../core/sql/writer/stored_table.ts";
-import type { Database } from "../../client/mod.ts";
+import { type Database, isWalraftError } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import type { ColumnInfo, IntegerType } from "./row_interfaces.ts";
 
@@ -24,7 +24,11 @@ export async function literalTypes(
     `SELECT ${quoteName(name)} FROM ${quoteName(relation)} WHERE 0 UNION VALUES ('a'), ('A'), ('a ')`,
     [],
     { signal },
-  );
+  ).catch((error) => {
+    // A restored file can name a collation that only its original application defines.
+    if (isWalraftError(error, "sql_error")) return { rows: [] };
+    throw error;
+  });
   return rows.length === 3 ? types : undefined;
 }
 

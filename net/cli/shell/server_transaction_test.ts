@@ -1,5 +1,6 @@
 /** Tests typed transactions and completion against in-process nodes with a manual clock. */
 import assert from "node:assert/strict";
+import golden from "../../../tests/formats/v1/shell_transaction.json" with { type: "json" };
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { ShellSession } from "./shell_session.ts";
@@ -114,6 +115,15 @@ test("a lost COMMIT response is not reported as a rollback", async (enter, fixtu
   };
   await enter(`BEGIN; ${INSERT} COMMIT;`, ENDED);
   await enter(`ROLLBACK; ${COUNT}`, /may or may not have committed.\nn\n1\n/);
+});
+
+test("the shell's protocol extensions match their golden file", async (_, fixture) => {
+  const response = await fixture.fetch(1, "/v1/databases/main/v3/pipeline", {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ requests: golden.requests }),
+  });
+  assert.deepEqual((await response.json()).results, golden.results);
 });
 
 test("a server that does not report the lock gets a buffered transaction", async (enter, fixture) => {

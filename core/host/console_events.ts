@@ -46,6 +46,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   archive_credentials_refreshed: "info",
   branch_copied: "info",
   engine_kept: "info",
+  log_readable_by_older_versions: "info",
   log_restarted: "info",
   started: "info",
   serving_process_started: "info",

@@ -180,6 +180,16 @@ async function searchBox({ open, db }: Site): Promise<void> {
   await finds([], "salt", "mail", "pepper");
 }
 
+async function searchPage({ open, db, node }: Site): Promise<void> {
+  await db.execute("INSERT INTO post (body) VALUES ('I can''t <b>print</b>'), ('Other')");
+  const page = await open(tokenFor("ann"));
+  await page.evaluate(`var NODE_URLS = ["${node.url}"], getToken = () => "${tokenFor("ann")}"; showPage()`);
+  await (await page.waitForSelector("input"))!.type(`can't "pri\n`);
+  await sees(page, "I can't <b>print</b>", "document.body.textContent");
+  await db.execute("UPDATE post SET body = 'Solved'");
+  await sees(page, "", "document.body.textContent");
+}
+
 const STEPS = {
   "ten tabs write and receive their own updates, even if tabs freeze or the node restarts": manyTabs,
   "live queries, change feeds and job workers of seven clients do not block writes": manyClients,
@@ -187,6 +197,7 @@ const STEPS = {
   "the React hook follows its input, reports errors and unsubscribes": reactHook,
   "guests can call only public procedures": guestAccess,
   "search accepts any text, and its index follows the table": searchBox,
+  "the search page shows live results for typed text": searchPage,
 };
 
 Deno.test("the client works in a browser", { ignore: !hasBrowser }, async (test) => {

@@ -11,7 +11,9 @@ import { ConsoleBrowser } from "../console_browser.ts";
 
 export const ADMIN_TOKEN = "the-admin-token-of-the-browser-tests";
 const MANUAL = await Deno.readTextFile(new URL("../../../docs/browser.md", import.meta.url));
-const [HOOK, MEMBER, SCHEMA, SEARCH] = [...MANUAL.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code]) => code!);
+const [HOOK, MEMBER, SCHEMA, SEARCH, PAGE] = [...MANUAL.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code]) =>
+  code!
+);
 const MODULE = `
   import { currentUser, ProcedureError, procedures, reads, sql } from "walraft/procedures";
   ${MEMBER}
@@ -38,19 +40,30 @@ async function deno(...args: string[]): Promise<string> {
   return new TextDecoder().decode(stdout);
 }
 
+/** Bundles the manual's hook and page. The libraries, the hook and `showPage` become globals. */
+async function bundle(directory: string): Promise<string> {
+  const client = new URL("../../../net/client/mod.ts", import.meta.url);
+  const files = {
+    "hook.ts": HOOK!,
+    "page.jsx": PAGE!,
+    "globals.js": `
+      import * as React from "react";
+      import { createRoot } from "react-dom/client";
+      import { connect } from "walraft";
+      import { useWatch } from "./hook.ts";
+      Object.assign(globalThis, { React, createRoot, connect, useWatch, showPage: () => import("./page.jsx") });`,
+  };
+  for (const [name, code] of Object.entries(files)) {
+    await Deno.writeTextFile(`${directory}/${name}`, code.replace('"walraft"', `"${client}"`));
+  }
+  const config = `--config=${import.meta.dirname}/../deno.json`;
+  return await deno("bundle", "--platform=browser", "--format=iife", config, `${directory}/globals.js`);
+}
+
 /** Serves the page. Its query parameter `csp` sets a Content Security Policy. */
-async function servePage(port: number): Promise<Deno.HttpServer> {
-  const here = import.meta.dirname;
-  const libraries = await deno(
-    "bundle",
-    "--platform=browser",
-    "--format=iife",
-    `--config=${here}/../deno.json`,
-    `${here}/page.js`,
-  );
-  const hook = HOOK!.replace(/import (.*) from "react"/, "const $1 = React").replace("export ", "");
+function servePage(port: number, script: string): Deno.HttpServer {
   return Deno.serve({ hostname: "127.0.0.1", port, onListen() {} }, ({ url }) => {
-    if (url.endsWith(".js")) return new Response(libraries + hook);
+    if (url.endsWith(".js")) return new Response(script);
     const policy = new URL(url).searchParams.get("csp") ?? "";
     return new Response(`<main></main><script src="page.js"></script>`, {
       headers: { "content-type": "text/html; charset=utf-8", "content-security-policy": policy },
@@ -61,8 +74,8 @@ async function servePage(port: number): Promise<Deno.HttpServer> {
 export async function startSite(stack: AsyncDisposableStack) {
   const port = freePorts(1);
   const origin = `http://127.0.0.1:${port}`;
-  stack.use(await servePage(port));
   const directory = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  stack.use(servePage(port, await bundle(directory)));
   const keys = [KEYS.publicKey.export({ format: "jwk" })];
   await Deno.writeTextFile(`${directory}/jwks.json`, JSON.stringify({ keys }));
   await Deno.writeTextFile(`${directory}/blog.js`, MODULE);

@@ -33,7 +33,9 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
     ...(error.sqlOffset === undefined ? {} : { sql_offset: error.sqlOffset }),
   };
   if (context.rejection !== undefined) {
-    return new NodeError("statement_refused", `Cannot run the statement: ${context.rejection}`, details);
+    // SQLite authorizes the valid start of a statement, such as `BEGIN` in `BEGIN DELETE`, before it reads the rest.
+    const reason = error.message.endsWith(": syntax error") ? error.message : context.rejection;
+    return new NodeError("statement_refused", `Cannot run the statement: ${reason}`, details);
   }
   if (context.stopped !== undefined || error.primaryCode === ResultCode.interrupt) {
     return interrupted(context);

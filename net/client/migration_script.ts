@@ -189,7 +189,7 @@ function withoutTransactionControl(statements: readonly MigrationStatement[]): M
     const sql = typeof statement === "string" ? statement : statement.sql;
     if (!["BEGIN", "COMMIT", "END", "ROLLBACK"].includes(keywordOf(sql))) return statement;
     const [first, second] = statementsOf(sql);
-    if (first === undefined || second !== undefined || first.kind === "savepoint") return statement;
+    if (!first?.keyword || second !== undefined || first.kind === "savepoint") return statement;
     if (first.kind === "rollback") {
       throw new MigrationScriptError("it contains ROLLBACK; remove the statements that must not be applied");
     }

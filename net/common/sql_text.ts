@@ -32,7 +32,7 @@ export interface StatementText {
   /** The statement, without leading comments or the trailing semicolon. */
   readonly text: string;
   readonly kind: StatementKind;
-  /** The first word in uppercase, such as `INSERT`. Empty if the statement does not start with a word. */
+  /** The first word in uppercase, such as `INSERT`. Empty if there is none, or if `lacksSemicolon` applies. */
   readonly keyword: string;
   /** The highest parameter number, since values are bound by position. */
   readonly parameterCount: number;
@@ -369,13 +369,13 @@ const MAIN_WORDS: ReadonlySet<string> = new Set([
   "DELETE",
 ]);
 /** The number of leading words needed to classify a statement. */
-const WORDS_KEPT = 8;
+export const WORDS_KEPT = 8;
 
 /** Collects information about a statement as its tokens are scanned. */
 class Draft {
   /** The offset of the first token. Undefined while only comments have been seen. */
   start: number | undefined;
-  keyword = "";
+  #firstWord = "";
   parameterCount = 0;
   readonly #words: string[] = [];
   /**
@@ -402,6 +402,10 @@ class Draft {
     return !this.isInTriggerBody;
   }
 
+  get keyword(): string {
+    return lacksSemicolon(this.#words) ? "" : this.#firstWord;
+  }
+
   get kind(): StatementKind {
     return kindOf(this.keyword, this.#words, this.#mainWord);
   }
@@ -418,7 +422,7 @@ class Draft {
     const word = kind === "word" && this.#mayMatter(text) ? text.toUpperCase() : text;
     if (this.start === undefined) {
       this.start = position;
-      if (kind === "word") this.keyword = word;
+      if (kind === "word") this.#firstWord = word;
     }
     if (kind === "word") this.#takeWord(word);
     else if (kind === "variable") this.#number(text);
@@ -460,6 +464,29 @@ class Draft {
 }
 
 const TRIGGER_HEAD = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP(ORARY)? )?TRIGGER$/;
+
+const CONTROL_WORDS: ReadonlySet<string | undefined> = new Set([
+  "BEGIN",
+  "START",
+  "COMMIT",
+  "END",
+  "ROLLBACK",
+]);
+const LATER_STATEMENT = new RegExp(
+  ` (?:${[...MAIN_WORDS, ...CONTROL_WORDS].join("|")}|CREATE|ALTER|DROP|TRUNCATE|CALL|PRAGMA|SET|SAVEPOINT|` +
+    "VACUUM|ANALYZE|REINDEX|WITH(?! CONSISTENT))(?: |$)",
+);
+
+/**
+ * Whether transaction control runs into another statement, as in `BEGIN DELETE FROM t`. SQLite never sees valid
+ * transaction control, so the other statement would otherwise be skipped without an error.
+ * @param words the statement's leading words, in uppercase
+ */
+export function lacksSemicolon(words: readonly string[]): boolean {
+  // Some keywords are valid as the name of a transaction or savepoint.
+  return CONTROL_WORDS.has(words[0]) &&
+    LATER_STATEMENT.test(words.join(" ").replace(/ (?:TRANSACTION \S+|TO\b.*)$/, ""));
+}
 
 function kindOf(keyword: string, words: readonly string[], mainWord: string | undefined): StatementKind {
   switch (keyword) {

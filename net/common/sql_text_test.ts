@@ -77,7 +77,10 @@ Deno.test("statementsOf() classifies reads, writes and transaction control state
     ["begin", ["BEGIN", "begin deferred transaction", "BEGIN TRANSACTION"]],
     ["begin_immediate", ["BEGIN IMMEDIATE", "BEGIN EXCLUSIVE TRANSACTION"]],
     ["begin_read_only", ["BEGIN TRANSACTION READONLY", "begin/**/ readonly"]],
-    ["commit", ["COMMIT", "END TRANSACTION"]],
+    ["commit", ["COMMIT", "END TRANSACTION", "COMMIT WORK", "COMMIT TRANSACTION vacuum"]],
+    // A semicolon is missing, so SQLite must get these and reject them.
+    ["write", ["BEGIN DELETE FROM t", "BEGIN TRANSACTION REPLACE INTO t VALUES (1)", "COMMIT BEGIN"]],
+    ["write", ["ROLLBACK\nDROP TABLE t", "END WITH c (a, b, c, d, e, f) AS (SELECT 1) DELETE FROM t"]],
     ["rollback", ["ROLLBACK", "ROLLBACK TRANSACTION"]],
     ["savepoint", ["SAVEPOINT s", "RELEASE s", "ROLLBACK TO s", "ROLLBACK TRANSACTION TO SAVEPOINT s"]],
   ];

@@ -64,6 +64,14 @@ test("a typed transaction sees its changes, has savepoints and survives SQL erro
   await enter("PRAGMA foreign_keys = OFF; DELETE FROM t;", /is read-only/);
 });
 
+test("a missing semicolon after BEGIN or COMMIT is an error", async (enter, { db }) => {
+  await enter(`BEGIN\n${INSERT}`, /syntax error/);
+  await assertEnded(enter, 0);
+  await enter(`BEGIN; COMMIT\n${INSERT}`, /syntax error/);
+  await enter("ROLLBACK;", /main> $/);
+  await assert.rejects(db.migrate([`BEGIN TRANSACTION\n${INSERT}\nCOMMIT;`]), /syntax error/);
+});
+
 test("a pasted COMMIT is rejected after an error", async (enter) => {
   await enter(`BEGIN;\nSELEC;\n${INSERT}\nCOMMIT;`, /Cannot COMMIT.*\nmain\*/);
   await enter("COMMIT;", /^Committed/);

@@ -17,7 +17,7 @@ import { isWalraftError, WalraftError } from "../../client/mod.ts";
 import { checkStillEmpty, findContent } from "../backup/upload.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 import { LastWrite } from "../../client/last_write.ts";
-import type { StatementText } from "../../common/sql_text.ts";
+import { keywordOf, type StatementText } from "../../common/sql_text.ts";
 import { createsTemporary } from "../../common/temporary_names.ts";
 import type { LargeTransaction } from "./large_transaction.ts";
 import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
@@ -174,7 +174,7 @@ export class StatementRunner implements Disposable {
       return [await this.#continueOnServer(this.#server, statement, signal)];
     }
     if (isTyped && !this.dryRun && !this.isInTransaction) {
-      if (statement.keyword === "BEGIN") return [await this.#beginOnServer(statement.text, signal)];
+      if (keywordOf(statement.text) === "BEGIN") return [await this.#beginOnServer(statement.text, signal)];
       if (statement.kind === "savepoint") {
         throw reject("Cannot use a savepoint outside a transaction: run BEGIN first");
       }

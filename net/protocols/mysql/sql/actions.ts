@@ -1,4 +1,5 @@
 /** Parses the statements that the session runs itself, without SQLite. */
+import { lacksSemicolon, WORDS_KEPT } from "../../../common/sql_text.ts";
 import { syntaxFailure } from "../failure.ts";
 import type { AccountStatement } from "./forms/accounts.ts";
 import { listOf } from "./grammar/clauses.ts";
@@ -44,6 +45,9 @@ export function sessionAction(writer: SqlWriter, tokens: Tokens): Action | undef
   const [first, second, third] = tokens;
   const has = (word: string, next?: string): boolean =>
     tokens.some((token, at) => token.word === word && (next === undefined || tokens[at + 1]?.word === next));
+  if (lacksSemicolon(tokens.slice(0, WORDS_KEPT).map(({ word }) => word))) {
+    throw syntaxFailure(`a semicolon is missing between ${first?.word} and the next statement`);
+  }
   switch (first?.word) {
     case "USE":
       return { kind: "use", database: nameOf(writer, tokens.slice(1)) };

@@ -63,7 +63,7 @@ for (const [name, fault] of Object.entries(FAULTS)) {
     await cluster.close();
   });
 
-  Deno.test(`a ${name} at any log entry of a drop leaves the database intact or gone for good`, async () => {
+  Deno.test(`a ${name} at any log entry of a drop leaves the database intact or permanently dropped`, async () => {
     const { cluster, add, tickets } = await startTeams();
     for (let entries = 0;; entries++) {
       const [team, database] = [`${entries}`, `team-${entries}`];

@@ -17,6 +17,14 @@ export interface IndexAdvice {
 /** Scanning fewer rows costs less than the rest of a request. */
 const ROWS_MIN = 500;
 const PARAMETER = new RegExp(String.raw`(\?\d*|[:@$]${WORD})|${QUOTED}|${WORD}`, "g");
+/** Syntax that prevents index use without a trace in the bytecode. `IS ?` may have been `IS TRUE`. */
+const DEFEATS_INDEX = /\bINDEXED\b|\bIS \?|(?:[(,=<>]|\b(?:WHERE|AND|ON|BY)) ?\+/i;
+/** The declared types with TEXT or BLOB affinity. An index on such a column cannot compare numerically. */
+const NOT_NUMERIC = /^(?!.*INT)(?:.*(?:CHAR|CLOB|TEXT|BLOB)|$)/i;
+
+interface KeyColumn extends ScanKey {
+  readonly name: string;
+}
 
 /** Only these statements are explained. Some others, such as PRAGMA, take effect when they are compiled. */
 export function hasPlan(sql: string): boolean {
@@ -30,7 +38,7 @@ export async function readPlan(read: ReadRows, sql: string): Promise<PlanStep[]>
 export async function readAdvice(read: ReadRows, sql: string): Promise<IndexAdvice[]> {
   const distinct = new Map<string, IndexAdvice>();
   for (const scan of findTableScans(await read(withNulls(`EXPLAIN ${sql}`)))) {
-    const advice = await adviceFor(read, scan);
+    const advice = await adviceFor(read, DEFEATS_INDEX.test(sql) ? { ...scan, keys: [] } : scan);
     if (advice !== undefined) distinct.set(advice.fix ?? advice.table, advice);
   }
   return [...distinct.values()];
@@ -46,8 +54,9 @@ async function adviceFor(
   read: ReadRows,
   { root, keys, isAutomaticIndex }: TableScan,
 ): Promise<IndexAdvice | undefined> {
-  const [[table] = []] = await read({
-    sql: "SELECT tbl_name FROM sqlite_schema WHERE rootpage = ?",
+  const [[table, definition] = []] = await read({
+    sql:
+      "SELECT name, sql FROM sqlite_schema WHERE name = (SELECT tbl_name FROM sqlite_schema WHERE rootpage = ?)",
     params: [root],
   });
   if (typeof table !== "string" || table.startsWith("sqlite_")) return undefined;
@@ -56,38 +65,52 @@ async function adviceFor(
     sql: `SELECT 1 AS _walraft FROM ${quoteName(table)} LIMIT 1 OFFSET ${ROWS_MIN - 1}`,
   });
   if (rows.length === 0) return undefined;
-  const names = await Promise.all(keys.map((key) => readColumnName(read, key)));
-  const indexes = await read({
-    sql:
-      "SELECT i.name, l.partial FROM pragma_index_list(?) l, pragma_index_info(l.name) i WHERE i.seqno = 0",
-    params: [table],
-  });
-  // A partial or expression index may match the real values. If the column is already indexed, SQLite chose
-  // not to use that index.
-  const mayExist = indexes.some(([first, partial]) =>
-    first === null || Number(partial) === 1 || first === names[0]
-  );
-  if (mayExist || keys.length === 0 || names.includes(undefined)) {
-    return { table, isAutomaticIndex, fix: undefined };
-  }
-  const columns = keys.map(({ collation }, at) =>
-    quoteName(names[at]!) + (collation === "NOCASE" || collation === "RTRIM" ? ` COLLATE ${collation}` : "")
-  );
-  const index = quoteName([table, ...names, "idx"].join("_"));
+  const columns = await Promise.all(keys.map((key) => readColumn(read, key)));
+  const isCertain = columns.every((column) => column !== undefined) && columns.length > 0 &&
+    !await mayBeIndexed(read, table, columns[0]!.name);
   return {
     table,
     isAutomaticIndex,
-    fix: `CREATE INDEX ${index} ON ${quoteName(table)} (${columns.join(", ")});`,
+    fix: isCertain ? createIndex(table, String(definition), columns) : undefined,
   };
 }
 
-/** An index or a WITHOUT ROWID table stores its key first. Other tables omit only their virtual columns. */
-async function readColumnName(read: ReadRows, { root, position }: ScanKey): Promise<string | undefined> {
-  const [[name] = []] = await read({
-    sql: `SELECT coalesce((SELECT name FROM pragma_index_xinfo(s.name) WHERE seqno = ?2),
-        (SELECT name FROM pragma_table_xinfo(s.name) WHERE hidden != 2 LIMIT 1 OFFSET ?2))
-      FROM sqlite_schema s WHERE rootpage = ?1`,
-    params: [root, position],
+/**
+ * If an index starts with the column, SQLite chose not to use it. A partial or expression index that mentions the
+ * column may match the real values.
+ */
+async function mayBeIndexed(read: ReadRows, table: string, column: string): Promise<boolean> {
+  const indexes = await read({
+    sql:
+      `SELECT 1 FROM pragma_index_list(?1) l, pragma_index_info(l.name) i LEFT JOIN sqlite_schema s ON s.name = l.name
+      WHERE i.seqno = 0 AND (i.name = ?2 OR (l.partial OR i.name IS NULL) AND instr(lower(s.sql), lower(?2)))`,
+    params: [table, column],
   });
-  return typeof name === "string" ? name : undefined;
+  return indexes.length > 0;
+}
+
+function createIndex(table: string, definition: string, keys: readonly KeyColumn[]): string {
+  const columns = keys.filter(({ name }, at) => keys.findIndex((key) => key.name === name) === at);
+  const collated = definition.split(",").filter((part) => /COLLATE/i.test(part)).join().split(/\W+/);
+  const terms = columns.map(({ name, collation = "", isDescending }) => {
+    // An index inherits the column's collation, so BINARY is spelled out if the column may have another one.
+    const binary = /^B(?:INARY)?$/.test(collation) && collated.includes(name) ? " COLLATE BINARY" : "";
+    const clause = /^(?:NOCASE|RTRIM)$/.test(collation) ? ` COLLATE ${collation}` : binary;
+    return quoteName(name) + clause + (isDescending ? " DESC" : "");
+  });
+  const index = quoteName([table, ...columns.map(({ name }) => name), "idx"].join("_"));
+  return `CREATE INDEX ${index} ON ${quoteName(table)} (${terms.join(", ")});`;
+}
+
+/** Returns undefined if an index on the column cannot serve the comparison. */
+async function readColumn(read: ReadRows, key: ScanKey): Promise<KeyColumn | undefined> {
+  // An index or a WITHOUT ROWID table stores its key first. Other tables omit only their virtual columns.
+  const [[name, type] = []] = await read({
+    sql: `SELECT c.name, c.type FROM sqlite_schema s, pragma_table_xinfo(s.tbl_name) c
+      WHERE rootpage = ?1 AND c.name = coalesce((SELECT name FROM pragma_index_xinfo(s.name) WHERE seqno = ?2),
+        (SELECT name FROM pragma_table_xinfo(s.name) WHERE hidden != 2 LIMIT 1 OFFSET ?2))`,
+    params: [key.root, key.position],
+  });
+  if (typeof name !== "string" || (key.isNumeric && NOT_NUMERIC.test(String(type)))) return undefined;
+  return { ...key, name };
 }

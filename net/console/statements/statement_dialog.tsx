@@ -56,7 +56,8 @@ function Plan(
 ) {
   const { value, error } = useLoaded(async (signal) => {
     if (!hasPermission(me, "read", database)) return `Query plans need read permission for ${database}.`;
-    if (truncated) {
+    // "?" replaces a quoted name that may have been a value.
+    if (truncated || /(?<!AS )"\?"/i.test(sql)) {
       return "This text is incomplete. To see its plan, explain the full statement in the SQL view.";
     }
     const read = readerOf(client.database(database), undefined, signal);

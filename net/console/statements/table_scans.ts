@@ -5,11 +5,13 @@
 import type { SqlRowArray } from "../../client/mod.ts";
 
 interface Operation {
+  readonly address: number;
   readonly code: string;
   readonly p1: number;
   readonly p2: number;
   readonly p3: number;
   readonly p4: string;
+  readonly p5: number;
 }
 
 export interface ScanKey {
@@ -18,6 +20,9 @@ export interface ScanKey {
   readonly position: number;
   readonly collation?: string | undefined;
   readonly isRange?: boolean;
+  readonly isDescending?: boolean;
+  /** Whether the comparison converts the column to a number. */
+  readonly isNumeric?: boolean;
 }
 
 export interface TableScan {
@@ -31,12 +36,23 @@ export interface TableScan {
 const INDEXABLE = /^(?:Ne|Lt|Le|Gt|Ge|NotFound|NotNull)$/;
 const RANGE = /^[LG][te]$/;
 const JUMP = /^(?:Eq|Ne|Lt|Le|Gt|Ge|(?:Not)?Found|IsNull|NotNull|If|IfNot|Goto|SeekRowid)$/;
+/** A comparison has its affinity in these bits of `p5`, as a letter. */
+const AFFINITY_MASK = 0x47;
+const NUMERIC_AFFINITY = /^[CDE]$/;
+
+interface ScanContext {
+  readonly program: readonly Operation[];
+  /** Whether the operation reads a column or the rowid of the scanned row. */
+  readonly readsRow: (op: Operation) => boolean;
+  readonly keyOf: (column: Operation) => ScanKey;
+}
 
 export function findTableScans(rows: readonly Readonly<SqlRowArray>[]): TableScan[] {
   // The programs of triggers follow the main program, and their addresses restart at zero.
-  const program = rows.filter(([address], at) => Number(address) === at).map(([, code, p1, p2, p3, p4]) => (
-    { code: String(code), p1: Number(p1), p2: Number(p2), p3: Number(p3), p4: String(p4) }
-  ));
+  const program = rows.filter(([address], at) => Number(address) === at).map((row, address) => {
+    const [, , p1 = 0, p2 = 0, p3 = 0, , p5 = 0] = row.map(Number);
+    return { address, code: String(row[1]), p1, p2, p3, p4: String(row[5]), p5 };
+  });
   const opened = program.filter(({ code, p3 }) => /^Open(?:Read|Write)$/.test(code) && p3 === 0);
   const roots = new Map(opened.map(({ p1, p2 }) => [p1, p2]));
   return program.flatMap(({ code, p1: cursor }, start): TableScan[] => {
@@ -48,73 +64,124 @@ export function findTableScans(rows: readonly Readonly<SqlRowArray>[]): TableSca
     const loop = end < 0 ? [] : program.slice(start + 1, end);
     // A search with only an upper bound also starts at the first entry, but leaves the loop early.
     if (loop.some((op) => /^(?:Idx)?[LG][te]$/i.test(op.code) && op.p2 > end)) return [];
+    // An INSERT scans child tables only while a foreign key is violated.
+    if (program.slice(0, start).some((op) => op.code === "FkIfZero" && op.p2 > end)) return [];
     const tableCursor = loop.find((op) => op.code === "DeferredSeek" && op.p1 === cursor)?.p3;
-    const isColumn = (op: Operation) => op.code === "Column" && (op.p1 === cursor || op.p1 === tableCursor);
-    const keyOf = ({ p1, p2 }: Operation): ScanKey => ({ root: roots.get(p1) ?? root, position: p2 });
-    const { filters, body } = splitLoop(loop, end);
-    const automatic = automaticKey(program, body);
-    if (automatic !== undefined) {
-      const columns = body.slice(0, automatic.length);
-      const keys = columns.map((column, at) => ({ ...keyOf(column), collation: automatic[at] }));
-      return [{ root, isAutomaticIndex: true, keys: columns.every(isColumn) ? keys : [] }];
-    }
-    const found = filters.map((filter) => filterKey(filter, isColumn, keyOf));
-    if (found.every((key) => key === "unindexable")) {
-      // ORDER BY with LIMIT reads the sort key, numbers the row and counts down the limit.
-      const sorted = body.findIndex((op) => !isColumn(op));
-      if (sorted < 1 || body[sorted]!.code !== "Sequence" || body[sorted + 1]?.code !== "IfNotZero") {
-        return [];
-      }
-      return [{ root, isAutomaticIndex: false, keys: sorted === 1 ? [keyOf(body[0]!)] : [] }];
-    }
-    const plain = found.filter((key) => typeof key !== "string");
-    // An index serves any number of equalities, followed by one range.
-    const keys = [...plain.filter((key) => !key.isRange), ...plain.filter((key) => key.isRange).slice(0, 1)];
-    return [{ root, isAutomaticIndex: false, keys }];
+    const scan = scanKeys(splitLoop(loop, end), {
+      program,
+      readsRow: (op) => /^(?:Column|(?:Idx)?Rowid)$/.test(op.code) && [cursor, tableCursor].includes(op.p1),
+      keyOf: ({ p1, p2 }) => ({ root: roots.get(p1) ?? root, position: p2 }),
+    });
+    return scan === undefined ? [] : [{ root, ...scan }];
   });
+}
+
+function scanKeys(
+  { filters, body }: ReturnType<typeof splitLoop>,
+  context: ScanContext,
+): Omit<TableScan, "root"> | undefined {
+  const automatic = automaticKeys(body, context);
+  if (automatic !== undefined) return { isAutomaticIndex: true, keys: automatic };
+  const sorted = sortKeys(body, context);
+  const found = filters.map((filter) => filterKey(filter, context));
+  if (found.every((key) => key === "unindexable")) return sorted && { isAutomaticIndex: false, keys: sorted };
+  const plain = found.filter((key) => typeof key !== "string");
+  // An index serves any number of equalities, followed by one range or by the sort order.
+  const range = plain.find((key) => key.isRange);
+  const keys = [...plain.filter((key) => !key.isRange), ...(range ? [range] : sorted ?? [])];
+  return { isAutomaticIndex: false, keys: plain.length === 0 ? [] : keys };
 }
 
 /** Splits a loop into its filters, which each end with a jump to the next row at `end`, and the rest. */
 function splitLoop(loop: readonly Operation[], end: number): { filters: Operation[][]; body: Operation[] } {
   const filters: Operation[][] = [];
   const body: Operation[] = [];
+  let skippedUntil = 0;
   for (const [at, op] of loop.entries()) {
+    // A subquery that runs only once is a constant.
+    if (op.code === "Once") skippedUntil = Math.max(skippedUntil, op.p2);
+    if (op.address < skippedUntil) continue;
     // Once the row has been used, a jump belongs to something else, such as an aggregate's FILTER clause.
     if (op.code === "AggStep" || op.code === "ResultRow") break;
-    const isNullCheckOfIn = op.code === "IsNull" && /^(?:Affinity|NotFound)$/.test(loop[at + 1]?.code ?? "");
-    if (isNullCheckOfIn || op.code === "RealAffinity") continue;
+    // A NULL check before an IN test or a subquery is part of that comparison.
+    const isNullCheck = op.code === "IsNull" &&
+      /^(?:Affinity|Filter|NotFound|BeginSubrtn)$/.test(loop[at + 1]?.code ?? "");
+    if (isNullCheck || op.code === "RealAffinity") continue;
     body.push(op);
     if (JUMP.test(op.code) && op.p2 === end) filters.push(body.splice(0));
   }
   return { filters, body };
 }
 
-/** If the loop's body fills an automatic index, returns the collation of each column that is searched. */
-function automaticKey(program: readonly Operation[], body: readonly Operation[]): string[] | undefined {
+/** Parses the key of a temporary index, such as `k(2,NOCASE,-B)`, where `-` is DESC and `B` is BINARY. */
+function keyColumns(program: readonly Operation[], code: string, cursor: number): string[] | undefined {
+  return program.find((op) => op.code === code && op.p1 === cursor)?.p4.slice(0, -1).split(",").slice(1);
+}
+
+/** If the loop's body fills an automatic index, returns the columns that are searched. */
+function automaticKeys(
+  body: readonly Operation[],
+  { program, readsRow, keyOf }: ScanContext,
+): ScanKey[] | undefined {
   const last = body.at(-1);
   if (last?.code !== "IdxInsert") return undefined;
-  const operand = (code: string) => program.find((op) => op.code === code && op.p1 === last.p1)?.p4;
-  // The key is described as, for example, `k(3,NOCASE,B,)`.
-  return operand("OpenAutoindex")?.split(",").slice(1, 1 + Number(operand("SeekGE")));
+  const collations = keyColumns(program, "OpenAutoindex", last.p1);
+  if (collations === undefined) return undefined;
+  const columns = body.slice(0, Number(program.find((op) => op.code === "SeekGE" && op.p1 === last.p1)?.p4));
+  if (!columns.every((op) => op.code === "Column" && readsRow(op))) return [];
+  return columns.map((column, at) => ({ ...keyOf(column), collation: collations[at] }));
+}
+
+/** ORDER BY with LIMIT reads the sort key, numbers the row and counts down the limit. */
+function sortKeys(
+  body: readonly Operation[],
+  { program, readsRow, keyOf }: ScanContext,
+): ScanKey[] | undefined {
+  const count = body.findIndex((op) => !readsRow(op));
+  if (count < 1 || body[count]!.code !== "Sequence" || body[count + 1]?.code !== "IfNotZero") {
+    return undefined;
+  }
+  const orders = keyColumns(program, "OpenEphemeral", body[count]!.p1) ?? [];
+  // `N.` marks a NULLS FIRST or NULLS LAST order that an index cannot store.
+  if (orders.length !== count || orders.some((order) => order.includes("N."))) return [];
+  // Every index ends with the ascending rowid, and can be read backward.
+  const columnCount = body.findIndex((op) => op.code !== "Column");
+  const isBackward = (orders[columnCount] ?? orders[0]!).startsWith("-");
+  return orders.slice(0, columnCount).map((order, at) => ({
+    ...keyOf(body[at]!),
+    collation: order.replace("-", ""),
+    isDescending: order.startsWith("-") !== isBackward,
+  }));
 }
 
 function filterKey(
   filter: readonly Operation[],
-  isColumn: (op: Operation) => boolean,
-  keyOf: (op: Operation) => ScanKey,
+  { program, readsRow, keyOf }: ScanContext,
 ): ScanKey | "complex" | "unindexable" {
   const test = filter.at(-1)!;
   const operands = { NotFound: [test.p3], NotNull: [test.p1] }[test.code] ?? [test.p1, test.p3];
-  const columns = filter.filter(isColumn);
-  const [compared, other] = columns.filter(({ p3 }) => operands.includes(p3));
-  const comparesTwoColumns = other !== undefined && other.p3 !== compared?.p3;
-  if (!INDEXABLE.test(test.code) || comparesTwoColumns) return "unindexable";
+  const reads = filter.filter(readsRow);
+  const compared = reads.find(({ code, p3 }) => code === "Column" && operands.includes(p3));
+  const hasJump = filter.slice(0, -1).some(({ code }) => JUMP.test(code));
+  const comparesWithinRow = compared !== undefined && reads.length > 1 && !hasJump;
+  if (!INDEXABLE.test(test.code) || comparesWithinRow) return "unindexable";
   // A computed value needs an expression index, or a different join order. Only `=` is likely to be worth it.
   if (compared === undefined) return test.code === "Ne" ? "complex" : "unindexable";
   // A short IN list is a series of `Eq` jumps. Any other jump belongs to OR, CASE or a similar construct.
   const isPlain = filter.slice(0, -1).every(({ code, p1 }) =>
     code === "Eq" ? p1 === compared.p3 : code !== "Cast" && !JUMP.test(code)
   );
-  if (!isPlain || columns.length > 1) return "complex";
-  return { ...keyOf(compared), collation: test.p4.split("-")[0], isRange: RANGE.test(test.code) };
+  if (!isPlain || reads.length > 1) return "complex";
+  const [collation, affinity = ""] = test.code === "NotFound"
+    ? [
+      keyColumns(program, "OpenEphemeral", test.p1)?.[0],
+      filter.findLast((op) => op.code === "Affinity")?.p4,
+    ]
+    : [test.p4.split("-")[0], String.fromCharCode(test.p5 & AFFINITY_MASK)];
+  return {
+    ...keyOf(compared),
+    collation,
+    isRange: RANGE.test(test.code),
+    isNumeric: NUMERIC_AFFINITY.test(affinity),
+  };
 }

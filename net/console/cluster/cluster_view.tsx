@@ -24,9 +24,9 @@ export function ClusterView(props: ViewProps) {
         traffic={response.traffic}
         hasDisks={me.role !== "client"}
       />
-      <ArchiveState />
       {me.role === "client" ? null : <TrafficCharts {...response} />}
       <StatementSummary {...props} />
+      <ArchiveState />
       <div class="below">
         <EventList />
         <BusyDatabases databases={busy} />

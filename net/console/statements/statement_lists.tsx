@@ -4,6 +4,7 @@ import { formatCount, formatDuration, formatNumberOf, formatTime } from "../part
 import { useLoaded } from "../parts/use_loaded.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
 import { hasPlan, readAdvice } from "./index_advice.ts";
+import { groupKeyOf, groupStatements } from "./statement_groups.ts";
 import { keyOf, scannedPerCall, statementsLink } from "./use_statistics.ts";
 
 /** A statement is checked for a missing index if its calls scan this many rows on average. */
@@ -24,11 +25,15 @@ export interface ListProps extends Pick<ViewProps, "client" | "me"> {
   readonly onSelect: (statement: StatementIdentity | undefined) => void;
 }
 
-export function StatementTable(
-  { statements, client, me, onSelect }: ListProps & { readonly statements: readonly StatementStatistics[] },
-) {
+interface StatementTableProps extends ListProps {
+  readonly statements: readonly StatementStatistics[];
+  readonly countMax?: number;
+}
+
+export function StatementTable({ statements, countMax, client, me, onSelect }: StatementTableProps) {
   if (statements.length === 0) return <p class="quiet">No statements have been recorded.</p>;
-  const checked = statements.filter((each) =>
+  const groups = groupStatements(statements).slice(0, countMax);
+  const checked = groups.map(({ top }) => top).filter((each) =>
     scannedPerCall(each) >= SCANNED_MIN && hasPlan(each.sql) && !each.truncated &&
     hasPermission(me, "read", each.database)
   ).slice(0, CHECKED_MAX);
@@ -41,24 +46,33 @@ export function StatementTable(
         </tr>
       </thead>
       <tbody>
-        {statements.map((each) => (
-          <tr key={keyOf(each)}>
+        {groups.map(({ top, totals, databaseCount }) => (
+          <tr key={keyOf(top)}>
             <td>
-              <StatementName statement={each} onSelect={onSelect} />
-              {scannedPerCall(each) < SCANNED_MIN
+              <StatementName statement={top} onSelect={onSelect} />
+              {scannedPerCall(top) < SCANNED_MIN
                 ? null
-                : <small>, scans {formatCount(scannedPerCall(each))} rows per call</small>}
-              {checked.includes(each) ? <IndexFlag client={client} {...each} /> : null}
-              {each.errors === 0
+                : <small>, scans {formatCount(scannedPerCall(top))} rows per call</small>}
+              {databaseCount === 1 ? null : (
+                <small>
+                  ; {formatDuration(totals.totalMs - top.totalMs)} in {otherDatabases(databaseCount)}
+                </small>
+              )}
+              {checked.includes(top) ? <IndexFlag client={client} {...top} /> : null}
+              {totals.errors === 0
                 ? null
-                : <span class="flag bad">{formatNumberOf(each.errors, "error")}</span>}
+                : <span class="flag bad">{formatNumberOf(totals.errors, "error")}</span>}
             </td>
-            {FIGURES.map(([label, format]) => <td key={label} class="number">{format(each)}</td>)}
+            {FIGURES.map(([label, format]) => <td key={label} class="number">{format(totals)}</td>)}
           </tr>
         ))}
       </tbody>
     </table>
   );
+}
+
+function otherDatabases(databaseCount: number): string {
+  return formatNumberOf(databaseCount - 1, "other database");
 }
 
 function IndexFlag({ client, database, sql }: Pick<ViewProps, "client"> & StatementIdentity) {
@@ -96,21 +110,24 @@ interface RecentListProps extends Pick<ListProps, "onSelect"> {
 
 /** Lists slow or failed runs. Repeats appear once, so that one failing statement does not hide the others. */
 export function RecentList({ title, runs, countMax, onSelect }: RecentListProps) {
-  const groups = [...Map.groupBy(runs, (run) => keyOf(run) + run.error?.message)].slice(0, countMax);
+  const groups = [...Map.groupBy(runs, (run) => groupKeyOf(run) + run.error?.message)].slice(0, countMax);
   return (
     <section class="recent-runs" aria-label={title}>
       <h2>{title}</h2>
       {runs.length === 0 ? <p class="quiet">None.</p> : null}
       <ul>
-        {groups.map(([key, [run]]) =>
-          run && (
+        {groups.map(([key, group]) => {
+          const run = group[0]!;
+          const databaseCount = new Set(group.map(({ database }) => database)).size;
+          return (
             <li key={key}>
               <StatementName statement={run} onSelect={onSelect} />
               <small>, {formatDuration(run.ms)} on node {run.node} at {formatTime(new Date(run.time))}</small>
+              {databaseCount === 1 ? null : <small>; also in {otherDatabases(databaseCount)}</small>}
               {run.error && <p class="failure">{run.error.code}: {run.error.message}</p>}
             </li>
-          )
-        )}
+          );
+        })}
       </ul>
     </section>
   );

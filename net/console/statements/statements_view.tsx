@@ -35,7 +35,10 @@ export function StatementsView(props: ViewProps) {
           <option value="all">in all databases</option>
           {database === undefined ? null : <option value={ONE_DATABASE}>in {database}</option>}
         </select>
-        <p class="quiet">Totals since each node started. A procedure's figures include its statements.</p>
+        <p class="quiet">
+          Totals since each node started{only === undefined ? ", for the busiest databases" : ""}. A
+          procedure's figures include its statements.
+        </p>
       </header>
       <Panels key={only} {...props} database={only} />
     </div>
@@ -77,7 +80,8 @@ export function StatementSummary(props: ViewProps) {
         {statistics && (
           <StatementTable
             {...props}
-            statements={statistics.statements.slice(0, SUMMARY_ROWS)}
+            statements={statistics.statements}
+            countMax={SUMMARY_ROWS}
             onSelect={onSelect}
           />
         )}

@@ -2,6 +2,7 @@
  * The interfaces through which the core reaches the outside world. Each port has a real implementation in
  * `core/host` or `net/peer` and a simulated one. `tests/contracts` runs the same tests against both.
  */
+import type { DirectoryUsage } from "./disk_usage.ts";
 import type { Message } from "../raft/message.ts";
 import type { Milliseconds, NodeId } from "./ids.ts";
 
@@ -55,8 +56,13 @@ export interface Disk {
   freeBytes(): number;
   /** Returns the size of the file system, if it is known. */
   totalBytes?(): number | undefined;
-  /** Returns a file's size for monitoring, or 0 if it is unavailable. */
-  fileBytes?(path: string): number;
+}
+
+/** A node's resource usage according to the operating system. A figure is undefined if it is unavailable. */
+export interface HostUsage {
+  readonly directory: DirectoryUsage | undefined;
+  /** The resident memory of all of the node's processes. */
+  readonly residentBytes: number | undefined;
 }
 
 /** Creates the files to which an executor spills data. They have no name, and closing one deletes it. */

@@ -205,14 +205,6 @@ export class DenoDisk implements Disk {
     return blocks * bsize;
   }
 
-  fileBytes(path: string): number {
-    try {
-      return Deno.statSync(this.#at(path)).size;
-    } catch {
-      return 0;
-    }
-  }
-
   #at(path: string): string {
     return path === "" ? this.#root : `${this.#root}/${path}`;
   }

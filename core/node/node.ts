@@ -26,7 +26,7 @@ import { diffDatabases } from "./diffs.ts";
 import { FeedConsumers } from "./changes/feed_consumers.ts";
 import { readHeldChanges } from "./changes/held_feed.ts";
 import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
-import { nodeMetrics } from "./node_metrics.ts";
+import { scrapeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
 import { EmbeddedReplicas } from "./replicas/embedded_replicas.ts";
 import { rollBack } from "./rollbacks.ts";
@@ -553,8 +553,8 @@ export class Node implements NodeService {
     return this.#group.versions.haveSqlAdditions(this.#group.driver.leader !== 0, version);
   }
 
-  metrics(): Metric[] {
-    return nodeMetrics(this.member);
+  metrics(): Promise<Metric[]> {
+    return scrapeMetrics(this.member);
   }
 
   #atLeader<M extends PeerMethod>(

@@ -1,3 +1,4 @@
+import { usedBytes } from "../base/disk_usage.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { Group } from "../group/group.ts";
 import type { StageTotals } from "../group/writes/commit_queue.ts";
@@ -21,6 +22,15 @@ const counter = (name: string, help: string, value: number): Metric => ({
   help,
   value,
 });
+
+/** Prometheus abandons a scrape after 10 seconds by default. */
+const SURVEY_WAIT_MS = 1_000;
+
+/** Like `nodeMetrics`, but first measures disk and memory usage. */
+export async function scrapeMetrics(runtime: NodeRuntime): Promise<Metric[]> {
+  await runtime.traffic.survey.refresh(SURVEY_WAIT_MS);
+  return nodeMetrics(runtime);
+}
 
 /**
  * Returns the node's Prometheus metrics. `net/server/http/metrics.ts` adds the request metrics and formats
@@ -108,22 +118,21 @@ function withFormerName(metric: Metric): Metric[] {
 
 /** An unknown value is NaN, which triggers no alert. */
 function resourceMetrics({ traffic, options: { disk, memoryBytes } }: NodeRuntime): Metric[] {
-  const [usage, free] = [traffic.survey.usage(), disk.freeBytes()];
+  const { disk: usage, residentBytes } = traffic.survey.latest;
+  const free = disk.freeBytes();
   return [
     gauge("disk_free_bytes", "Free space on the data volume", free === Infinity ? NaN : free),
     gauge("disk_size_bytes", "Size of the data volume", disk.totalBytes?.() ?? NaN),
-    gauge("disk_reserve_bytes", "Size of the reserve file", usage?.reserveBytes ?? NaN),
+    gauge("data_directory_bytes", "Disk space that the node uses", usage ? usedBytes(usage) : NaN),
+    gauge("temporary_file_bytes", "Size of the temporary files on disk", usage?.temporaryBytes ?? NaN),
     gauge(
       "database_bytes",
       "Size of all databases, including pages that are only in the Raft log",
       usage?.databaseBytes ?? NaN,
     ),
     gauge("database_file_bytes", "Size of the database files on disk", usage?.fileBytes ?? NaN),
-    gauge(
-      "main_memory_bytes",
-      "Resident memory of the main process, excluding executors and serving processes",
-      memoryBytes?.() ?? NaN,
-    ),
+    gauge("memory_bytes", "Resident memory of all of the node's processes (Linux)", residentBytes ?? NaN),
+    gauge("main_memory_bytes", "Resident memory of the main process", memoryBytes?.() ?? NaN),
   ];
 }
 

@@ -1,6 +1,6 @@
 import type { ByteBudget } from "../base/buffer_limits.ts";
 import type { Milliseconds } from "../base/ids.ts";
-import type { CallOnce, Transport } from "../base/ports.ts";
+import type { CallOnce, HostUsage, Transport } from "../base/ports.ts";
 import type { StartExecutor } from "../executor/slots.ts";
 import type { InlineWorkOptions } from "../executor/local_executor.ts";
 import type { GroupFiles } from "../group/group_files.ts";
@@ -43,4 +43,5 @@ export interface NodeRuntimeOptions extends Omit<GroupOptions, OfGroup> {
   readonly slowMs?: Milliseconds;
   /** Returns the main process's memory usage. */
   readonly memoryBytes?: () => number;
+  readonly measureHost?: () => Promise<HostUsage>;
 }

@@ -123,9 +123,7 @@ Deno.test("the Raft log is not retained for a spare, which gets a snapshot when 
   await cluster.until(() => metric(cluster.node(3), "snapshots_installed_total") === 1);
   const count = "SELECT count(*), count(DISTINCT x) FROM t";
   deepStrictEqual(await cluster.rows(3, count), [[80, 80]]);
-  await cluster.until(() =>
-    !cluster.node(3).metrics().some(({ name, value }) => name === "spares" && value > 0)
-  );
+  await cluster.until(() => metric(cluster.node(3), "spares") === 0);
   await cluster.until(() => cluster.node(3).isReady());
   deepStrictEqual(await cluster.rows(3, count, { level: "stale" }), [[80, 80]]);
   await cluster.close();

@@ -1,3 +1,4 @@
+import type { DiskUsage } from "../base/disk_usage.ts";
 import type { RefusedStatement } from "../executor/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
 import type { MemberAddresses, MemberPreferences, MemberTraits } from "../raft/membership.ts";
@@ -175,19 +176,6 @@ export interface CallSeries {
   readonly p99Ms: readonly (Milliseconds | null)[];
 }
 
-/** What uses a node's disk. The database figures are measured periodically. */
-export interface DiskUsage {
-  /** The size of the file system, or null if it is unknown. */
-  readonly totalBytes: number | null;
-  /** The size of all databases, including pages that are only in the Raft log. */
-  readonly databaseBytes: number;
-  /** The size of the checkpointed database files and their checksums. */
-  readonly fileBytes: number;
-  readonly logBytes: number;
-  readonly reserveBytes: number;
-  readonly largest: readonly { readonly name: string; readonly bytes: number }[];
-}
-
 /** One node's load. A call counts on the node that received it from the client, even if that node forwarded it. */
 export interface MemberTraffic {
   readonly id: NodeId;
@@ -201,7 +189,7 @@ export interface MemberTraffic {
   readonly dataBytes: number;
   /** Free disk space, or undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
-  /** Absent if the node predates 0.5 or has not measured its databases yet. */
+  /** Absent if the node predates 0.5 or has not measured its files yet. */
   readonly disk?: DiskUsage;
   /** The main process's memory usage, excluding executors. */
   readonly memoryBytes: number | undefined;

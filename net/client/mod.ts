@@ -53,13 +53,8 @@ export type {
   StatementTotals,
   Statistics,
 } from "./cluster/statistics_types.ts";
-export type {
-  CallSeries,
-  DatabaseTraffic,
-  DiskUsage,
-  MemberTraffic,
-  Traffic,
-} from "./cluster/traffic_types.ts";
+export type { DiskUsage } from "../../core/base/disk_usage.ts";
+export type { CallSeries, DatabaseTraffic, MemberTraffic, Traffic } from "./cluster/traffic_types.ts";
 export type { Grant, Me, NewToken, TokenInfo } from "./cluster/token_types.ts";
 export type {
   ArchiveInfo,

@@ -6,6 +6,7 @@ import type { ConsoleEvents } from "../../core/host/console_events.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
 import { ExecutorFile } from "../../core/host/executor/executor_file.ts";
 import { executorProcesses } from "../../core/host/executor/executor_process.ts";
+import { measureHost } from "../../core/host/host_usage.ts";
 import { containerMemoryBytes } from "../../core/host/process_memory.ts";
 import type { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
@@ -94,6 +95,7 @@ export async function nodeOptions(
     createDatabases: options.createDatabases,
     slowMs: options.slowMs,
     memoryBytes: () => Deno.memoryUsage().rss,
+    measureHost: () => measureHost(options.dataDirectory, file.processIds),
     onFatal: fatal(events, options),
   };
 }

@@ -1,5 +1,6 @@
 /** Tests the dqlite responses of inline queries, which run on the main thread instead of in an executor. */
 import { deepStrictEqual, fail, ok, strictEqual } from "node:assert/strict";
+import { metric } from "../support/node_cluster.ts";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
 import { tupleOf } from "../../net/common/dqlite/parameters.ts";
 import type { Request } from "../../net/common/dqlite/request.ts";
@@ -61,7 +62,7 @@ for (const engine of ENGINE_NAMES) {
       ["hex(zeroblob(300))", "1e300", "9223372036854775807"],
     ];
     for (const row of values) await client.run(`INSERT INTO t (v, at, flag) VALUES (${row.join()})`);
-    const count = () => wire.node.metrics().find(({ name }) => name === "short_reads_total")?.value ?? 0;
+    const count = () => metric(wire.node, "short_reads_total");
     for (const sql of QUERIES) {
       const query = querySql(sql);
       const byExecutor = await bytesOf(client, query);

@@ -5,6 +5,7 @@
  * `deno test -A tests/formats/wire_formats_test.ts -- --update` adds lines for new frames.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { encode } from "@msgpack/msgpack";
 import { assertDefined } from "../../core/base/assert.ts";
 import { encodeFailure, encodeRequest, encodeResponse } from "../../net/peer/wire/call_codec.ts";
 import { decodeRequest, decodeResponse } from "../../net/peer/wire/call_codec.ts";
@@ -34,6 +35,7 @@ import { makeProof } from "../../net/peer/wire/proof.ts";
 import { SealedReader, Sealer } from "../../net/peer/wire/sealing.ts";
 import { deriveKeys } from "../../net/peer/wire/session_keys.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
+import { decodeResponse as decodeBody, type OwnTraffic } from "../../core/node/calls/peer_calls.ts";
 import type { Message } from "../../core/raft/message.ts";
 import { addTally, newTally } from "../../core/sql/statistics/tally.ts";
 
@@ -179,6 +181,39 @@ const DETAILED_FAILURE = golden(
   decodeResponse,
 );
 
+/** Since version 8, the response to `traffic` may have a `disk` field, which older nodes ignore. */
+const TRAFFIC = golden(
+  "traffic",
+  {
+    id: 301,
+    kind: "response",
+    body: {
+      ageMs: 1,
+      reads: { rates: [0.5], medianMs: [2], p99Ms: [3] },
+      writes: { rates: [0], medianMs: [null], p99Ms: [null] },
+      dataBytes: 4,
+      disk: {
+        fileBytes: 5,
+        logBytes: 6,
+        temporaryBytes: 7,
+        otherBytes: 8,
+        totalBytes: 2 ** 40,
+        databaseBytes: 9,
+        largest: [{ name: "shop", bytes: 9 }],
+      },
+      freeBytes: 2 ** 39,
+      memoryBytes: 10,
+      dataAgeMs: 11,
+      databases: [{ name: "shop", reads: 0.5, writes: 0 }],
+    } satisfies OwnTraffic,
+  },
+  ({ id, body }) => encodeResponse(id, encode(body)),
+  (frame) => {
+    const response = decodeResponse(frame);
+    return "body" in response && { ...response, body: decodeBody(response.body) };
+  },
+);
+
 /** Since version 4, a hello includes the dialer's address. */
 const HELLO_WITH_ADDRESS = golden(
   "hello",
@@ -233,6 +268,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v2/wire_messages.hex": messagesOf(2),
   "v3/wire_sealed.hex": [sealedPing("dialler"), sealedPing("listener")],
   "v4/wire_opening.hex": [HELLO_WITH_ADDRESS],
+  "v8/wire_traffic.hex": [TRAFFIC],
   "v8/wire_calls.hex": [DETAILED_FAILURE],
 };
 

@@ -517,8 +517,8 @@ class Simulation {
     const known = new Map<number, { term: number; hash: number; slot: number }>();
     for (const { node, slot } of this.#cluster.machines) {
       if (node === undefined) continue;
-      const committed = node.metrics().find(({ name }) => name === "commit_index")?.value ?? 0;
-      const first = node.metrics().find(({ name }) => name === "log_first_index")?.value ?? 0;
+      const committed = metric(node, "commit_index");
+      const first = metric(node, "log_first_index");
       for (let index = Math.max(first, committed - 300); index <= committed; index++) {
         const response = await node.member.onCall(
           { id: 0 },

@@ -9,6 +9,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { GroupId, NodeId } from "../../core/base/ids.ts";
 import type { Clock, Disk } from "../../core/base/ports.ts";
 import type { Node } from "../../core/node/node.ts";
+import { nodeMetrics } from "../../core/node/node_metrics.ts";
 import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
 import type { NewMember } from "../../core/service/cluster.ts";
 import type { CheckpointResponse } from "../../core/service/databases.ts";
@@ -120,6 +121,7 @@ export type NodeTuning = Partial<
     | "checkpointBytes"
     | "checkpointAgeMs"
     | "retainMs"
+    | "measureHost"
     | "logBytesMax"
     | "createDatabases"
     | "appendBytesMax"
@@ -389,7 +391,7 @@ export function addressOf(id: NodeId): string {
 }
 
 export function metric(node: Node, name: string): number {
-  return node.metrics().find((one) => one.name === name)?.value ?? NaN;
+  return nodeMetrics(node.member).find((one) => one.name === name)?.value ?? NaN;
 }
 
 function gateFor(

@@ -1,7 +1,7 @@
 import { isDiskFull } from "../../base/errors.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
 
-export const RESERVE_PATH = "reserve";
+const RESERVE_PATH = "reserve";
 /** Interval between checks for free space while the disk is full. */
 const TRY_MS = 1_000;
 /**

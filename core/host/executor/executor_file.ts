@@ -14,7 +14,8 @@ const RECORD_BYTES = 2 * NUMBER_BYTES;
 /** The node's handle on the `executors` file. */
 export class ExecutorFile {
   readonly #file: Deno.FsFile;
-  readonly #taken = new Set<number>();
+  /** Maps each record in use to its process ID, which is 0 until the process starts. */
+  readonly #taken = new Map<number, number>();
   readonly recordCount: number;
 
   /**
@@ -37,7 +38,7 @@ export class ExecutorFile {
     for (let record = 0; record < this.recordCount; record++) {
       if (this.#taken.has(record)) continue;
       this.setWord(record, 0);
-      this.#taken.add(record);
+      this.#taken.set(record, 0);
       return record;
     }
     return undefined;
@@ -51,6 +52,11 @@ export class ExecutorFile {
   /** Records the process ID. This must happen before the process receives any work. */
   started(record: number, processId: number): void {
     this.#write(record * RECORD_BYTES + NUMBER_BYTES, processId);
+    if (processId !== 0) this.#taken.set(record, processId);
+  }
+
+  get processIds(): number[] {
+    return [...this.#taken.values()].filter((id) => id !== 0);
   }
 
   ended(record: number): void {

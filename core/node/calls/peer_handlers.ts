@@ -61,7 +61,7 @@ export function peerHandlers(
           new NodeError("index_not_reached", "Cannot read frames: the node is starting; try again"),
         ),
     statistics: (scope) => Promise.try(() => reports.here(scope)),
-    traffic: () => Promise.try(() => traffic.here()),
+    traffic: () => traffic.here(),
     executor_ended: (ended) => {
       quarantine.learn(ended);
       return Promise.resolve(null);

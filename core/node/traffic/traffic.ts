@@ -16,7 +16,7 @@ import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
 import { busiest, BusyDatabases } from "./busy_databases.ts";
 import { type CallSummary, CallTimes, type Histogram } from "./call_times.ts";
-import { DiskSurvey } from "./disk_survey.ts";
+import { UsageSurvey } from "./usage_survey.ts";
 
 /** Records one completed call, given its start time. */
 type Count = (startMs: Milliseconds) => void;
@@ -31,7 +31,7 @@ interface Counts {
 }
 
 export interface TrafficDeps
-  extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs" | "disk" | "memoryBytes"> {
+  extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs" | "disk" | "memoryBytes" | "measureHost"> {
   readonly store: Pick<PageStore, "find" | "visible">;
   readonly log: Pick<Log, "bytes">;
   readonly known: Pick<KnownMembers, "current" | "isSpare">;
@@ -59,7 +59,7 @@ const ASLEEP = { count: 0, medianMs: null, p99Ms: null, rate: null };
 
 /** Counts this node's client requests across all protocols, and collects the counts from the other nodes. */
 export class Traffic {
-  readonly survey: DiskSurvey;
+  readonly survey: UsageSurvey;
   readonly #deps: TrafficDeps;
   readonly #reads = new CallTimes();
   readonly #writes = new CallTimes();
@@ -69,7 +69,7 @@ export class Traffic {
 
   constructor(deps: TrafficDeps) {
     this.#deps = deps;
-    this.survey = new DiskSurvey(deps);
+    this.survey = new UsageSurvey(deps);
     const nowMs = this.#stepStartMs = deps.clock.nowMs();
     this.#databases = new BusyDatabases(nowMs, (name) => deps.store.find(name) !== undefined);
   }
@@ -138,7 +138,6 @@ export class Traffic {
   /** Called on every tick. */
   tick(): void {
     const nowMs = this.#deps.clock.nowMs();
-    this.survey.tick(nowMs);
     const elapsedMs = nowMs - this.#stepStartMs;
     if (elapsedMs < STEP_MS) return;
     // If the machine slept or the thread was blocked, record the missed time steps as a gap in the series.
@@ -159,13 +158,14 @@ export class Traffic {
   }
 
   /** Returns this node's traffic. */
-  here(): OwnTraffic {
+  async here(): Promise<OwnTraffic> {
+    await this.survey.refresh(ASK_TICKS_MAX / 3 * this.#deps.tickMs);
     const { clock, store, log, disk, memoryBytes, known, reads: { age } } = this.#deps;
     const nowMs = clock.nowMs();
     let dataBytes = log.bytes;
     for (const { pageCount, pageSize } of store.visible()) dataBytes += pageCount * pageSize;
     const freeBytes = disk.freeBytes();
-    const usage = this.survey.usage();
+    const usage = this.survey.latest.disk;
     return {
       ageMs: nowMs - this.#stepStartMs,
       reads: seriesOf(this.#steps.map(({ reads }) => reads)),
@@ -186,7 +186,7 @@ export class Traffic {
     const databases = new Map<string, DatabaseTraffic>();
     await Promise.all(known.current.members.map(async ({ id }) => {
       const response = id === nodeId
-        ? this.here()
+        ? await this.here()
         : await remote.to(id, "traffic", {}, ASK_TICKS_MAX * tickMs).catch(() => undefined);
       if (response === undefined) return void unreachable.push(id);
       const { databases: own, ...member } = response;

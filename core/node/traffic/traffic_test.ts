@@ -57,12 +57,12 @@ Deno.test("Node.traffic() lists unreachable nodes", async () => {
   });
 });
 
-Deno.test("Traffic keeps 15 minutes of history, with a gap where the machine slept", () => {
+Deno.test("Traffic keeps 15 minutes of history, with a gap where the machine slept", async () => {
   const clock = new ManualClock();
   const parts = { clock, log: { bytes: 0 }, disk: { freeBytes: () => Infinity } };
   const store = { find: () => ({}), *visible() {} };
   const options = { ...parts, store, known: { isSpare: false }, reads: { age: { ms: 3 } } };
-  const traffic = new Traffic(options as unknown as TrafficDeps);
+  const traffic = new Traffic({ ...options, tickMs: 100 } as unknown as TrafficDeps);
   const pass = (ms: number): void => {
     clock.advance(ms);
     traffic.tick();
@@ -71,8 +71,8 @@ Deno.test("Traffic keeps 15 minutes of history, with a gap where the machine sle
     traffic.countRead("main", traffic.startRead());
     pass(5_000);
   }
-  deepStrictEqual(traffic.here().reads.rates, Array(180).fill(0.2));
+  deepStrictEqual((await traffic.here()).reads.rates, Array(180).fill(0.2));
   pass(15_000);
-  deepStrictEqual(traffic.here().reads.rates.slice(-4), [0.2, null, null, 0]);
-  strictEqual(traffic.here().reads.rates.length, 180);
+  deepStrictEqual((await traffic.here()).reads.rates.slice(-4), [0.2, null, null, 0]);
+  strictEqual((await traffic.here()).reads.rates.length, 180);
 });

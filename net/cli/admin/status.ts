@@ -8,6 +8,7 @@ import type {
   DatabaseInfo,
   Traffic,
 } from "../../client/mod.ts";
+import { diskWarnings } from "../../client/cluster/disk_report.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, newestView } from "../../client/cluster/health.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
@@ -37,7 +38,7 @@ export const STATUS = clientCommand({
     kind: "boolean",
     name: "disk",
     default: false,
-    help: "also show each node's disk usage and the largest databases",
+    help: "also show disk usage and the largest databases, and report a nearly full disk as a problem",
   }, JSON_OPTION],
   examples: [
     "walraft status",
@@ -231,6 +232,7 @@ export async function runStatus(
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
   const traffic = options.disk ? await client.traffic({ signal }) : undefined;
+  trouble.push(...diskWarnings(traffic?.members ?? []));
   output.stdout(
     options.json
       ? statusJson(cluster, shown, trouble, traffic)

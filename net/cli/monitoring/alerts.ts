@@ -1,4 +1,5 @@
 /** Generates Prometheus alerting rules. */
+import { LOW_DISK_SHARE } from "../../client/cluster/disk_report.ts";
 import { command, EXIT } from "../command.ts";
 
 export const ALERTS = command({
@@ -58,7 +59,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftDiskLow",
-    when: "walraft_disk_free_bytes / walraft_disk_size_bytes < 0.1",
+    when: `walraft_disk_free_bytes / walraft_disk_size_bytes < ${LOW_DISK_SHARE}`,
     lasts: "2m",
     severity: "warning",
     summary: "The disk on {{ $labels.instance }} has only {{ $value | humanizePercentage }} free",

@@ -114,10 +114,13 @@ const PANELS: readonly Panel[] = [
     lines: { "{{instance}}": "walraft_disk_full" },
   },
   {
-    title: "Free disk space",
-    help: "Free space on the data volume.",
+    title: "Disk space",
+    help: "Free space on the data volume, and the space that the node uses.",
     unit: "bytes",
-    lines: { "{{instance}}": "walraft_disk_free_bytes" },
+    lines: {
+      "{{instance}} free": "walraft_disk_free_bytes",
+      "{{instance}} used": "walraft_data_directory_bytes",
+    },
   },
   {
     title: "Database size",
@@ -127,9 +130,9 @@ const PANELS: readonly Panel[] = [
   },
   {
     title: "Memory",
-    help: "Resident memory of the main process.",
+    help: "Resident memory of all of a node's processes, and of its main process.",
     unit: "bytes",
-    lines: { "{{instance}}": "walraft_main_memory_bytes" },
+    lines: { "{{instance}}": "walraft_memory_bytes", "{{instance}} main": "walraft_main_memory_bytes" },
   },
   {
     title: "Request latency (p99)",

@@ -1,3 +1,4 @@
+import type { DiskUsage } from "../../../core/base/disk_usage.ts";
 import type { Json } from "../calls/attempt.ts";
 
 /**
@@ -12,19 +13,6 @@ export interface CallSeries {
   readonly p99Ms: readonly (number | null)[];
 }
 
-/** What uses a node's disk. The database figures are measured periodically. */
-export interface DiskUsage {
-  /** The size of the file system, or null if it is unknown. */
-  readonly totalBytes: number | null;
-  /** The size of all databases, including pages that are only in the Raft log. */
-  readonly databaseBytes: number;
-  /** The size of the checkpointed database files and their checksums. */
-  readonly fileBytes: number;
-  readonly logBytes: number;
-  readonly reserveBytes: number;
-  readonly largest: readonly { readonly name: string; readonly bytes: number }[];
-}
-
 export interface MemberTraffic {
   readonly id: number;
   /** The end of the most recent interval. */
@@ -36,7 +24,7 @@ export interface MemberTraffic {
   readonly dataBytes: number;
   /** Free disk space, if the operating system reports it. */
   readonly freeBytes: number | undefined;
-  /** Absent if the node predates 0.5 or has not measured its databases yet. */
+  /** Absent if the node predates 0.5 or has not measured its files yet. */
   readonly disk?: DiskUsage;
   /** The memory used by the main process, excluding executors. */
   readonly memoryBytes: number | undefined;
@@ -79,7 +67,8 @@ interface MemberJson {
     readonly database_bytes: number;
     readonly file_bytes: number;
     readonly log_bytes: number;
-    readonly reserve_bytes: number;
+    readonly temporary_bytes: number;
+    readonly other_bytes: number;
     readonly largest: DiskUsage["largest"];
   };
   readonly memory_bytes: number | null;
@@ -102,7 +91,8 @@ export function toTraffic({ step_ms, members, databases, silent_members }: Json)
           databaseBytes: member.disk.database_bytes,
           fileBytes: member.disk.file_bytes,
           logBytes: member.disk.log_bytes,
-          reserveBytes: member.disk.reserve_bytes,
+          temporaryBytes: member.disk.temporary_bytes,
+          otherBytes: member.disk.other_bytes,
           largest: member.disk.largest,
         },
       },

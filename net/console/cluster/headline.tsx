@@ -1,5 +1,5 @@
 import type { MemberTraffic } from "../../client/mod.ts";
-import { diskWarnings } from "./disk_usage.tsx";
+import { diskWarnings } from "../../client/cluster/disk_report.ts";
 import { summaryOf } from "./overview.ts";
 import { useWatched } from "./use_watched.ts";
 
@@ -7,7 +7,10 @@ import { useWatched } from "./use_watched.ts";
 export function Headline({ members }: { readonly members: readonly MemberTraffic[] }) {
   const overview = useWatched((watched) => watched.overview);
   const isLost = useWatched((watched) => watched.connection === "lost");
-  const trouble = [...useWatched((watched) => watched.trouble), ...diskWarnings(members)];
+  const trouble = [
+    ...useWatched((watched) => watched.trouble).map(({ text }) => text),
+    ...diskWarnings(members),
+  ];
   if (overview === undefined) return null;
   const { mood, title, meaning } = isLost
     ? {
@@ -22,7 +25,7 @@ export function Headline({ members }: { readonly members: readonly MemberTraffic
       <p>{meaning}</p>
       {trouble.length === 0 ? null : (
         <ul aria-label="Problems">
-          {trouble.map(({ text }) => <li key={text}>{sentence(text)}</li>)}
+          {trouble.map((text) => <li key={text}>{sentence(text)}</li>)}
         </ul>
       )}
     </div>

@@ -1,3 +1,4 @@
+import { usedBytes } from "../../../core/base/disk_usage.ts";
 import { useState } from "preact/hooks";
 import type { Client, MemberTraffic, Traffic } from "../../client/mod.ts";
 import { formatBytes, formatCount, formatDuration, formatRate } from "../parts/format.ts";
@@ -125,7 +126,7 @@ function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: Mem
 
 function DiskFigures({ traffic }: { readonly traffic: MemberTraffic | undefined }) {
   const { disk, freeBytes } = traffic ?? {};
-  const dataBytes = disk ? disk.fileBytes + disk.logBytes + disk.reserveBytes : traffic?.dataBytes;
+  const dataBytes = disk ? usedBytes(disk) : traffic?.dataBytes;
   return (
     <>
       <Figure name="Data" text={dataBytes === undefined ? undefined : formatBytes(dataBytes)} />

@@ -372,7 +372,8 @@ export const Traffic = z.strictObject({
       database_bytes: Count,
       file_bytes: Count,
       log_bytes: Count,
-      reserve_bytes: Count,
+      temporary_bytes: Count,
+      other_bytes: Count,
       largest: z.array(z.object({ name: z.string(), bytes: Count })),
     }).optional(),
     /** The maximum staleness of the node's data. Null on spares and until the node first catches up. */

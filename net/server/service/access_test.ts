@@ -402,12 +402,12 @@ Deno.test("clients see traffic only for databases that they may read, and none f
 });
 
 Deno.test("the disk report names only the databases that the token may see", async () => {
-  const cluster = await NodeCluster.start(1);
+  const directory = { fileBytes: 0, logBytes: 0, temporaryBytes: 0, otherBytes: 0 };
+  const measureHost = () => Promise.resolve({ directory, residentBytes: 0 });
+  const cluster = await NodeCluster.start(1, { measureHost });
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.execute("CREATE TABLE t (a)", "shop");
   await cluster.finish(access.tokens.create(TOKEN_REQUEST));
-  // Wait for the next disk survey.
-  await cluster.advance(6_000);
   const seen = async (role: Principal["role"], ...grants: Principal["grants"]) => {
     const { members } = await cluster.finish(access.nodeFor({ id: undefined, role, grants }).traffic());
     return members.flatMap(({ disk }) => disk?.largest ?? []).map(({ name }) => name).sort();

@@ -48,8 +48,21 @@ Deno.test({
     await plantProblems(client);
 
     await test.step("the first screen names both problems", async () => {
-      await page.see(/team-red, in desk\.mine.*Missing index on ticket/);
+      await page.see(/team-red, in desk\.mine.*in 1 other database.*Missing index on ticket/);
       await page.see(/CALL desk\.close\s+team-red.*\s+sql_error: .*no such column/);
+    });
+
+    await test.step("the first screen warns about a nearly full disk", async () => {
+      await page.see(/Disk usage\s+Node\s+Database files/);
+      const { body } = await leader.request("GET", "/v1/cluster/traffic");
+      for (const member of body.members) member.free_bytes = 1024;
+      const headers = { "content-type": "application/json", "access-control-allow-origin": "*" };
+      await page.page.setRequestInterception(true);
+      page.page.on("request", async (request) => {
+        if (request.method() !== "GET" || !request.url().endsWith("/traffic")) return request.continue();
+        await request.respond({ headers, body: JSON.stringify(body) });
+      });
+      await page.see(/The disk on node \d is nearly full \(1\.0 KiB of/);
     });
 
     await test.step("a procedure leads to its statement, the plan and the index", async () => {

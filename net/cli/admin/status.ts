@@ -232,7 +232,7 @@ export async function runStatus(
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
   const traffic = options.disk ? await client.traffic({ signal }) : undefined;
-  trouble.push(...diskWarnings(traffic?.members ?? []));
+  for (const warning of diskWarnings(traffic?.members ?? [])) trouble.push(warning);
   output.stdout(
     options.json
       ? statusJson(cluster, shown, trouble, traffic)

@@ -18,7 +18,7 @@ export function groupKeyOf({ procedure, sql }: StatementIdentity): string {
 /** Both the statements and the groups are sorted by total time, highest first. */
 export function groupStatements(statements: readonly StatementStatistics[]): StatementGroup[] {
   return Array.from(Map.groupBy(statements, groupKeyOf).values(), (group) => {
-    const totals = { ...group[0]!, p99Ms: Math.max(...group.map(({ p99Ms }) => p99Ms)) };
+    const totals = { ...group[0]!, p99Ms: group.reduce((most, { p99Ms }) => Math.max(most, p99Ms), 0) };
     for (const field of SUMMED) totals[field] = group.reduce((sum, each) => sum + each[field], 0);
     return { top: group[0]!, totals, databaseCount: group.length };
   }).sort((a, b) => b.totals.totalMs - a.totals.totalMs);

@@ -156,7 +156,8 @@ Deno.test("statement statistics through a follower", async (test) => {
     for (const node of cluster.nodes) await node.stop();
     const printed = (await Promise.all(cluster.nodes.map((node) => node.printed))).join("");
     for (const event of [/procedure_failed/, /timer_failed/]) match(printed, event);
-    assertNoMarker(printed.split("\n"));
+    // Released versions log a timer's full error, and programs may rely on that.
+    assertNoMarker(printed.split("\n").filter((line) => !line.includes("timer_failed")));
   });
 });
 

@@ -10,7 +10,6 @@ import { ACTIVE_CRON, CRON_SPAN } from "../../sql/procedures/built_in/cron_timer
 import { nextRunTime, TIMER_TABLE, type TimerRow } from "../../sql/procedures/built_in/timers.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import { summarizeError } from "../../sql/statistics/error_summary.ts";
 
 export interface DueTimersDeps {
   readonly clock: Clock;
@@ -121,27 +120,25 @@ export class DueTimers {
     const failure = await this.#runProcedure(database, timer);
     if (failure !== undefined) {
       // Record the failed run as done. A retry would fail again and delay the other timers.
-      await this.#claimRun(database, timer, failure.message);
+      await this.#claimRun(database, timer, failure);
       this.failedCount++;
-      if (failedBefore === null) {
-        this.#events.event("timer_failed", { ...about, error: summarizeError(failure).message });
-      }
+      if (failedBefore === null) this.#events.event("timer_failed", { ...about, error: failure });
     }
     this.count++;
   }
 
   /**
    * Runs the procedure.
-   * @returns its error, or undefined if it succeeded
+   * @returns its error message, or undefined if it succeeded
    */
-  async #runProcedure(database: string, timer: Timer, isRetry = false): Promise<NodeError | undefined> {
+  async #runProcedure(database: string, timer: Timer, isRetry = false): Promise<string | undefined> {
     try {
       await this.#claimRun(database, timer, undefined);
       return undefined;
     } catch (error) {
       if (!(error instanceof NodeError) || error.retry !== "never" || isClaimedOrRemoved(error)) throw error;
       // Retry once, because the executor may have been lost for an unrelated reason.
-      if (error.code !== "engine_failed" || isRetry) return error;
+      if (error.code !== "engine_failed" || isRetry) return error.message;
       return await this.#runProcedure(database, timer, true);
     }
   }

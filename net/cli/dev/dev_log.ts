@@ -14,7 +14,7 @@ export class DevLog {
   readonly #least: number;
   readonly #output: Pick<Output, "stderr">;
   readonly #url = Promise.withResolvers<string>();
-  #lastFailedProcedure: unknown;
+  #lastFailure: unknown;
 
   constructor(level: string, output: Pick<Output, "stderr">) {
     this.#least = LEVELS.indexOf(level);
@@ -47,7 +47,7 @@ export class DevLog {
     if (event === "procedure_failed") {
       // The warning only summarizes the debug event.
       if (level !== "debug") return;
-      this.#lastFailedProcedure = facts.procedure;
+      this.#lastFailure = facts.error;
       const error = String(facts.error).replace(`${facts.procedure}: `, "").replace(
         `${facts.procedure} failed: `,
         "",
@@ -55,7 +55,7 @@ export class DevLog {
       return this.#write(`${facts.procedure} ! `, error);
     }
     const isDuplicate = "now_called" in facts ||
-      (event === "timer_failed" && facts.timer === this.#lastFailedProcedure);
+      (event === "timer_failed" && facts.error === this.#lastFailure);
     if (isDuplicate || LEVELS.indexOf(level) < this.#least) return;
     const words = Object.entries(facts).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
     this.#write(`${level}: `, [event, ...words].join(" "));

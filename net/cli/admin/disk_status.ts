@@ -16,5 +16,6 @@ export function formatDisks({ members, silentMembers }: Traffic, columns: number
   if (largest.length === 0) return text;
   return `${text}\n${alignTable(["largest databases", "size"], largest, [false, true], columns)}\n` +
     "Recent changes are only in the Raft log until a checkpoint, which --retain delays.\n" +
+    "The Raft log is compacted once it exceeds a quarter of --log-bytes.\n" +
     '"other" includes the space reserved for a full disk.\n';
 }

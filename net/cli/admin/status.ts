@@ -215,6 +215,12 @@ export async function runStatus(
   const openMember = (address: string, timeoutMs: number): Client =>
     openClient({ ...options, urls: [`${scheme}://${address}`], timeoutMs }, output, { ...fetch, ...ONCE });
   const first = await openClient(options, output, fetch).cluster({ signal });
+  // Without --disk, a nearly full disk only causes a warning, so that scripts get the same output and exit code.
+  const quick = openClient({ ...options, timeoutMs: Math.min(ASK_MS_MAX, options.timeoutMs) }, output, {
+    ...fetch,
+    ...ONCE,
+  });
+  const disks = options.disk || options.json ? undefined : quick.traffic({ signal }).catch(() => undefined);
   const responses = await askMembers(
     first,
     (address) => openMember(address, Math.min(ASK_MS_MAX, options.timeoutMs)).cluster({ signal }),
@@ -239,6 +245,7 @@ export async function runStatus(
       : formatStatus(cluster, shown, output.columns, trouble),
   );
   if (traffic !== undefined && !options.json) output.stdout(`\n${formatDisks(traffic, output.columns)}`);
+  for (const warning of diskWarnings((await disks)?.members ?? [])) output.stderr(`warning: ${warning}\n`);
   const isHealthy = trouble.length === 0 && typeof databases !== "string";
   return hasLeader && (isHealthy || !options.check) ? EXIT.ok : EXIT.failure;
 }

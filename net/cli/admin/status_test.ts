@@ -72,7 +72,10 @@ Deno.test("status requests one page of databases, and pages locally for an older
     return context.output.out;
   };
   const all = await shown();
-  assert.deepEqual(asked, ["/v1/databases?limit=1001", "/v1/databases"]);
+  assert.deepEqual(asked.filter((path) => path.includes("databases")), [
+    "/v1/databases?limit=1001",
+    "/v1/databases",
+  ]);
   assert.equal(all.match(/^tenant-/gm)?.length, 1_000);
   assert.match(all, /\nand more: .* --prefix TEXT\n$/);
   assert.deepEqual((await shown("tenant-999")).match(/^tenant-\d+|and more/gm), ["tenant-999"]);
@@ -119,7 +122,7 @@ Deno.test("status --disk shows what uses each disk, and reports a nearly full on
   const status = async (flags: object, code: number): Promise<string> => {
     const context = capturedContext();
     assert.equal(await runStatus({ ...options(node.url), check: true, ...flags }, context), code);
-    return context.output.out.replace(/ +/g, " ");
+    return context.output.out.replace(/ +/g, " ") + context.output.err;
   };
   const text = await status({ disk: true }, 1);
   assert.match(text, /1 100 B 200 B 30 B 4 B 334 B 99 B 1000 B\n/);
@@ -127,7 +130,8 @@ Deno.test("status --disk shows what uses each disk, and reports a nearly full on
   const { trouble, disks } = JSON.parse(await status({ disk: true, json: true }, 1));
   assert.deepEqual([trouble.length, disks.length], [1, 3]);
   assert.match(trouble[0], /node 1 is nearly full \(99 B of 1000 B free; the node uses 334 B\)/);
-  assert.doesNotMatch(await status({}, 0), /disk/);
+  assert.match(await status({}, 0), /\nwarning: the disk on node 1 is nearly full.*\n$/);
+  assert.doesNotMatch(await status({ json: true }, 0), /nearly full/);
   members = [];
   assert.match(await status({ disk: true }, 0), /use an admin or monitor token/);
 });

@@ -87,6 +87,17 @@ test("a procedure's statements are listed under it, but not added to the totals"
   ]);
 });
 
+test("a JavaScript error keeps its kind, but not the property name", 1, async (cluster) => {
+  const code = "read: (key) => undefined[key], call: (key) => ({})[key]()";
+  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [deployment("m", code)] }];
+  await cluster.finish(cluster.write(1, "", { statements }));
+  for (const name of ["call", "read"]) await rejects(cluster.execute(`CALL m.${name}('"secret"')`));
+  deepStrictEqual((await report(cluster)).failed.map(({ error }) => error?.message), [
+    "The procedure threw TypeError: cannot read property of undefined",
+    "The procedure threw TypeError: not a function",
+  ]);
+});
+
 test("failures keep names but no values", 1, async (cluster) => {
   await cluster.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
   await cluster.execute(

@@ -27,8 +27,11 @@ const CONSTRAINT_ERROR = new RegExp(
 const PHRASE = new RegExp(
   "(?:fts5: )?syntax error|unrecognized token|incomplete input|unterminated string|malformed JSON|bad JSON path|" +
     "no such (?:table|column|procedure)|datatype mismatch|integer overflow|string or blob too big|already exists|" +
-    "timed out while waiting for (?:the write lock|an executor)",
+    "timed out while waiting for (?:the write lock|an executor)|the SQL contains several statements",
 );
+/** Captures the fixed parts of QuickJS's common errors. A property name is omitted, because it can be a value. */
+const SCRIPT_ERROR =
+  /(cannot (?:read|set) property)(?: '.{0,200}')?( of (?:undefined|null))|(not (?:a function|iterable|defined))/;
 /** SQLITE_CONSTRAINT_TRIGGER. The message is any text that the trigger passed to RAISE. */
 const RAISED = 1811;
 /** These errors are the caller's mistake, unless a procedure's own statement caused them. */
@@ -63,7 +66,10 @@ function safeMessage({ code, message, details }: ErrorRecord, isCompileError: bo
   if (code === "procedure_failed") {
     const { name = "", message: expected } = details.thrown ?? {};
     if (expected !== undefined) return DELIBERATE.thrown;
-    return `The procedure threw ${/^[A-Za-z]*Error$/.test(name) ? name : "an error"}`;
+    const reason = SCRIPT_ERROR.exec(message)?.slice(1).join("");
+    return `The procedure threw ${/^[A-Za-z]*Error$/.test(name) ? name : "an error"}${
+      reason ? `: ${reason}` : ""
+    }`;
   }
   if (details.sqlite_code === RAISED) return DELIBERATE.raised;
   if (details.limit !== undefined) return `The limit ${details.limit.name} was exceeded`;

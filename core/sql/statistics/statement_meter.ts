@@ -15,7 +15,7 @@ interface MeteredSession {
 
 /** Matches the keys of statements that the node, drivers and tools send for their own purposes. */
 const HOUSEKEEPING =
-  /^ (?:(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:timers\.fire|writes\.answer)$|(?:SELECT|WITH)\b.*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
+  /^ (?:(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:modules\.tidy|timers\.fire|writes\.answer)$|(?:SELECT|WITH)\b.*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
 /** Housekeeping is counted only if it takes this long. */
 const HOUSEKEEPING_MS = 100;
 const CRASHED: ErrorRecord = { code: "engine_failed", message: "", details: {} };

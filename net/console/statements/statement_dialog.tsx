@@ -4,6 +4,7 @@ import type { StatementIdentity } from "../../client/mod.ts";
 import { readerOf } from "../data/table_reader.ts";
 import { CopyButton } from "../parts/copy_button.tsx";
 import { Dialog } from "../parts/dialog.tsx";
+import { formatCount } from "../parts/format.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { hasPermission } from "../session.ts";
 import { PlanList } from "../sql/result_view.tsx";
@@ -32,7 +33,10 @@ export function StatementDialog(props: StatementDialogProps) {
       <div class="statement-details">
         <pre>{sql}</pre>
         {totals && (
-          <p class="quiet">{FIGURES.map(([label, format]) => `${label}: ${format(totals)}`).join(" · ")}</p>
+          <p class="quiet">
+            {FIGURES.map(([label, format]) => `${label}: ${format(totals)}`).join(" · ")} · Errors:{" "}
+            {formatCount(totals.errors)}
+          </p>
         )}
         {error === undefined ? null : <p role="alert">Cannot load the statistics: {messageOf(error)}</p>}
         {value && (kind === "procedure"

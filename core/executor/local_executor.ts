@@ -162,7 +162,9 @@ export class LocalExecutor implements Executor {
     const fields = this.#read(database, query, viewIndex, schemaCookie);
     const ms = clock.nowMs() - beganMs;
     this.turn.spend(ms);
-    if (fields && !query.isRerun) this.#options.statistics?.add(database, this.#runner.talliesOfLast(ms));
+    if (fields && !query.isRerun) {
+      this.#options.statistics?.addLater(database, this.#runner.talliesOfLast(ms));
+    }
     return fields;
   }
 

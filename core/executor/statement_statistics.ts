@@ -57,6 +57,8 @@ const REQUEST_ERRORS: ReadonlySet<ErrorCode> = new Set([
 ]);
 /** Limits the main thread's work for a failed request, because an overloaded node rejects many. */
 const READ_LENGTH_MAX = 2_000;
+/** Inline queries are added in batches, because each request pushes the tables and this code out of the CPU's caches. */
+const PENDING_MAX = 64;
 const LOST: ErrorSummary = {
   code: "engine_failed",
   message: "The executor crashed or hung",
@@ -124,7 +126,9 @@ export class StatementTable implements Weighted {
 /** Sums the statements that this node ran, in bounded memory. */
 export class StatementStatistics {
   /** A database that reuses a name is a different object, so it never receives its predecessor's tallies. */
-  readonly tables = new Map<Database, StatementTable>();
+  readonly #tables = new Map<Database, StatementTable>();
+  /** The inline queries that are not in `#tables` yet. */
+  readonly #pending: { readonly database: Database; readonly tallies: readonly Tally[] }[] = [];
   readonly #clock: Pick<Clock, "wallMs">;
   readonly #failures: ProcedureFailures | undefined;
   readonly #slowMs: Milliseconds;
@@ -139,9 +143,19 @@ export class StatementStatistics {
     this.#bytesMax = Math.min(NODE_BYTES.max, (memory?.totalBytes ?? Infinity) * NODE_BYTES.shareOfBudget);
   }
 
+  get tables(): ReadonlyMap<Database, StatementTable> {
+    this.#addPending();
+    return this.#tables;
+  }
+
+  /** Like `add`, for a successful inline query. */
+  addLater(database: Database, tallies: readonly Tally[] | undefined): void {
+    if (tallies && this.#pending.push({ database, tallies }) >= PENDING_MAX) this.#addPending();
+  }
+
   add(database: Database, tallies: readonly Tally[] | undefined): void {
     if (!tallies?.length || database.name === SETTINGS_DATABASE) return;
-    const table = this.tables.get(database) ?? this.#newTable(database);
+    const table = this.#tables.get(database) ?? this.#newTable(database);
     this.#bytes -= table.bytes;
     for (const tally of tallies) {
       table.add(tally);
@@ -170,28 +184,32 @@ export class StatementStatistics {
   /** A statement's quotes can be trusted only if it has compiled before. */
   #keyOf(database: Database, sql: string): string {
     const exact = keyOf(sql, "exact", READ_LENGTH_MAX);
-    return this.tables.get(database)?.statements.has(exact) ? exact : keyOf(sql, "broken", READ_LENGTH_MAX);
+    return this.#tables.get(database)?.statements.has(exact) ? exact : keyOf(sql, "broken", READ_LENGTH_MAX);
   }
 
   delete(database: Database): void {
-    this.#bytes -= this.tables.get(database)?.bytes ?? 0;
-    this.tables.delete(database);
+    this.#bytes -= this.#tables.get(database)?.bytes ?? 0;
+    this.#tables.delete(database);
+  }
+
+  #addPending(): void {
+    for (const { database, tallies } of this.#pending.splice(0)) this.add(database, tallies);
   }
 
   #newTable(database: Database): StatementTable {
-    if (this.tables.size >= this.#bytesMax / DATABASE_BYTES.min) this.#evictTables();
+    if (this.#tables.size >= this.#bytesMax / DATABASE_BYTES.min) this.#evictTables();
     const table = new StatementTable(this.#evictedWeight);
-    this.tables.set(database, table);
+    this.#tables.set(database, table);
     this.#bytes += table.bytes;
     return table;
   }
 
   /** Evicts the lightest databases, except for those with the latest failures. */
   #evictTables(): void {
-    const count = this.tables.size * (1 - KEPT_SHARE);
-    const failing = [...this.tables.values()].filter(({ failed }) => failed.length > 0);
+    const count = this.#tables.size * (1 - KEPT_SHARE);
+    const failing = [...this.#tables.values()].filter(({ failed }) => failed.length > 0);
     const spared = new Set(failing.sort((a, b) => b.failed[0]!.wallMs - a.failed[0]!.wallMs).slice(0, count));
-    const candidates = lightestFirst(this.tables).filter(([, table]) => !spared.has(table));
+    const candidates = lightestFirst(this.#tables).filter(([, table]) => !spared.has(table));
     for (const [database, table] of candidates.slice(0, count)) {
       this.#evictedWeight = Math.max(this.#evictedWeight, weightOf(table));
       this.delete(database);
@@ -202,7 +220,7 @@ export class StatementStatistics {
   #shrinkLargest(): void {
     for (let limit = DATABASE_BYTES.max; this.#bytes > this.#bytesMax * KEPT_SHARE; limit *= KEPT_SHARE) {
       this.#bytes = 0;
-      for (const table of this.tables.values()) {
+      for (const table of this.#tables.values()) {
         table.shrink(limit);
         this.#bytes += table.bytes;
       }

@@ -49,6 +49,21 @@ test("inline and executor statements count once, summed over the reachable nodes
   await cluster.restart(3);
 });
 
+test("a failed inline query adds nothing to the next one", 1, async (cluster) => {
+  const [point, scan] = ["SELECT v FROM t WHERE id = ?", "SELECT (SELECT v LIMIT 1 OFFSET ?) FROM t"];
+  const read = (sql: string, value: number) => cluster.rows(1, sql, { parameters: [value] });
+  for (const sql of [point, scan]) await cluster.untilInline(1, "reads", () => read(sql, 0));
+  const cost = async () => {
+    const before = await tallyOf(cluster, point);
+    await read(point, 1);
+    const { pagesRead, fullScanRows } = await tallyOf(cluster, point);
+    return [pagesRead - before.pagesRead, fullScanRows];
+  };
+  const usual = await cost();
+  await rejects(read(scan, 0.5), /datatype mismatch/);
+  deepStrictEqual(await cost(), usual);
+});
+
 test("a transaction's replayed writes and verified reads count once", 1, async (cluster) => {
   const transact = async (access: "write" | "deferred", ...texts: string[]) => {
     const open = await cluster.finish(cluster.node(1).beginTransaction("main", { access, timeoutMs: 5_000 }));

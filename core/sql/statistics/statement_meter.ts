@@ -43,6 +43,8 @@ export class StatementMeter {
    * and it reads no pages between statements.
    */
   isInline = false;
+  /** Whether the page counter still includes the reads of a failed inline query. */
+  #hasFailedInline = false;
 
   constructor(session: MeteredSession, clock: Pick<Clock, "nowMs">) {
     this.#session = session;
@@ -51,13 +53,38 @@ export class StatementMeter {
 
   /** Measures `run`, which compiles and runs one statement of a client or procedure. */
   measure<T extends EncodedFields | StatementOutcome>(sql: string, run: () => T, callKey?: string): T {
+    return this.isInline ? this.#measureInline(sql, run) : this.#measure(sql, run, callKey);
+  }
+
+  /** An inline query contains no other statements, and an executor reruns it if it fails. */
+  #measureInline<T extends EncodedFields | StatementOutcome>(sql: string, run: () => T): T {
+    const totals = this.#totals;
+    totals.fullScanRows = totals.autoIndexRows = 0;
+    if (this.#hasFailedInline) this.#countPages();
+    this.#hasFailedInline = true;
+    const result = run();
+    this.#hasFailedInline = false;
+    const pagesRead = this.#session.connection.takePagesRead();
+    const compiled = this.#compiled!;
+    const { key, isHousekeeping } = compiled.label ??= labelOf(statementKey(sql, compiled));
+    if (isHousekeeping) return result;
+    const tally = newTally(key, 1);
+    tally.rows = rowsOf(result);
+    tally.pagesRead = pagesRead;
+    tally.fullScanRows = totals.fullScanRows;
+    tally.autoIndexRows = totals.autoIndexRows;
+    this.#tallies = [tally];
+    return result;
+  }
+
+  #measure<T extends EncodedFields | StatementOutcome>(sql: string, run: () => T, callKey?: string): T {
     const totals = this.#totals;
     const procedure = this.#procedure;
     this.#procedure ||= callKey?.slice(" CALL ".length) ?? "";
     this.#compiled = undefined;
-    if (!this.isInline) this.#countPages();
+    this.#countPages();
     const { rows, pagesRead, fullScanRows, autoIndexRows } = totals;
-    const beganMs = this.isInline ? 0 : this.#clock.nowMs();
+    const beganMs = this.#clock.nowMs();
     let error: ErrorRecord | undefined;
     try {
       const result = run();
@@ -70,7 +97,7 @@ export class StatementMeter {
     } finally {
       this.#procedure = procedure;
       if (error !== CRASHED) this.#countPages();
-      const tally = this.#newRun(sql, callKey, this.isInline ? 0 : this.#clock.nowMs() - beganMs, error);
+      const tally = this.#newRun(sql, callKey, this.#clock.nowMs() - beganMs, error);
       if (tally !== undefined) {
         tally.rows = totals.rows - rows;
         tally.pagesRead = totals.pagesRead - pagesRead;
@@ -144,15 +171,11 @@ export class StatementMeter {
     ms: Milliseconds,
     error?: ErrorRecord,
   ): Tally | undefined {
-    const compiled = this.isInline || this.#compiled?.sql === sql ? this.#compiled : undefined;
+    const compiled = this.#compiled?.sql === sql ? this.#compiled : undefined;
     this.#compiled = undefined;
     const summary = error && this.#summarize(error, callKey !== undefined, compiled !== undefined);
-    let label = compiled?.label;
-    if (label === undefined) {
-      const key = callKey ?? statementKey(sql, compiled, summary);
-      label = { key, isHousekeeping: HOUSEKEEPING.test(key) };
-      if (compiled !== undefined) compiled.label = label;
-    }
+    const label = compiled?.label ?? labelOf(callKey ?? statementKey(sql, compiled, summary));
+    if (compiled !== undefined) compiled.label = label;
     if (this.#procedure === "") this.#error = error;
     if (label.isHousekeeping && ms < HOUSEKEEPING_MS) return undefined;
     if (this.#procedure === "" && !error && !compiled?.isReadOnly) this.#lastWriteKey = label.key;
@@ -166,6 +189,10 @@ export class StatementMeter {
     this.#failure = { message: error.message, summary };
     return summary;
   }
+}
+
+function labelOf(key: string): NonNullable<CompiledStatement["label"]> {
+  return { key, isHousekeeping: HOUSEKEEPING.test(key) };
 }
 
 function rowsOf(result: EncodedFields | StatementOutcome): number {

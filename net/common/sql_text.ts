@@ -465,27 +465,21 @@ class Draft {
 
 const TRIGGER_HEAD = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP(ORARY)? )?TRIGGER$/;
 
-const CONTROL_WORDS: ReadonlySet<string | undefined> = new Set([
-  "BEGIN",
-  "START",
-  "COMMIT",
-  "END",
-  "ROLLBACK",
-]);
+const CONTROL_WORD = /^(?:BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)$/;
+/** Matches a final transaction or savepoint name, which may be a keyword. */
+const CONTROL_NAME = /(?:(?: TRANSACTION|^SAVEPOINT|^RELEASE(?: SAVEPOINT)?) \S*| TO\b.*)$/;
 const LATER_STATEMENT = new RegExp(
-  ` (?:${[...MAIN_WORDS, ...CONTROL_WORDS].join("|")}|CREATE|ALTER|DROP|TRUNCATE|CALL|PRAGMA|SET|SAVEPOINT|` +
-    "VACUUM|ANALYZE|REINDEX|WITH(?! CONSISTENT))(?: |$)",
+  ` (?:${[...MAIN_WORDS].join("|")}|CREATE|ALTER|DROP|TRUNCATE|CALL|PRAGMA|SET|VACUUM|ANALYZE|REINDEX|` +
+    "BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|WITH(?! CONSISTENT))(?: |$)",
 );
 
 /**
- * Whether transaction control runs into another statement, as in `BEGIN DELETE FROM t`. SQLite never sees valid
- * transaction control, so the other statement would otherwise be skipped without an error.
+ * Whether transaction control runs into another statement, as in `BEGIN DELETE FROM t`. Transaction control is
+ * often handled without SQLite, so the other statement would otherwise be skipped without an error.
  * @param words the statement's leading words, in uppercase
  */
 export function lacksSemicolon(words: readonly string[]): boolean {
-  // Some keywords are valid as the name of a transaction or savepoint.
-  return CONTROL_WORDS.has(words[0]) &&
-    LATER_STATEMENT.test(words.join(" ").replace(/ (?:TRANSACTION \S+|TO\b.*)$/, ""));
+  return CONTROL_WORD.test(words[0] ?? "") && LATER_STATEMENT.test(words.join(" ").replace(CONTROL_NAME, ""));
 }
 
 function kindOf(keyword: string, words: readonly string[], mainWord: string | undefined): StatementKind {

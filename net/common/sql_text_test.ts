@@ -82,6 +82,8 @@ Deno.test("statementsOf() classifies reads, writes and transaction control state
     ["write", ["BEGIN DELETE FROM t", "BEGIN TRANSACTION REPLACE INTO t VALUES (1)", "COMMIT BEGIN"]],
     ["write", ["ROLLBACK\nDROP TABLE t", "END WITH c (a, b, c, d, e, f) AS (SELECT 1) DELETE FROM t"]],
     ["rollback", ["ROLLBACK", "ROLLBACK TRANSACTION"]],
+    ["write", ["SAVEPOINT s INSERT INTO t VALUES (1)", 'RELEASE "s" DROP TABLE t', "RELEASE s COMMIT"]],
+    ["savepoint", ["SAVEPOINT start", "RELEASE start", "RELEASE SAVEPOINT start", 'RELEASE SAVEPOINT "s"']],
     ["savepoint", ["SAVEPOINT s", "RELEASE s", "ROLLBACK TO s", "ROLLBACK TRANSACTION TO SAVEPOINT s"]],
   ];
   for (const [wanted, statements] of expected) {

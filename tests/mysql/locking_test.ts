@@ -284,6 +284,8 @@ Deno.test("a missing semicolon after transaction control is a syntax error", () 
     }
     await a.run(
       "START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT",
+      "SAVEPOINT `start`",
+      "RELEASE SAVEPOINT `start`",
       "COMMIT WORK AND NO CHAIN NO RELEASE",
     );
   }));

@@ -94,7 +94,8 @@ export async function eachDatabase<Result>(
   await addMatches(onPatterns);
   await Promise.all(Array.from({ length: concurrency }, proceed));
   // Databases may have been copied from a template before its turn. Later copies already have the change.
-  if (!isStopped) await addMatches();
+  // After a failure, the caller has to rerun anyway.
+  if (!isStopped && errors.length === 0) await addMatches();
   await Promise.all(Array.from({ length: concurrency }, proceed));
   call.signal?.throwIfAborted();
   if (errors.length > 0) throw failure(verb, errors, names.length - next);

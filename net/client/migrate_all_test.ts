@@ -88,3 +88,11 @@ Deno.test("migrateAll() includes a database that was created during the run", as
   });
   assert.deepEqual(results, [{ database: "template", applied: 2 }, { database: "team-late", applied: 1 }]);
 });
+
+Deno.test("migrateAll() reports the failed databases even if it cannot list them again", async () => {
+  await using node = new SqliteNode();
+  const client = connect(node.url);
+  await client.database("team-a").migrate([CREATE]);
+  const onPatterns = () => client.databases = () => Promise.reject(new Error("unreachable"));
+  await assert.rejects(client.migrateAll("team-*", [CREATE, CREATE], { onPatterns }), /team-a: .*exists/);
+});

@@ -278,6 +278,7 @@ export class ExecutorCore {
     this.#beganMs = arrivedMs;
     this.#waiting = [...message.jobs];
     for (let job = this.#waiting.shift(); job !== undefined; job = this.#waiting.shift()) {
+      this.#held.beforeQuery(job.runMsMax);
       this.#runningJobId = job.jobId;
       this.#checkCount = 0;
       this.#cpu.start();

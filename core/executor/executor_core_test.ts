@@ -230,10 +230,10 @@ Deno.test("a database without pages can be queried, and a missing table gives a 
 });
 
 /**
- * Returns an executor whose clock advances by 10 ms each time it is read, along with the feed updates for an
+ * Returns an executor whose clock advances by `stepMs` each time it is read, along with the feed updates for an
  * empty database.
  */
-function slowExecutor() {
+function slowExecutor(stepMs = 10) {
   const responses: MessageFromExecutor[] = [];
   const clock = new ManualClock();
   const core = new ExecutorCore({
@@ -241,7 +241,7 @@ function slowExecutor() {
     diskOf: () => new SimDisk({ seed: 1 }),
     clock: {
       nowMs: () => {
-        clock.advance(10);
+        clock.advance(stepMs);
         return clock.nowMs();
       },
       wallMs: () => clock.wallMs(),
@@ -257,18 +257,29 @@ function slowExecutor() {
   return { responses, clock, core, updates };
 }
 
+const job = (jobId: number, runMsMax: number) => ({
+  jobId,
+  databaseId: 1,
+  viewIndex: 0,
+  sql: "SELECT 1",
+  parameters: [],
+  format: "json" as const,
+  rowShape: "arrays" as const,
+  runMsMax,
+});
+
+Deno.test("results are not held during a query with a shorter time limit (promise 7)", async () => {
+  const { responses, core, updates } = slowExecutor(0);
+  const jobs = [job(1, 30_000), job(2, 29_990), job(3, 300), job(4, 30_000)];
+  await core.handle({ kind: "read", groupId: 0, jobs, updates });
+  deepStrictEqual(responses.flatMap((each) => each.kind === "read_results" ? [each.jobIds] : []), [[1, 2], [
+    3,
+    4,
+  ]]);
+});
+
 Deno.test("a query that times out while waiting behind others is rejected without running (promise 5)", async () => {
   const { responses, core, updates } = slowExecutor();
-  const job = (jobId: number, runMsMax: number) => ({
-    jobId,
-    databaseId: 1,
-    viewIndex: 0,
-    sql: "SELECT 1",
-    parameters: [],
-    format: "json" as const,
-    rowShape: "arrays" as const,
-    runMsMax,
-  });
   await core.handle({
     kind: "read",
     groupId: 0,

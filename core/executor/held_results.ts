@@ -10,6 +10,8 @@ import type { Tally } from "../sql/statistics/tally.ts";
  * running.
  */
 const HELD_MS_MAX = 2;
+/** Detecting a hung executor takes about this long, so smaller differences between time limits do not matter. */
+const LIMIT_MARGIN_MS = 1_000;
 
 /** Batches query results, because a message with many results costs little more than a message with one. */
 export class HeldResults {
@@ -21,10 +23,21 @@ export class HeldResults {
   #inlineSql: InlineSql[] = [];
   readonly #tallies: (readonly Tally[])[] = [];
   #sinceMs: Milliseconds = 0;
+  /** The time limit of the oldest query whose result has not been sent. */
+  #runMsMax: Milliseconds = 0;
 
   constructor(clock: Clock, post: (message: MessageFromExecutor) => void) {
     this.#clock = clock;
     this.#post = post;
+  }
+
+  /**
+   * Call before each query. The node detects a hung executor by the time limit of its oldest unfinished query,
+   * so results are not held during a query with a shorter limit.
+   */
+  beforeQuery(runMsMax: Milliseconds): void {
+    if (runMsMax < this.#runMsMax - LIMIT_MARGIN_MS) this.send();
+    if (this.#jobIds.length === 0) this.#runMsMax = runMsMax;
   }
 
   add(

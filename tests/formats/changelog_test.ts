@@ -1,0 +1,16 @@
+import { deepStrictEqual } from "node:assert/strict";
+
+/** The number of entries in each released section. A new entry belongs under "Unreleased". */
+const ENTRIES = {
+  "0.5.0": 102,
+  "0.4.0": 110,
+  "0.3.0": 29,
+  "0.2.0": 26,
+  "0.1.0": 0,
+};
+
+Deno.test("the changelog's released sections gain no entries", () => {
+  const sections = Deno.readTextFileSync(new URL("../../CHANGELOG.md", import.meta.url)).split(/^## (?=\d)/m);
+  const counts = sections.slice(1).map((text) => [text.split("\n")[0], text.match(/^- /gm)?.length ?? 0]);
+  deepStrictEqual(Object.fromEntries(counts), ENTRIES);
+});

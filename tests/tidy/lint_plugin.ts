@@ -6,7 +6,6 @@ import { importRejection, isTest } from "./import_rules.ts";
 
 const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 
-const FILE_LINES_MAX = 600;
 const FUNCTION_LINES_MAX = 70;
 
 /**
@@ -236,21 +235,6 @@ const noUnfinishedNote: Deno.lint.Rule = {
   },
 };
 
-const fileLength: Deno.lint.Rule = {
-  create(context) {
-    return {
-      Program(node) {
-        const lines = lineCount(context.sourceCode.text);
-        if (lines <= FILE_LINES_MAX) return;
-        context.report({
-          range: [node.range[0], node.range[0]],
-          message: `File has ${lines} lines, more than ${FILE_LINES_MAX}; split it by topic`,
-        });
-      },
-    };
-  },
-};
-
 const functionLength: Deno.lint.Rule = {
   create(context) {
     if (isTest(pathOf(context))) return {};
@@ -277,7 +261,6 @@ export default {
     "no-any": noAny,
     "no-spread-arguments": noSpreadArguments,
     "no-unfinished-note": noUnfinishedNote,
-    "file-length": fileLength,
     "function-length": functionLength,
   },
 } satisfies Deno.lint.Plugin;

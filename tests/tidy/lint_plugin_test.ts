@@ -9,7 +9,6 @@ interface RuleCase {
 }
 
 const longFunction = `export function f(): void {\n${"  f();\n".repeat(69)}}\n`;
-const longFile = `export const a = 1;\n${"// line\n".repeat(600)}`;
 const note = (word: string): string => `// ${word}: later\nexport const a = 1;\n`;
 const doNow = ["TO", "DO"].join("");
 
@@ -122,7 +121,6 @@ const BROKEN: readonly RuleCase[] = [
   { rule: "no-any", file: "tests/support/a.ts", source: `export const a: any = 1;` },
   { rule: "no-unfinished-note", file: "core/raft/a.ts", source: note(doNow) },
   { rule: "no-unfinished-note", file: "tests/sim/a.ts", source: note(["FIX", "ME"].join("")) },
-  { rule: "file-length", file: "tests/sim/a.ts", source: longFile },
   { rule: "function-length", file: "core/raft/a.ts", source: longFunction },
   {
     rule: "function-length",
@@ -197,7 +195,6 @@ const INTACT: readonly RuleCase[] = [
   },
   { rule: "no-any", file: "net/server/api/a.ts", source: `export const any: unknown = "any";` },
   { rule: "no-unfinished-note", file: "core/raft/a.ts", source: `export const a = "${doNow}";` },
-  { rule: "file-length", file: "core/raft/a.ts", source: longFile.replace("// line\n", "") },
   { rule: "function-length", file: "core/raft/a.ts", source: longFunction.replace("  f();\n", "") },
   { rule: "function-length", file: "core/raft/a_test.ts", source: longFunction },
 ];

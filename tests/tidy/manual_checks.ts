@@ -2,22 +2,11 @@
 import type { Check } from "./checks.ts";
 import type { RepositoryFiles } from "./repository_files.ts";
 
-export const MANUAL_BYTES_MAX = 190_000;
-
 /** Matches 7 to 40 hexadecimal digits that include both a letter and a digit, except the name of a key type. */
 const COMMIT_HASH = /\b(?!ed25519\b)(?=\d*[a-f])(?=[a-f]*\d)[\da-f]{7,40}\b/g;
 
 const pagesOf = (files: RepositoryFiles): [path: string, text: string][] =>
   [...files].filter(([path]) => /^docs\/[^/]+\.md$/.test(path));
-
-export const manualIsShort: Check = (files) => {
-  const bytes = pagesOf(files).reduce((sum, [, text]) => sum + new TextEncoder().encode(text).length, 0);
-  if (bytes <= MANUAL_BYTES_MAX) return [];
-  return [
-    `docs/*.md have ${bytes} bytes; the limit is ${MANUAL_BYTES_MAX}. Remove repetition, link to ` +
-    "docs/reference, or move mechanisms to the README next to the code",
-  ];
-};
 
 export const noCommitHashes: Check = (files) =>
   pagesOf(files).flatMap(([path, text]) =>

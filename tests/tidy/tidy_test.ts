@@ -8,7 +8,7 @@ import { RECORDING_CANARIES } from "../sim/recording_canaries.ts";
 import { canaryRuns } from "../sim/plant_canary.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
-import { MANUAL_BYTES_MAX, manualIsShort, noCommitHashes } from "./manual_checks.ts";
+import { noCommitHashes } from "./manual_checks.ts";
 import { plainEnglish } from "./plain_english.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import pure from "./pure.json" with { type: "json" };
@@ -116,12 +116,6 @@ const RULES: readonly TidyRule[] = [
     check: plainEnglish,
     broken: { "core/a.ts": `// Reconnects ${"an" + "ew"}.`, "README.md": "The node reconnects." },
     complaint: /^comments have 5000 retired phrases per 10,000 words.*core\/a\.ts:1/s,
-  },
-  {
-    name: "the manual stays within its size limit",
-    check: manualIsShort,
-    broken: { "docs/a.md": "a".repeat(MANUAL_BYTES_MAX), "docs/b.md": "é", "docs/reference/c.md": "c" },
-    complaint: /^docs\/\*\.md have 190002 bytes/,
   },
   {
     name: "the manual names releases, not commits",

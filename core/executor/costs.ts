@@ -1,4 +1,4 @@
-import { isCall } from "../base/call_statement.ts";
+import { isCall } from "../sql_text/call_statement.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { RecentMap } from "../base/recent_map.ts";
 import type { PagesJob } from "./messages.ts";

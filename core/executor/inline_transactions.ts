@@ -1,4 +1,4 @@
-import { withoutBlank } from "../base/blank_text.ts";
+import { withoutBlank } from "../sql_text/blank_text.ts";
 import type { Database } from "../pages/database.ts";
 import { statementSize } from "../sql/statement_size.ts";
 import type { SqlParameter, SqlParameters } from "../sql/values.ts";

@@ -1,4 +1,4 @@
-import { BUILT_IN_PERMISSIONS } from "../base/call_statement.ts";
+import { BUILT_IN_PERMISSIONS } from "../sql_text/call_statement.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { LimitedEvents } from "../base/limited_events.ts";
 import type { Clock, EventSink } from "../base/ports.ts";

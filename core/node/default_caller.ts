@@ -2,7 +2,7 @@
  * Code that uses a node directly, without access checks, has every permission. These functions make that
  * explicit in its procedure calls, so that only a call forwarded by an older node has no caller.
  */
-import { isCall } from "../base/call_statement.ts";
+import { isCall } from "../sql_text/call_statement.ts";
 import { TRUSTED_CALLER } from "../base/caller.ts";
 import { replacing } from "../base/replacing.ts";
 import type { Transaction, WriteRequest } from "../service/sql.ts";

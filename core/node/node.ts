@@ -1,5 +1,5 @@
 import { trustedStatement, trustedTransaction, trustedWrite } from "./default_caller.ts";
-import { callText } from "../base/call_statement.ts";
+import { callText } from "../sql_text/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { inRange, type NameRange } from "../base/name_range.ts";

@@ -1,5 +1,5 @@
 /** Parses libSQL's `ALTER TABLE t ALTER COLUMN a TO a TYPE …`, which `writer/alter_column.ts` implements. */
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_text/sql_tokens.ts";
 import { rejected } from "./sql_errors.ts";
 
 export interface ColumnChange {

@@ -1,4 +1,4 @@
-import { isCall, parseCall } from "../base/call_statement.ts";
+import { isCall, parseCall } from "../sql_text/call_statement.ts";
 import type { ResultColumn } from "./results/result_writer.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 import type { ResponseTarget } from "./results/result_encoder.ts";

@@ -1,6 +1,6 @@
-import { COMMENT, QUOTED } from "../../core/base/sql_tokens.ts";
+import { COMMENT, QUOTED } from "../../core/sql_text/sql_tokens.ts";
 import type { SqlStatement, StatementResult } from "./mod.ts";
-import { keywordOf } from "../common/sql_text.ts";
+import { keywordOf } from "../../core/sql_text/statements.ts";
 
 const ROWID = String.raw`last_insert_rowid\s*\(\s*\)`;
 const CHANGES = String.raw`changes\s*\(\s*\)`;

@@ -10,7 +10,7 @@ import {
   MODULES_WITH_SHARED_LIST,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
-import { timeoutPragma } from "../common/statement_timeout.ts";
+import { timeoutPragma } from "../../core/sql_text/statement_timeout.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";

@@ -2,8 +2,8 @@
  * Selects the statements of a migration that must run. Scripts written for other migration tools often have
  * their own BEGIN and COMMIT, and a "down" section that undoes the migration.
  */
-import { LineEndings } from "../common/line_endings.ts";
-import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../common/sql_text.ts";
+import { LineEndings } from "../../core/sql_text/line_endings.ts";
+import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../../core/sql_text/statements.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { mayUndo } from "./migration_undo.ts";
 import type { SqlStatement } from "./values/row_types.ts";

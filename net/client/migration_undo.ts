@@ -1,5 +1,5 @@
 /** Detects statements that may undo an earlier statement of the same migration. */
-import { foldCase, nameOf, tokensOf } from "../../core/base/sql_tokens.ts";
+import { foldCase, nameOf, tokensOf } from "../../core/sql_text/sql_tokens.ts";
 
 const VERB = /^(?:create|drop|alter|insert|replace|update|delete|pragma)$/;
 /** The words between a statement's verb and the name of the object that it changes. */

@@ -1,6 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { textWithoutValues } from "../../core/sql/text_without_values.ts";
-import { someToken } from "./sql_text.ts";
+import { someToken } from "../../core/sql_text/statements.ts";
 
 /**
  * The keywords that can start the main statement after a WITH clause. The first match determines the

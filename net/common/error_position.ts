@@ -1,4 +1,4 @@
-import { isCall } from "../../core/base/call_statement.ts";
+import { isCall } from "../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { BUILT_IN_PERMISSIONS } from "../../core/base/call_statement.ts";
+import { BUILT_IN_PERMISSIONS } from "../../core/sql_text/call_statement.ts";
 import type { Identity } from "../../core/base/caller.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";

@@ -1,5 +1,5 @@
-import type { StatementText } from "./sql_text.ts";
-import { TemporaryNames } from "./temporary_names.ts";
+import type { StatementText } from "../../core/sql_text/statements.ts";
+import { TemporaryNames } from "../../core/sql_text/temporary_names.ts";
 
 /**
  * Adds and removes BEGIN and COMMIT in a script, so that each temporary object is used within one transaction.

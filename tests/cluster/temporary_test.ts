@@ -1,6 +1,6 @@
 /** Tests temporary objects through a follower, with the statements that migration tools generate. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { statementsOf } from "../../net/common/sql_text.ts";
+import { statementsOf } from "../../core/sql_text/statements.ts";
 import { type NodeProcess, ProcessCluster, STABLE_LEADER } from "./process_cluster.ts";
 import { runCommand } from "../support/run_command.ts";
 

@@ -1,6 +1,6 @@
 /** Checks that modules stored in databases keep running on later versions. */
 import assert from "node:assert/strict";
-import { callText } from "../../core/base/call_statement.ts";
+import { callText } from "../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../core/base/caller.ts";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { errorOf, SqlDatabase } from "../support/sql_database.ts";

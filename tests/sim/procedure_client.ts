@@ -1,4 +1,4 @@
-import { callText } from "../../core/base/call_statement.ts";
+import { callText } from "../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Statement } from "../../core/sql/values.ts";

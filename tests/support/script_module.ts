@@ -1,4 +1,4 @@
-import { callText } from "../../core/base/call_statement.ts";
+import { callText } from "../../core/sql_text/call_statement.ts";
 import type { WriteJob } from "../../core/sql/writer/writer_session.ts";
 import type { SqlDatabase } from "./sql_database.ts";
 

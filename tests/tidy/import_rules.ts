@@ -11,12 +11,13 @@ const GROUP = `${SQL} core/raft/ core/executor/ core/archive/ core/group/ type:c
 const SERVER = "core/service/ core/sql/ net/common/ net/server/service/ net/server/api/ net/server/http/";
 
 /**
- * Maps each directory to the directories that it may import from. A directory may always import from itself
- * and from `core/base/`. The longest matching key applies, and `*` matches one directory. The prefix `type:`
+ * Maps each directory to the directories that it may import from. A directory may always import from itself,
+ * `core/base/` and `core/sql_text/`. The longest matching key applies, and `*` matches one directory. The prefix `type:`
  * allows only `import type`.
  */
 const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/base/": "type:core/raft/message.ts",
+  "core/sql_text/": "",
   "core/codec/": "",
   "core/raft/": "",
   "core/log/": "core/codec/ type:core/raft/",
@@ -50,6 +51,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
 const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "core/": /^(node:(zlib|buffer|crypto)|@msgpack\/msgpack)$/,
   "core/base/": /^$/,
+  "core/sql_text/": /^$/,
   "core/raft/": /^$/,
   "core/sql/": /^node:(zlib|buffer|crypto)$|quickjs|trace-mapping/,
   "core/sql/procedures/built_in/cron_times.ts": /^npm:croner@/,
@@ -88,7 +90,7 @@ export function importRejection(from: string, specifier: string, typeOnly: boole
   }
   const to = resolvePath(from, specifier);
   if (isTest(to)) return `${from} is not a test and may not import the test file ${to}`;
-  const allowed = `${matchOf(area, from)} core/base/ ${DIRECTORIES[area]}`.trim().split(" ");
+  const allowed = `${matchOf(area, from)} core/base/ core/sql_text/ ${DIRECTORIES[area]}`.trim().split(" ");
   if (allowed.some((target) => matchOf(target, to) !== undefined)) return undefined;
   if (!allowed.some((target) => matchOf(target, `type:${to}`) !== undefined)) {
     return `${area} may not import ${to}; it may import ${allowed.join(", ")}`;

@@ -243,7 +243,7 @@ Deno.test("deno lint loads the plugin through deno.json", async () => {
 Deno.test("importRejection() names the directory, the target and the allowed imports", () => {
   assert.equal(
     importRejection("core/host/deno_disk.ts", "../raft/raft.ts", false),
-    "core/host/ may not import core/raft/raft.ts; it may import core/host/, core/base/, core/codec/, core/log/, core/pages/, core/sql/, core/executor/, deno.json",
+    "core/host/ may not import core/raft/raft.ts; it may import core/host/, core/base/, core/sql_text/, core/codec/, core/log/, core/pages/, core/sql/, core/executor/, deno.json",
   );
   assert.equal(
     importRejection("core/log/log.ts", "../raft/output.ts", false),

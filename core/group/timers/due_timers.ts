@@ -1,5 +1,5 @@
 import { TRUSTED_CALLER } from "../../base/caller.ts";
-import { callText } from "../../base/call_statement.ts";
+import { callText } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";

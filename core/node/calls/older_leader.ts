@@ -1,4 +1,4 @@
-import { isCall, parseCall } from "../../base/call_statement.ts";
+import { isCall, parseCall } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Statement } from "../../sql/values.ts";
 

@@ -1,4 +1,4 @@
-import { MYSQL_RULES } from "../../base/mysql_triggers.ts";
+import { MYSQL_RULES } from "../../sql_text/mysql_triggers.ts";
 import type { SqlSession } from "../sql_session.ts";
 
 /**

@@ -2,7 +2,7 @@
  * The allowlist of PRAGMAs. A denylist would be unsafe, because any SQLite release may add a dangerous
  * PRAGMA. Such a PRAGMA could modify files or change the state of a connection that many clients share.
  */
-import { foreignKeysSwitch } from "../../base/foreign_keys_switch.ts";
+import { foreignKeysSwitch } from "../../sql_text/foreign_keys_switch.ts";
 
 /** PRAGMAs that are read-only with or without an argument. */
 const REPORTING: ReadonlySet<string> = new Set([

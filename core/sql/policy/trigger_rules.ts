@@ -3,8 +3,8 @@
  * fires delete triggers, and ON UPDATE CURRENT_TIMESTAMP skips a column that the statement assigns. The decision is
  * made per statement, so a trigger that the statement also fires directly still fires for its foreign key actions.
  */
-import { eventOf, GUARD, type StoredTrigger, timestampOf } from "../../base/mysql_triggers.ts";
-import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
+import { eventOf, GUARD, type StoredTrigger, timestampOf } from "../../sql_text/mysql_triggers.ts";
+import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { rejected } from "../sql_errors.ts";
 import type { RowAccess, SkippedTriggers } from "./statement_policy.ts";
 

@@ -1,4 +1,4 @@
-import type { ProcedureCall } from "../../base/call_statement.ts";
+import type { ProcedureCall } from "../../sql_text/call_statement.ts";
 import { type ErrorDetails, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";

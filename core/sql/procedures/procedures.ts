@@ -1,6 +1,6 @@
 import { readCallInput, readStoredJson, writeCallResult } from "../../base/call_json.ts";
 import { callerText } from "../../base/caller.ts";
-import { isCall, parseCall, type ProcedureCall } from "../../base/call_statement.ts";
+import { isCall, parseCall, type ProcedureCall } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";

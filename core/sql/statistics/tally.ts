@@ -1,4 +1,4 @@
-import { parseCall } from "../../base/call_statement.ts";
+import { parseCall } from "../../sql_text/call_statement.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ErrorSummary } from "./error_summary.ts";
 import { normalizedText, type Quoting, TRUNCATED } from "./normalized_text.ts";

@@ -3,7 +3,7 @@
  * column in its LIMIT, and cannot see the other tables of its FROM clause. A SQL function therefore runs each
  * search, and returns the keys as a JSON array.
  */
-import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken } from "../../sql_text/sql_tokens.ts";
 import type { SchemaReader } from "../schema_reader.ts";
 import { quoted } from "../writer/stored_table.ts";
 import {

@@ -1,4 +1,4 @@
-import { foldCase } from "../../base/sql_tokens.ts";
+import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { type AddedFunction, ResultCode, SqliteError } from "../engine.ts";
 import type { SchemaReader } from "../schema_reader.ts";
 import type { SqlValue } from "../values.ts";

@@ -4,7 +4,7 @@
  * The table is joined to a list of rowid ranges: one for each candidate, or a single range for the whole table. Rows
  * reach the sorter in rowid order either way, as in the original scan, so ties and errors stay the same.
  */
-import type { SqlToken } from "../../base/sql_tokens.ts";
+import type { SqlToken } from "../../sql_text/sql_tokens.ts";
 import type { EngineStatement } from "../engine.ts";
 import { type NearestSelect, nearestSelectAt, PARAMETER, type ScanProbe } from "./nearest_select.ts";
 import { type Edit, edited, insertion, literal, type Tokens, wholeTokensOf, wordOf } from "./select_text.ts";

@@ -1,5 +1,5 @@
 /** Recognizes `SELECT … FROM table ORDER BY vector_distance_…(column, constant) LIMIT k`. */
-import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken } from "../../sql_text/sql_tokens.ts";
 import {
   clausesOf,
   identifierOf,

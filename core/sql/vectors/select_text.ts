@@ -1,5 +1,5 @@
 /** Finds and edits the parts of a SELECT. SQLite has already checked the statement's syntax. */
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { quoted } from "../writer/stored_table.ts";
 
 export type Tokens = readonly SqlToken[];

@@ -1,4 +1,4 @@
-import { withoutBlank } from "../../base/blank_text.ts";
+import { withoutBlank } from "../../sql_text/blank_text.ts";
 import { type EngineStatement, type PreparedText, ResultCode, SqliteError } from "../engine.ts";
 import type { IndexSearches } from "./index_searches.ts";
 import { type Inspect, withCandidates } from "./nearest_rewrite.ts";

@@ -7,7 +7,7 @@
  * libSQL does, because a single one would make every search fail. Indexes created by 0.4.0 check only the length.
  * The version in the comment covers what a search reads: the comment and the user's condition.
  */
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SchemaReader, SchemaRow } from "../schema_reader.ts";
 import { quoted } from "../writer/stored_table.ts";

@@ -1,5 +1,5 @@
 /** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that ranks the rows. */
-import { foldCase, nameOf, type SqlToken } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken } from "../../sql_text/sql_tokens.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { asSubquery, correlatedEdits, type SearchCall, selectAs } from "./correlated_search.ts";

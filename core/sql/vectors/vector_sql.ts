@@ -1,4 +1,4 @@
-import { foldCase, nameOf, tokensOf } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import { FIND_KEYS } from "./correlated_search.ts";

@@ -4,7 +4,7 @@
  * converted.
  */
 import { NodeError } from "../../base/errors.ts";
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../../base/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../../sql_text/sql_tokens.ts";
 import type { ColumnChange } from "../column_change.ts";
 import { SqliteError } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";

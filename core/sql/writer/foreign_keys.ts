@@ -4,7 +4,7 @@ import {
   foreignKeysSwitch,
   modeOf,
   modeStatement,
-} from "../../base/foreign_keys_switch.ts";
+} from "../../sql_text/foreign_keys_switch.ts";
 import type { StatementFacts } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";

@@ -7,7 +7,7 @@
  * has validated the SQL that ends up in `sqlite_schema`.
  */
 import { NodeError } from "../../base/errors.ts";
-import type { ColumnSource } from "../../base/schema_statements.ts";
+import type { ColumnSource } from "../../sql_text/schema_statements.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";

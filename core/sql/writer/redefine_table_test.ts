@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../base/schema_statements.ts";
+import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../sql_text/schema_statements.ts";
 import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import type { SqlParameters } from "../values.ts";

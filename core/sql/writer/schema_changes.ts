@@ -1,6 +1,6 @@
-/** Implements the schema statements that SQLite lacks. See `core/base/schema_statements.ts`. */
-import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../base/schema_statements.ts";
-import { QUOTED, WORD } from "../../base/sql_tokens.ts";
+/** Implements the schema statements that SQLite lacks. See `core/sql_text/schema_statements.ts`. */
+import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../sql_text/schema_statements.ts";
+import { QUOTED, WORD } from "../../sql_text/sql_tokens.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { isReservedName } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";

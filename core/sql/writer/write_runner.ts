@@ -1,6 +1,6 @@
 import type { Caller } from "../../base/caller.ts";
 import { assert } from "../../base/assert.ts";
-import { isCall } from "../../base/call_statement.ts";
+import { isCall } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";

@@ -13,7 +13,7 @@ import { findRolledBack } from "../scripts/rolled_back.ts";
 import { ScriptReader } from "../scripts/read_script.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
-import type { StatementText } from "../../common/sql_text.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
 
 /** Calls `onStatement` for each statement in a script and returns the count. Errors include the file and line. */
 async function eachStatement(

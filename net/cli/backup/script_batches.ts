@@ -1,7 +1,7 @@
 /** Decides which statements of a script are sent to the cluster, and groups them into batches. */
 import type { BatchOptions, SqlStatement } from "../../client/mod.ts";
-import type { StatementText } from "../../common/sql_text.ts";
-import { TemporaryNames } from "../../common/temporary_names.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
+import { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 
 /** The maximum size of one batch. It leaves space for JSON escapes within the 16 MiB request limit. */

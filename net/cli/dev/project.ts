@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { readApplied } from "../../client/migrate.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
-import { keywordOf } from "../../common/sql_text.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import type { ConnectionOptions } from "../connection/client_command.ts";
 import { buildModule } from "../procedures/bundle_module.ts";
 import { deploying } from "../procedures/call_modules.ts";

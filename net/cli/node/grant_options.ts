@@ -1,5 +1,5 @@
 /** Options for what an identity provider's users may call. */
-import { BUILT_IN_PERMISSIONS } from "../../../core/base/call_statement.ts";
+import { BUILT_IN_PERMISSIONS } from "../../../core/sql_text/call_statement.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { GrantRule, NamePattern } from "../../common/identity_provider.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { callText } from "../../../core/base/call_statement.ts";
+import { callText } from "../../../core/sql_text/call_statement.ts";
 import { callModule, deployModule } from "../../../tests/support/script_module.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import * as globals from "../../client/procedures/globals/all.ts";

@@ -1,5 +1,5 @@
 /** Converts `CHECK (column IN (…))` constraints to TypeScript literal types. */
-import { unquote } from "../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../core/sql_text/sql_tokens.ts";
 import { type Affinity, affinityOf } from "../../../core/sql/writer/stored_table.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";

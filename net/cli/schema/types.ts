@@ -1,6 +1,6 @@
-import { foldCase } from "../../../core/base/sql_tokens.ts";
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
-import { checkLiterals } from "../../common/check_choices.ts";
+import { checkLiterals } from "../../../core/sql_text/check_choices.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";

@@ -1,6 +1,6 @@
 /** Decodes a SQL script, detecting its encoding. */
 
-import { LineEndings } from "../../common/line_endings.ts";
+import { LineEndings } from "../../../core/sql_text/line_endings.ts";
 import { otherFormat } from "../backup/other_formats.ts";
 import { HEADER_BYTES, isSqliteFile } from "../backup/sqlite_file.ts";
 import { adviceFor, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";

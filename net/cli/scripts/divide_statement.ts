@@ -1,7 +1,7 @@
 /** Splits a statement that is too large for one request. */
 import { Buffer } from "node:buffer";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
-import { CLOSINGS } from "../../common/sql_text.ts";
+import { CLOSINGS } from "../../../core/sql_text/statements.ts";
 
 /** Literals of at least this length are sent as parameters instead of as SQL text. */
 const LITERAL_CHARACTERS_MIN = 1024;

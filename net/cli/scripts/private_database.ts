@@ -1,9 +1,9 @@
 import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite";
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { parseColumnChange } from "../../../core/sql/column_change.ts";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
-import { keywordOf } from "../../common/sql_text.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { visible } from "../../common/table_format.ts";
 import { NativeConnection } from "./native_connection.ts";
 import { PrivateForeignKeys } from "./private_foreign_keys.ts";

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";
 import { nameAt } from "./sql_names.ts";

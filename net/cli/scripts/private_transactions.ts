@@ -1,5 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
-import { foldCase, nameOf, tokensOf } from "../../../core/base/sql_tokens.ts";
+import { foldCase, nameOf, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 
 export const TRANSACTION_CONTROL: ReadonlySet<string> = new Set([
   "BEGIN",

@@ -1,5 +1,5 @@
 import { messageOf } from "../../../core/base/thrown.ts";
-import { StatementScanner, type StatementText } from "../../common/sql_text.ts";
+import { StatementScanner, type StatementText } from "../../../core/sql_text/statements.ts";
 import { decodeScript } from "./decode_script.ts";
 import { adviceFor, dotLineOf, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";
 

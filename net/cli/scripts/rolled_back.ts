@@ -1,4 +1,4 @@
-import type { StatementText } from "../../common/sql_text.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { savepointOf, TRANSACTION_CONTROL } from "./private_transactions.ts";
 
 /** A PRAGMA such as `foreign_key_check` may name a table whose creation was skipped. */

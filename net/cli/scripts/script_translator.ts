@@ -1,9 +1,9 @@
 import { Buffer } from "node:buffer";
-import { foreignKeysSwitch, isSwitchedOn } from "../../../core/base/foreign_keys_switch.ts";
+import { foreignKeysSwitch, isSwitchedOn } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { COMMENT } from "../../../core/base/sql_tokens.ts";
+import { COMMENT } from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlStatement } from "../../client/mod.ts";
-import { keywordOf, type StatementText } from "../../common/sql_text.ts";
+import { keywordOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { divideStatement } from "./divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
 import { nameAt, textAt } from "./sql_names.ts";

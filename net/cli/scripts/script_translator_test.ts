@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { PrivateDatabase } from "./private_database.ts";
 import { ScriptTranslator } from "./script_translator.ts";
 

@@ -1,5 +1,5 @@
 /** Reads identifiers and string literals from SQL text. */
-import { QUOTED, unquote, WORD } from "../../../core/base/sql_tokens.ts";
+import { QUOTED, unquote, WORD } from "../../../core/sql_text/sql_tokens.ts";
 
 const NAME = new RegExp(`${QUOTED}|${WORD}`, "y");
 

@@ -1,5 +1,5 @@
 /** Runs a transaction that is typed on a terminal as an interactive transaction, over libSQL's pipeline protocol. */
-import { CHECK_ORPHANS, modeStatement } from "../../../core/base/foreign_keys_switch.ts";
+import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Json } from "../../client/calls/attempt.ts";
 import { Database, type WalraftError } from "../../client/mod.ts";
@@ -7,7 +7,7 @@ import type { QueryTarget } from "../../client/query_calls.ts";
 import { withMessage } from "../../client/tabular/rejected_row.ts";
 import type { HranaResult, HranaStatement } from "../../client/transactions/hrana_values.ts";
 import { type BatchResult, timeoutRequest, toError } from "../../client/transactions/transaction_stream.ts";
-import { statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
 
 /** `ended` means that the transaction is over on the server, but the user has not typed ROLLBACK yet. */
 export type TransactionState = "open" | "locked" | "ended";

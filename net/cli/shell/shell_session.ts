@@ -9,7 +9,7 @@ import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/scr
 import { ScriptTranslator } from "../scripts/script_translator.ts";
 import { requireWhere } from "../../common/change_guard.ts";
 import { ScriptGrouping } from "../../common/script_grouping.ts";
-import { StatementScanner, type StatementText } from "../../common/sql_text.ts";
+import { StatementScanner, type StatementText } from "../../../core/sql_text/statements.ts";
 import type { StatementOutcome, StatementRunner } from "./statement_runner.ts";
 import { formatRows, type OutputMode, type ResultStyle } from "./result_format.ts";
 import { ResultTarget } from "./result_target.ts";

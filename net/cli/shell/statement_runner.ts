@@ -3,7 +3,7 @@ import {
   DEFER_FOREIGN_KEYS,
   defersAfter,
   foreignKeysSwitch,
-} from "../../../core/base/foreign_keys_switch.ts";
+} from "../../../core/sql_text/foreign_keys_switch.ts";
 import type {
   AsOf,
   Client,
@@ -17,14 +17,14 @@ import { isWalraftError, WalraftError } from "../../client/mod.ts";
 import { checkStillEmpty, findContent } from "../backup/upload.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 import { LastWrite } from "../../client/last_write.ts";
-import { keywordOf, type StatementText } from "../../common/sql_text.ts";
-import { createsTemporary } from "../../common/temporary_names.ts";
+import { keywordOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { createsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import type { LargeTransaction } from "./large_transaction.ts";
 import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
 import { ServerTransaction } from "./server_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
 import { LONGEST_MS } from "../../client/calls/long_call.ts";
-import { timeoutPragma } from "../../common/statement_timeout.ts";
+import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
 import { REQUEST } from "../connection/client_command.ts";
 
 export interface StatementOutcome {

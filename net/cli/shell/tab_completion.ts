@@ -1,7 +1,15 @@
 /** Completes dot commands, and table and column names. */
-import { COMMENT, foldCase, nameOf, QUOTED, tokensOf, unquote, WORD } from "../../../core/base/sql_tokens.ts";
+import {
+  COMMENT,
+  foldCase,
+  nameOf,
+  QUOTED,
+  tokensOf,
+  unquote,
+  WORD,
+} from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlRowArray, SqlStatement } from "../../client/mod.ts";
-import { KEYWORDS } from "../../common/sql_keywords.ts";
+import { KEYWORDS } from "../../../core/sql_text/sql_keywords.ts";
 import { visible } from "../../common/table_format.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";

@@ -1,4 +1,4 @@
-import { DEFER_FOREIGN_KEYS } from "../../../core/base/foreign_keys_switch.ts";
+import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { QueryOptions, SqlParameters } from "../../client/mod.ts";
 import type { ImportDatabase } from "../../client/tabular/import_rows.ts";
 import { Transaction } from "../../client/transactions/transaction.ts";

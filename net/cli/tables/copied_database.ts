@@ -1,7 +1,7 @@
 /** A local snapshot of a database, which native SQLite can read without a time limit. */
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { BackupOptions, Database, SqlRowArray, SqlValue } from "../../client/mod.ts";
-import { statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { writeChunks } from "../backup/file_stream.ts";
 import { NativeConnection } from "../scripts/native_connection.ts";
 import { CHUNK_BYTES, type ChunkedResult } from "./result_chunks.ts";

@@ -11,7 +11,7 @@ import {
   type VectorMetric,
 } from "../../../core/sql/vectors/vector_values.ts";
 import { kernelFor } from "../../../core/sql/wasm/vector_kernel.ts";
-import { keywordOf } from "../../common/sql_text.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { MATH_FUNCTIONS, percentile, PERCENTILE_FUNCTIONS, type PercentileRow } from "./math_functions.ts";
 import { rowsOf, type Sqlite, type SqliteValue } from "./native_sqlite.ts";
 

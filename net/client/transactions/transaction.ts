@@ -1,5 +1,5 @@
-import { callText } from "../../../core/base/call_statement.ts";
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import { callText } from "../../../core/sql_text/call_statement.ts";
+import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { isTransactionControl, type SqlText, toStatement } from "../values/call_arguments.ts";
 import { checkOptions } from "../values/method_options.ts";
 import type { CallRunner } from "../calls/call_runner.ts";

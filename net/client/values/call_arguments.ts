@@ -1,5 +1,5 @@
 /** Validates and converts the arguments of database methods. */
-import { COMMENT } from "../../../core/base/sql_tokens.ts";
+import { COMMENT } from "../../../core/sql_text/sql_tokens.ts";
 import type { AsOf, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 

@@ -2,7 +2,7 @@
  * Finds arrays in a `sql` template that appear where SQL expects a single value. An array becomes `(?, …)`,
  * and SQLite reads `(?)` as a scalar, so `SET labels = ${["bug"]}` would silently store `bug`.
  */
-import { COMMENT, QUOTED, WORD } from "../../../core/base/sql_tokens.ts";
+import { COMMENT, QUOTED, WORD } from "../../../core/sql_text/sql_tokens.ts";
 
 const TOKEN = new RegExp(String.raw`${COMMENT}|${QUOTED}|${WORD}|[<>=!]+|\S`, "g");
 const IS_COMMENT = /^(?:--|\/\*)/;

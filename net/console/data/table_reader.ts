@@ -5,7 +5,7 @@
 import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
 import { cutColumn, fromCutColumn } from "./cut_columns.ts";
-import { checkChoices } from "../../common/check_choices.ts";
+import { checkChoices } from "../../../core/sql_text/check_choices.ts";
 import { isLossyText, type Row, rowColumns, selectFromRow, selectValue, toParameter } from "./row_edit.ts";
 import { type Condition, filterConditions, type RowFilter } from "./row_filter.ts";
 import { type Anchor, type PageRequest, pageStatements } from "./row_page.ts";

@@ -1,6 +1,6 @@
 /** Asks for confirmation before running statements that destroy data. */
 import { isWalraftError, type TableChanges, type WriteOptions } from "../../client/mod.ts";
-import { someToken } from "../../common/sql_text.ts";
+import { someToken } from "../../../core/sql_text/statements.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import type { ScriptStatement } from "./script.ts";
 

@@ -7,8 +7,8 @@ import {
   DEFER_FOREIGN_KEYS,
   defersAfter,
   foreignKeysSwitch,
-} from "../../../core/base/foreign_keys_switch.ts";
-import type { StatementText } from "../../common/sql_text.ts";
+} from "../../../core/sql_text/foreign_keys_switch.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import { type Confirm, sendConfirmed } from "./destructive.ts";
 import type { ScriptStatement } from "./script.ts";

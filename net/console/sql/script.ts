@@ -1,4 +1,4 @@
-import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 
 export interface ScriptStatement extends StatementText {
   /** The offset of the statement's first character in the script. */

@@ -1,5 +1,5 @@
 import { SQLDialect } from "@codemirror/lang-sql";
-import { KEYWORDS } from "../../common/sql_keywords.ts";
+import { KEYWORDS } from "../../../core/sql_text/sql_keywords.ts";
 
 const FUNCTIONS =
   `abs avg ceil changes char coalesce concat concat_ws count cume_dist date datetime dense_rank

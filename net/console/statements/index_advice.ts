@@ -1,7 +1,7 @@
 /** Explains a statement from the statistics without running it, and suggests indexes. */
-import { QUOTED, WORD } from "../../../core/base/sql_tokens.ts";
+import { QUOTED, WORD } from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlStatement } from "../../client/mod.ts";
-import { keywordOf } from "../../common/sql_text.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import type { ReadRows } from "../data/table_reader.ts";
 import { quoteName } from "../data/table_schema.ts";
 import { type PlanStep, toPlanSteps } from "../sql/query_plan.ts";

@@ -22,8 +22,8 @@ import type {
   QuerySqlRequest,
   Unsigned,
 } from "../../common/dqlite/request.ts";
-import { statementsOf, type StatementText } from "../../common/sql_text.ts";
-import { mayShareTemporary } from "../../common/temporary_names.ts";
+import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
 
 type Settings = Pick<SessionOptions, "compatibility" | "timeout">;

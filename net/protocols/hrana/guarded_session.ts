@@ -1,11 +1,11 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { AS_ROWS, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
-import type { StatementText } from "../../common/sql_text.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { WITH_ACTIONS } from "../../server/service/foreign_key_setting.ts";
 import { Session, type SessionOptions } from "../../server/service/session.ts";
 import type { Switch } from "./foreign_key_switches.ts";

@@ -1,4 +1,4 @@
-import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import type { StreamRequest } from "./messages.ts";
 import { clientStatementsOf } from "./select_call.ts";
 

@@ -3,7 +3,7 @@
  * SQL themselves and reject CALL. The translation precedes routing and authorization, so both forms behave
  * identically. Any other use of `call()` reaches SQLite, which rejects it as an unknown function.
  */
-import { someToken, statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { someToken, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 
 /** Matches the statement up to the input, or up to the closing parenthesis if there is no input. */
 const HEAD = /^SELECT\s+call\s*\(\s*'([A-Za-z_]\w*\.[A-Za-z_]\w*)'\s*(?:,\s*(?=[^\s)])|(?=\)))/i;

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { callText } from "../../../core/base/call_statement.ts";
+import { callText } from "../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -13,7 +13,7 @@ import {
 } from "../../server/api/schemas.ts";
 import { validate } from "../../server/api/validate.ts";
 import { requireWhere } from "../../common/change_guard.ts";
-import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import type { RequestText } from "./request_reader.ts";
 
 export interface LineRequest {

@@ -14,7 +14,7 @@ import { ClientMemory } from "./client_memory.ts";
 import type { Principal } from "../../common/principal.ts";
 import { Session } from "./session.ts";
 import { readKeys, SignedTokens } from "./signed_tokens.ts";
-import { statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
 import type { TokenRequest } from "./tokens.ts";
 
 const TOKEN_REQUEST: TokenRequest = {

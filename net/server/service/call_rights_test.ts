@@ -1,6 +1,6 @@
 /** Tests which clients may call procedures, and checks that the `call` permission grants nothing else. */
 import assert from "node:assert/strict";
-import { BUILT_IN_PERMISSIONS, parseCall } from "../../../core/base/call_statement.ts";
+import { BUILT_IN_PERMISSIONS, parseCall } from "../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { BUILT_IN } from "../../../core/sql/procedures/built_in/built_in.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
@@ -9,7 +9,7 @@ import { openAccess } from "../../../tests/support/open_access.ts";
 import { ClientMemory } from "./client_memory.ts";
 import type { Grant } from "../../common/principal.ts";
 import { Session } from "./session.ts";
-import { statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
 
 const ORDERS = `
   buy: (item) => { ask("INSERT INTO sale VALUES (?)", item); return "bought"; },

@@ -8,7 +8,7 @@ import { CREATE_QUOTAS } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
-import { statementsOf } from "../../common/sql_text.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { ClientMemory } from "./client_memory.ts";
 import { ConflictHistory } from "./conflict_history.ts";
 import { Session, type SessionNode } from "./session.ts";

@@ -3,7 +3,7 @@ import {
   DEFER_FOREIGN_KEYS,
   type ForeignKeyMode,
   modeStatement,
-} from "../../../core/base/foreign_keys_switch.ts";
+} from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 import { toRows } from "../../../core/base/settings.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";

@@ -1,4 +1,4 @@
-import { isCall, parseCall } from "../../../core/base/call_statement.ts";
+import { isCall, parseCall } from "../../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
@@ -25,7 +25,7 @@ import {
   requireTimeout,
   type Right,
 } from "../../common/principal.ts";
-import { keywordOf } from "../../common/sql_text.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
 type CheckToken = () => void | Promise<void>;

@@ -1,4 +1,4 @@
-import { callText } from "../../../core/base/call_statement.ts";
+import { callText } from "../../../core/sql_text/call_statement.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 

@@ -1,5 +1,5 @@
 import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
-import { type ForeignKeyMode, modeOf, modeStatement } from "../../../core/base/foreign_keys_switch.ts";
+import { type ForeignKeyMode, modeOf, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { replacing } from "../../../core/base/replacing.ts";
@@ -15,7 +15,7 @@ import type {
   WriteResponse,
 } from "../../../core/service/sql.ts";
 import type { ClientState, EncodedFields, Statement } from "../../../core/sql/values.ts";
-import { createsTemporary, TemporaryNames } from "../../common/temporary_names.ts";
+import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { SessionNode } from "./session.ts";
 
 const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;

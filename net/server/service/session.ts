@@ -3,7 +3,7 @@ import {
   defersAfter,
   type ForeignKeyMode,
   foreignKeysSwitch,
-} from "../../../core/base/foreign_keys_switch.ts";
+} from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
@@ -32,8 +32,8 @@ import type { PendingResponses } from "./pending_responses.ts";
 import { ScriptTransaction } from "./script_transaction.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
-import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
-import { timeoutPragma } from "../../common/statement_timeout.ts";
+import { callsOneOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
 import { TimeoutSetting } from "./timeout_setting.ts";
 
 /**

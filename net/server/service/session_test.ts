@@ -7,7 +7,7 @@ import { deployment } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { ClientMemory } from "./client_memory.ts";
 import { Session } from "./session.ts";
-import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { CompatibilitySettings, keepRelease } from "./compatibility.ts";
 
 /**

@@ -1,6 +1,6 @@
 import type { Statement } from "../../../core/sql/values.ts";
 import { may, type Principal } from "../../common/principal.ts";
-import { schemaStatementOf } from "../../common/temporary_names.ts";
+import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
 
 /** Bounds the memory for the names in one transaction. A client must qualify any further names itself. */
 const SQL_LENGTH_MAX = 4 * 1024 * 1024;

@@ -1,4 +1,4 @@
-import { parseCall } from "../../../core/base/call_statement.ts";
+import { parseCall } from "../../../core/sql_text/call_statement.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";

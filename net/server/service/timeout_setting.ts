@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type Principal, requireTimeout, timeoutMsMax } from "../../common/principal.ts";
-import { namingTimeout } from "../../common/statement_timeout.ts";
+import { namingTimeout } from "../../../core/sql_text/statement_timeout.ts";
 
 /** A connection's statement timeout, for the protocols whose requests carry none. */
 export class TimeoutSetting {

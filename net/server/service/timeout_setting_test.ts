@@ -7,7 +7,7 @@ import { ClientCluster, manualRuntime } from "../../../tests/support/client_clus
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { Client } from "../../client/client.ts";
-import { timeoutPragma } from "../../common/statement_timeout.ts";
+import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
 import { fetchFrom } from "../../embedded/app_fetch.ts";
 import { createApp } from "../http/app.ts";
 import { TimeoutSetting } from "./timeout_setting.ts";

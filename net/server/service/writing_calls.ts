@@ -1,4 +1,4 @@
-import { callText, parseCall } from "../../../core/base/call_statement.ts";
+import { callText, parseCall } from "../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { callText } from "../../../base/call_statement.ts";
+import { callText } from "../../../sql_text/call_statement.ts";
 import { errorOf, SqlDatabase } from "../../../../tests/support/sql_database.ts";
 
 class Cache {

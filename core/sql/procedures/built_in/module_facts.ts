@@ -1,4 +1,4 @@
-import type { ProcedureCall } from "../../../base/call_statement.ts";
+import type { ProcedureCall } from "../../../sql_text/call_statement.ts";
 import type { Caller } from "../../../base/caller.ts";
 import { NodeError } from "../../../base/errors.ts";
 import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/unknown_fields.ts";

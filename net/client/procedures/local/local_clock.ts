@@ -1,4 +1,4 @@
-import { callText } from "../../../../core/base/call_statement.ts";
+import { callText } from "../../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { LocalModules } from "./local_modules.ts";
 import type { LocalSqlite } from "./sqlite.ts";

@@ -1,5 +1,5 @@
 import { readCallInput, writeCallResult } from "../../../../core/base/call_json.ts";
-import { parseCall, type ProcedureCall } from "../../../../core/base/call_statement.ts";
+import { parseCall, type ProcedureCall } from "../../../../core/sql_text/call_statement.ts";
 import { type Caller, callerText, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { BUILT_IN, type ModuleHost, type OwnRow } from "../../../../core/sql/procedures/built_in/built_in.ts";

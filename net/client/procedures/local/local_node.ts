@@ -1,4 +1,4 @@
-import { callText } from "../../../../core/base/call_statement.ts";
+import { callText } from "../../../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../../../core/base/caller.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { toErrorBody } from "../../../common/error_body.ts";

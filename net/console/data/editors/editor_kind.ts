@@ -2,7 +2,7 @@
  * Chooses the editor for a column. SQLite has no boolean, date or JSON types, so the format comes from a
  * value that the column already holds. The declared type decides only if the column has no value in sight.
  */
-import { unquote } from "../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { SqlValue } from "../../../client/mod.ts";
 import { CutValue, toTypedText } from "../../grid/cell.ts";
 import { booleanPairOf, kindOf } from "../column_fit.ts";

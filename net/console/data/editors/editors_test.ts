@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import type { SqlValue } from "../../../client/mod.ts";
 import type { Table, TableColumn } from "../table_schema.ts";
-import { checkChoices } from "../../../common/check_choices.ts";
+import { checkChoices } from "../../../../core/sql_text/check_choices.ts";
 import { editorOf, storedText } from "./editor_kind.ts";
 import { compactJson, indentJson } from "./json_text.ts";
 import { timeFormatOf } from "./time_format.ts";

@@ -3,7 +3,7 @@ import { definitionTokens, isSame, textOf as textBetween } from "../sql/definiti
 import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
 import { keyNoteOf, noteOf, textAfter } from "../sql/definition/notes.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
-import { eventOf } from "../../../../core/base/mysql_triggers.ts";
+import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
 import { isHidden } from "../sql/definition/marker.ts";
 import { withNames } from "../sql/definition/names.ts";
 import { type ColumnText, type Part, type TableText, tableText } from "../sql/definition/table_text.ts";

@@ -1,5 +1,5 @@
 import { NodeError } from "../../../../core/base/errors.ts";
-import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
+import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";

@@ -1,4 +1,4 @@
-import { isCall } from "../../../../core/base/call_statement.ts";
+import { isCall } from "../../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
@@ -15,7 +15,7 @@ import type {
   WriteResponse,
 } from "../../../../core/service/sql.ts";
 import type { ClientState, EncodedFields, Statement } from "../../../../core/sql/values.ts";
-import { keywordOf } from "../../../common/sql_text.ts";
+import { keywordOf } from "../../../../core/sql_text/statements.ts";
 import type { SessionNode } from "../../../server/service/session.ts";
 
 const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;

@@ -1,6 +1,6 @@
 import { replacing } from "../../../../core/base/replacing.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
-import { foldCase } from "../../../../core/base/sql_tokens.ts";
+import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
 import type { EncodedFields, SqlParameters } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { type ClientStatement, only } from "../sql/client_statement.ts";

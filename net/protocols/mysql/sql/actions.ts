@@ -1,5 +1,5 @@
 /** Parses the statements that the session runs itself, without SQLite. */
-import { lacksSemicolon, WORDS_KEPT } from "../../../common/sql_text.ts";
+import { lacksSemicolon, WORDS_KEPT } from "../../../../core/sql_text/statements.ts";
 import { syntaxFailure } from "../failure.ts";
 import type { AccountStatement } from "./forms/accounts.ts";
 import { listOf } from "./grammar/clauses.ts";

@@ -1,6 +1,6 @@
 /** Translated client statements, and the internal statements that a connection runs. */
-import { MYSQL_RULES } from "../../../../core/base/mysql_triggers.ts";
-import { statementsOf, type StatementText } from "../../../common/sql_text.ts";
+import { MYSQL_RULES } from "../../../../core/sql_text/mysql_triggers.ts";
+import { statementsOf, type StatementText } from "../../../../core/sql_text/statements.ts";
 import type { Translated } from "./translate.ts";
 
 /**

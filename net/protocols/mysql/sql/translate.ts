@@ -3,7 +3,7 @@
  * statement, and `expressions/` writes the expressions. Other statements are left for SQLite to accept or
  * reject.
  */
-import { createsTemporary } from "../../../common/temporary_names.ts";
+import { createsTemporary } from "../../../../core/sql_text/temporary_names.ts";
 import { syntaxFailure, unsupported } from "../failure.ts";
 import { type Action, sessionAction } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";

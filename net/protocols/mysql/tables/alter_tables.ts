@@ -1,18 +1,18 @@
 /** Alters existing tables, planning the SQLite statements from each table's stored definition. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
-import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/base/schema_statements.ts";
+import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_statements.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
-import { unquote } from "../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { Session } from "../../../server/service/session.ts";
-import { statementsOf } from "../../../common/sql_text.ts";
+import { statementsOf } from "../../../../core/sql_text/statements.ts";
 import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
 import { type ClientStatement, RELEASE, SAVEPOINT, UNDO } from "../sql/client_statement.ts";
 import { type PlannedStatement, planOf, type TableState } from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
 import { definitionTokens } from "../sql/definition/definition_tokens.ts";
-import { eventOf, GUARD } from "../../../../core/base/mysql_triggers.ts";
+import { eventOf, GUARD } from "../../../../core/sql_text/mysql_triggers.ts";
 import { guardedTimestamps } from "../sql/definition/trigger_guards.ts";
 import { quotedName } from "../sql/literals.ts";
 import { noteOf } from "../sql/definition/notes.ts";

@@ -1,5 +1,9 @@
 /** Applies an ALTER TABLE plan to a temporary table. walraft's own schema statements cover only permanent tables. */
-import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/base/schema_statements.ts";
+import {
+  type ColumnSource,
+  REDEFINE_TABLE,
+  RENAME_INDEX,
+} from "../../../../core/sql_text/schema_statements.ts";
 import { definitionTokens, isSame } from "../sql/definition/definition_tokens.ts";
 import { quoted, quotedName } from "../sql/literals.ts";
 

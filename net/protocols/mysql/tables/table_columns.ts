@@ -1,8 +1,8 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import { eventOf } from "../../../../core/base/mysql_triggers.ts";
+import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
-import { unquote } from "../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";

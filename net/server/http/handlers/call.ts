@@ -1,4 +1,4 @@
-import { callText, parseCall } from "../../../../core/base/call_statement.ts";
+import { callText, parseCall } from "../../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { mayCall } from "../../../common/principal.ts";
 import { CallQuery, toLevel } from "../../api/schemas.ts";

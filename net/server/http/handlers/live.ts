@@ -1,5 +1,5 @@
 /** Live queries as server-sent events. */
-import { callText } from "../../../../core/base/call_statement.ts";
+import { callText } from "../../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { LiveRequest } from "../../../../core/service/live.ts";
 import type { QueryRequest } from "../../../../core/service/sql.ts";

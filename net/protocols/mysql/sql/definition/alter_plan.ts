@@ -1,5 +1,5 @@
 /** Plans the SQLite statements that carry out an ALTER TABLE. */
-import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/base/schema_statements.ts";
+import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/sql_text/schema_statements.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { quoted, quotedName } from "../literals.ts";
 import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";

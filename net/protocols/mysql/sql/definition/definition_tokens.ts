@@ -2,7 +2,7 @@
  * Tokenizes a stored CREATE TABLE or CREATE INDEX statement. SQLite has already parsed the statement, so it
  * is known to be valid.
  */
-import { COMMENT, QUOTED, unquote, WORD } from "../../../../../core/base/sql_tokens.ts";
+import { COMMENT, QUOTED, unquote, WORD } from "../../../../../core/sql_text/sql_tokens.ts";
 
 export interface DefinitionToken {
   readonly text: string;

@@ -1,5 +1,5 @@
 /** The implicit default values of MySQL columns. */
-import { unquote } from "../../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { isSame } from "./definition_tokens.ts";
 import type { ColumnText, Part } from "./table_text.ts";
 

@@ -1,5 +1,5 @@
 /** Reads the expressions of functional keys from stored CREATE INDEX statements. */
-import { unquote } from "../../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { toBinary } from "../literals.ts";
 import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
 

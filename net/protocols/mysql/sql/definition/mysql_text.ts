@@ -1,6 +1,6 @@
 /** Rewrites stored SQLite SQL so that it has the same meaning when a MySQL client sends it back. */
 import { LIMITS } from "../../../../../core/base/limits.ts";
-import { unquote } from "../../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { tooLong } from "../../failure.ts";
 import { inBackticks } from "../literals.ts";
 import { COLLATION, EXACT_COLLATION } from "../system_variables.ts";

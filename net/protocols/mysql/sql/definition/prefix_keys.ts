@@ -2,7 +2,7 @@
  * Implements keys on a column prefix, such as `UNIQUE (t(3))`. The key's index covers whole values, so that lookups
  * can use it, and a comment records each length. A second, hidden index enforces the uniqueness of the prefixes.
  */
-import { unquote } from "../../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { inBackticks } from "../literals.ts";
 import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
 import type { ColumnText } from "./table_text.ts";

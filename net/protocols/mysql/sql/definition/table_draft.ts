@@ -1,5 +1,5 @@
 /** A mutable copy of a table's columns and constraints, to which ALTER TABLE applies its changes. */
-import type { ColumnSource } from "../../../../../core/base/schema_statements.ts";
+import type { ColumnSource } from "../../../../../core/sql_text/schema_statements.ts";
 import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import { isSame, withoutTable } from "./definition_tokens.ts";

@@ -1,5 +1,5 @@
 /** Parses a table definition stored by SQLite into its parts, and reassembles it. */
-import { unquote } from "../../../../../core/base/sql_tokens.ts";
+import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { quotedName } from "../literals.ts";
 import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
 import { noteOf, optionsNote } from "./notes.ts";

@@ -3,7 +3,7 @@
  * second write must not fire the table's update triggers. The writing trigger therefore sets `last_insert_rowid()` to
  * a sentinel, which the other triggers check. SQLite restores the value when the writing trigger ends.
  */
-import { eventOf, GUARD, SENTINEL, type StoredTrigger } from "../../../../../core/base/mysql_triggers.ts";
+import { eventOf, GUARD, SENTINEL, type StoredTrigger } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { inBackticks, quoted } from "../literals.ts";
 import { definitionTokens } from "./definition_tokens.ts";
 import { HIDDEN } from "./marker.ts";

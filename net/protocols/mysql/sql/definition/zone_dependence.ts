@@ -1,6 +1,6 @@
 /** Finds the views and triggers whose stored SQL, which runs in UTC, may give another result in the client's zone. */
-import { eventOf, timestampOf } from "../../../../../core/base/mysql_triggers.ts";
-import { foldCase, nameOf, tokensOf } from "../../../../../core/base/sql_tokens.ts";
+import { eventOf, timestampOf } from "../../../../../core/sql_text/mysql_triggers.ts";
+import { foldCase, nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
 import { holdsUtc, USES_ZONE, zoneOf } from "../expressions/session_zone.ts";
 import { made, type Token } from "../grammar/statement.ts";
 import { inBackticks, toBinary } from "../literals.ts";

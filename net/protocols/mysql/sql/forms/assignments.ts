@@ -3,7 +3,7 @@
  * assigns simultaneously.
  */
 import { LIMITS } from "../../../../../core/base/limits.ts";
-import { eventOf, timestampOf } from "../../../../../core/base/mysql_triggers.ts";
+import { eventOf, timestampOf } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
 import { noteOf } from "../definition/notes.ts";
 import { hasOnlyTimestamps, isTimestampTrigger } from "../definition/trigger_guards.ts";

@@ -2,8 +2,8 @@
  * Checks the foreign keys of a REPLACE. MySQL checks each row, but SQLite checks only after the statement, when a
  * later row may have hidden the violation.
  */
-import { eventOf } from "../../../../../core/base/mysql_triggers.ts";
-import { nameOf, tokensOf } from "../../../../../core/base/sql_tokens.ts";
+import { eventOf } from "../../../../../core/sql_text/mysql_triggers.ts";
+import { nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { TableFacts } from "../table_facts.ts";
 import {

@@ -1,5 +1,5 @@
 /** Translates CREATE TRIGGER. The result is plain SQLite, so the trigger fires for every protocol. */
-import { eventOf, GUARD, type StoredTrigger } from "../../../../../core/base/mysql_triggers.ts";
+import { eventOf, GUARD, type StoredTrigger } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { noteOf, noteText } from "../definition/notes.ts";
 import {

@@ -1,4 +1,4 @@
-import { LIMITS } from "../../core/base/limits.ts";
+import { LIMITS } from "../base/limits.ts";
 
 /**
  * Splits SQL text into statements. The scanner determines only where each statement ends, its type and its

@@ -9,7 +9,7 @@ import {
   statementsOf,
   type StatementText,
   StatementTooLongError,
-} from "./sql_text.ts";
+} from "./statements.ts";
 
 const texts = (sql: string): string[] => [...statementsOf(sql)].map(({ text }) => text);
 const kind = (sql: string): StatementKind | undefined => statementsOf(sql).next().value?.kind;

@@ -1,4 +1,4 @@
-import { CLOSINGS } from "./sql_text.ts";
+import { CLOSINGS } from "./statements.ts";
 
 const DELIMITER = /\r*\n|\r+|--|\/(?=\*)|\*\/|['"`[\]]/g;
 /** The characters that can start a delimiter of several characters. */

@@ -1,5 +1,5 @@
 /** Finds the constraints of the form `CHECK (column IN (…))` in a CREATE TABLE statement. */
-import { COMMENT, foldCase, QUOTED, unquote, WORD } from "../../core/base/sql_tokens.ts";
+import { COMMENT, foldCase, QUOTED, unquote, WORD } from "./sql_tokens.ts";
 
 const TOKEN = new RegExp(String.raw`${COMMENT}|${QUOTED}|-?\d+(?:\.\d+)?\b|${WORD}|\S`, "g");
 const LITERAL = /^(?:'|-?\d+(?:\.\d+)?$)/;

@@ -1,6 +1,6 @@
 /** Recognizes the statements that create, change and drop temporary objects. */
-import { foldCase, nameOf, tokensOf } from "../../core/base/sql_tokens.ts";
-import { statementsOf } from "./sql_text.ts";
+import { foldCase, nameOf, tokensOf } from "./sql_tokens.ts";
+import { statementsOf } from "./statements.ts";
 
 /** The start of a CREATE, DROP or ALTER statement. All words and names are in lowercase. */
 interface SchemaStatement {

@@ -1,6 +1,6 @@
 /** The statement timeout as clients see it: the PRAGMA that sets it, and the advice when it expires. */
-import { withoutBlank } from "../../core/base/blank_text.ts";
-import { COMMENT } from "../../core/base/sql_tokens.ts";
+import { withoutBlank } from "./blank_text.ts";
+import { COMMENT } from "./sql_tokens.ts";
 
 const PRAGMA =
   /^\s*PRAGMA\s+(?:main\s*\.\s*)?statement_timeout(?:\s*[=(]\s*(['"]?)(\d+)\1(?:\s*\))?)?[\s;]*$/i;

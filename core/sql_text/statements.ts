@@ -1,4 +1,5 @@
 import { LIMITS } from "../base/limits.ts";
+import { parseControl } from "./control.ts";
 
 /**
  * Splits SQL text into statements. The scanner determines only where each statement ends, its type and its
@@ -32,7 +33,7 @@ export interface StatementText {
   /** The statement, without leading comments or the trailing semicolon. */
   readonly text: string;
   readonly kind: StatementKind;
-  /** The first word in uppercase, such as `INSERT`. Empty if there is none, or if `lacksSemicolon` applies. */
+  /** The first word in uppercase, such as `INSERT`. Empty if there is none, and for invalid transaction control. */
   readonly keyword: string;
   /** The highest parameter number, since values are bound by position. */
   readonly parameterCount: number;
@@ -231,9 +232,18 @@ export class StatementScanner {
     if (draft.start === undefined) return undefined;
     this.#countLinesTo(draft.start);
     const line = this.#keptLength === 0 ? this.#line : this.#keptLine;
-    const { kind, keyword, parameterCount } = draft;
+    const { parameterCount } = draft;
     const text = (this.#takeKept() + this.#text.slice(draft.start, end)).trimEnd();
-    return { text, kind, keyword, parameterCount, line, end: this.#dropped + this.#position };
+    const kind = kindOf(draft, text);
+    const keyword = kind === undefined ? "" : draft.firstWord;
+    return {
+      text,
+      kind: kind ?? "write",
+      keyword,
+      parameterCount,
+      line,
+      end: this.#dropped + this.#position,
+    };
   }
 
   #takeKept(): string {
@@ -375,14 +385,14 @@ export const WORDS_KEPT = 8;
 class Draft {
   /** The offset of the first token. Undefined while only comments have been seen. */
   start: number | undefined;
-  #firstWord = "";
+  firstWord = "";
   parameterCount = 0;
   readonly #words: string[] = [];
   /**
    * The first keyword from `MAIN_WORDS` that appears outside parentheses. It determines the type of a WITH
    * statement.
    */
-  #mainWord: string | undefined;
+  mainWord: string | undefined;
   #depth = 0;
   #isTrigger = false;
   #hasBody = false;
@@ -402,14 +412,6 @@ class Draft {
     return !this.isInTriggerBody;
   }
 
-  get keyword(): string {
-    return lacksSemicolon(this.#words) ? "" : this.#firstWord;
-  }
-
-  get kind(): StatementKind {
-    return kindOf(this.keyword, this.#words, this.#mainWord);
-  }
-
   /**
    * Whether the scanner can skip a token. It skips leading semicolons and most of the tokens in a long
    * statement.
@@ -422,7 +424,7 @@ class Draft {
     const word = kind === "word" && this.#mayMatter(text) ? text.toUpperCase() : text;
     if (this.start === undefined) {
       this.start = position;
-      if (kind === "word") this.#firstWord = word;
+      if (kind === "word") this.firstWord = word;
     }
     if (kind === "word") this.#takeWord(word);
     else if (kind === "variable") this.#number(text);
@@ -445,7 +447,7 @@ class Draft {
       this.#isTrigger ||= word === "TRIGGER" && TRIGGER_HEAD.test(this.#words.join(" "));
     }
     this.#hasBody ||= this.#isTrigger && word === "BEGIN";
-    if (this.#depth === 0 && MAIN_WORDS.has(word)) this.#mainWord ??= word;
+    if (this.#depth === 0 && MAIN_WORDS.has(word)) this.mainWord ??= word;
   }
 
   /** Numbers a parameter as described in https://www.sqlite.org/lang_expr.html#varparam. */
@@ -482,8 +484,9 @@ export function lacksSemicolon(words: readonly string[]): boolean {
   return CONTROL_WORD.test(words[0] ?? "") && LATER_STATEMENT.test(words.join(" ").replace(CONTROL_NAME, ""));
 }
 
-function kindOf(keyword: string, words: readonly string[], mainWord: string | undefined): StatementKind {
-  switch (keyword) {
+/** Returns undefined for invalid transaction control, which SQLite must receive and reject. */
+function kindOf({ firstWord, mainWord }: Draft, text: string): StatementKind | undefined {
+  switch (firstWord) {
     case "SELECT":
     case "VALUES":
     case "EXPLAIN":
@@ -495,16 +498,12 @@ function kindOf(keyword: string, words: readonly string[], mainWord: string | un
     case "CALL":
       return "call";
     case "BEGIN":
-      if (words[1] === "IMMEDIATE" || words[1] === "EXCLUSIVE") return "begin_immediate";
-      return words[words[1] === "TRANSACTION" ? 2 : 1] === "READONLY" ? "begin_read_only" : "begin";
     case "COMMIT":
     case "END":
-      return "commit";
     case "ROLLBACK":
-      return words.includes("TO") ? "savepoint" : "rollback";
     case "SAVEPOINT":
     case "RELEASE":
-      return "savepoint";
+      return parseControl(text)?.kind;
     default:
       return "write";
   }

@@ -1,0 +1,47 @@
+import { foldCase, type SqlToken, tokensOf, unquote } from "./sql_tokens.ts";
+
+/** An unquoted identifier, or a terminated string or quoted name. */
+const NAME = /^(?:[A-Za-z_\u0080-\uffff]|['"`[][^])/;
+
+/** Reads a statement from left to right, and scans only as far as it reads. Pass keywords in lowercase. */
+export class TokenReader {
+  readonly #tokens: Iterator<SqlToken, undefined>;
+  readonly #ahead: (SqlToken | undefined)[] = [];
+
+  constructor(sql: string) {
+    this.#tokens = tokensOf(sql);
+    while (this.take(";"));
+  }
+
+  peek(distance = 0): SqlToken | undefined {
+    while (this.#ahead.length <= distance) this.#ahead.push(this.#tokens.next().value);
+    return this.#ahead[distance];
+  }
+
+  next(): SqlToken | undefined {
+    this.peek();
+    return this.#ahead.shift();
+  }
+
+  /** Consumes and returns the first phrase that matches. Spaces separate the tokens of a phrase. */
+  take<Phrase extends string>(...phrases: readonly Phrase[]): Phrase | undefined {
+    for (const phrase of phrases) {
+      const words = phrase.split(" ");
+      if (words.some((word, index) => foldCase(this.peek(index)?.text ?? "") !== word)) continue;
+      this.#ahead.splice(0, words.length);
+      return phrase;
+    }
+    return undefined;
+  }
+
+  /** Consumes a name, and returns it unquoted and in lowercase. */
+  takeName(): string | undefined {
+    return NAME.test(this.peek()?.text ?? "") ? foldCase(unquote(this.next()!.text)) : undefined;
+  }
+
+  /** Consumes any semicolons, and returns whether the text ends there. */
+  takeEnd(): boolean {
+    while (this.take(";"));
+    return this.peek() === undefined;
+  }
+}

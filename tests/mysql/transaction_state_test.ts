@@ -72,3 +72,23 @@ Deno.test("a transaction keeps its reads and its lock across USE", () =>
     await client.run("BEGIN", "DELETE FROM o", "COMMIT");
     other.close();
   }));
+
+Deno.test("USE releases a write lock that the client did not ask for, and loses no update", () =>
+  withClient(async (client, port) => {
+    const other = await PacketClient.connect(port);
+    await other.logIn("anyone");
+    await client.run("CREATE DATABASE d", "BEGIN", "SELECT RAND()", "USE d", "USE main", "COMMIT");
+    await client.run("CREATE TABLE t (n INT)", "INSERT INTO t VALUES (0)", "SET autocommit = 0");
+    for (const read of ["SELECT n FROM t ORDER BY RAND()", "SELECT n, UUID() FROM t", "SAVEPOINT s"]) {
+      await client.run(read, "USE d", "USE main", "UPDATE t SET n = n + 1", "COMMIT");
+      await client.run("SELECT n FROM t", read, "USE d");
+      await other.run("UPDATE t SET n = n + 1");
+      await client.run("USE main");
+      strictEqual(await errorOf(client, "UPDATE t SET n = 100"), 1213, read);
+      await client.run("ROLLBACK");
+    }
+    deepStrictEqual(await other.rows("SELECT n FROM t"), [["6"]]);
+    await client.run("BEGIN IMMEDIATE");
+    strictEqual(await errorOf(client, "USE d"), 1235);
+    other.close();
+  }));

@@ -67,14 +67,17 @@ export class ClientTransactions {
   #unlocked: Session;
   readonly #settings: TransactionSettings;
   readonly #tables = new TableLocks();
-  readonly #otherReads = new OtherReads();
+  readonly #otherReads: OtherReads;
   #beganMs = 0;
   #hasWritten = false;
+  /** Whether the client asked for the write lock. A query with RAND(), for example, takes it without being asked. */
+  #wantsLock = false;
   /** Undefined if the transaction creates its savepoints immediately. */
   #savepoints: DeferredSavepoints | undefined;
 
   constructor(deps: ClientTransactionsDeps) {
     this.#deps = deps;
+    this.#otherReads = new OtherReads(deps.node);
     this.#timeout = new TimeoutSetting(deps.principal, `SET ${TIMEOUT} = MS`);
     this.variables = new Variables(
       deps.snapshotIsolation,
@@ -131,7 +134,7 @@ export class ClientTransactions {
 
   /**
    * Switches databases. An open transaction continues in the new database, and keeps its snapshot of the old one.
-   * The switch is rejected if the transaction has written or holds the write lock.
+   * The switch is rejected if the transaction has written or asked for the write lock.
    */
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
@@ -146,7 +149,10 @@ export class ClientTransactions {
       // Either LOCK TABLES protects the reads, or the client has already received an error for them.
       if (hasTransaction) await previous.run(ROLLBACK, []);
     } else if (previous.holdsLock) {
-      throw unsupported(`Switching from ${this.#database} while holding its write lock (COMMIT first)`);
+      if (this.#wantsLock) {
+        throw unsupported(`Switching from ${this.#database} while holding its write lock (COMMIT first)`);
+      }
+      await this.#otherReads.unlock(this.#database, previous);
     }
     await this.#otherReads.closeIfOld(name, this.#deps.clock.nowMs() - this.#beganMs);
     const [left, resumed] = [this.#database, this.#otherReads.take(name)];
@@ -201,8 +207,12 @@ export class ClientTransactions {
         return this.#include(database, statement);
       }
     });
-    return andThen(included, () => {
-      if (kind === "write" || kind === "call") this.#otherReads.requireSnapshot(this.#database);
+    const checked = andThen(included, () => {
+      if (kind !== "write" && kind !== "call") return;
+      const lock = () => this.#waitFor((wait) => this.session.lock(wait), this.#database, undefined, signal);
+      return this.#otherReads.requireValidReads(this.#database, lock, () => this.end(ROLLBACK));
+    });
+    return andThen(checked, () => {
       const savepoints = this.#savepoints;
       if (savepoints === undefined || kind === "read" || this.session.isAutocommit) return true;
       if (kind === "savepoint" && savepoints.run(text)) return false;
@@ -212,8 +222,10 @@ export class ClientTransactions {
 
   #beginImplicitly({ kind, text }: ClientStatement): MaybePromise<void> {
     if (this.session.hasTransaction || (kind === "read" && !readsTables(text))) return;
-    if (kind === "begin_immediate") this.#beganMs = this.#deps.clock.nowMs();
-    else if (!this.#isAutocommit) return this.#begin();
+    if (kind === "begin_immediate") {
+      this.#beganMs = this.#deps.clock.nowMs();
+      this.#wantsLock = true;
+    } else if (!this.#isAutocommit) return this.#begin();
     this.#settings.consume();
   }
 
@@ -255,6 +267,7 @@ export class ClientTransactions {
     this.#settings.consume();
     this.#beganMs = this.#deps.clock.nowMs();
     this.#hasWritten = false;
+    this.#wantsLock = false;
     // A serializable transaction does not defer savepoints. Taking the write lock early prevents later
     // conflicts.
     this.#savepoints = isolation === "serializable" ? undefined : new DeferredSavepoints();
@@ -306,6 +319,7 @@ export class ClientTransactions {
     const session = this.sessionFor(database);
     try {
       await this.#waitFor((wait) => session.lock(wait), database, waitSeconds, signal);
+      this.#wantsLock = true;
     } catch (error) {
       const isTimeout = error instanceof NodeError ? error.code === "timeout" : error instanceof MysqlFailure;
       if (waitSeconds !== 0 || !isTimeout) throw error;

@@ -1,7 +1,11 @@
-import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import type { Databases } from "../../../../core/service/databases.ts";
 import type { Session } from "../../../server/service/session.ts";
 import { MysqlFailure } from "../failure.ts";
+import { ROLLBACK } from "../sql/client_statement.ts";
 
 /** Each snapshot holds an open view, and one `mysqldump` transaction can visit every database. */
 const SNAPSHOTS_MAX = 16;
@@ -14,6 +18,13 @@ export class OtherReads {
   readonly #sessions = new Map<string, Session>();
   /** The databases whose snapshots were closed early. */
   readonly #closed = new Set<string>();
+  /** The databases that were read under a write lock that is now released, each with its last change at that time. */
+  readonly #unlocked = new Map<string, LogIndex>();
+  readonly #node: Databases;
+
+  constructor(node: Databases) {
+    this.#node = node;
+  }
 
   get(database: string): Session | undefined {
     return this.#sessions.get(database);
@@ -23,6 +34,20 @@ export class OtherReads {
   async keep(database: string, session: Session): Promise<void> {
     this.#sessions.set(database, session);
     if (this.#sessions.size > SNAPSHOTS_MAX) await this.#closeEarly(this.#sessions.keys().next().value!);
+  }
+
+  /** Ends a transaction that holds the write lock but has only read, so that it no longer blocks writers. */
+  async unlock(database: string, session: Session): Promise<void> {
+    if (session.isolation === "serializable" && !this.#unlocked.has(database)) {
+      const index = await this.#lastChangeOf(database);
+      if (session.blocksWriters) this.#unlocked.set(database, index);
+      else this.#closed.add(database);
+    }
+    await session.run(ROLLBACK, []);
+  }
+
+  async #lastChangeOf(database: string): Promise<LogIndex> {
+    return (await this.#node.describeDatabase(database)).index;
   }
 
   /** Closes a snapshot that may have expired, so that a long dump can return to its database. */
@@ -43,8 +68,30 @@ export class OtherReads {
     return session;
   }
 
-  /** @throws MysqlFailure if a write to the database could not be checked against the transaction's reads */
-  requireSnapshot(database: string): void {
+  /**
+   * Checks before a write that the transaction's earlier reads of the database are still protected.
+   * @param lock takes the database's write lock
+   * @param rollBack ends the client's transaction after a conflict
+   */
+  requireValidReads(
+    database: string,
+    lock: () => Promise<void>,
+    rollBack: () => Promise<void>,
+  ): MaybePromise<void> {
+    this.#requireSnapshot(database);
+    const index = this.#unlocked.get(database);
+    if (index === undefined) return;
+    return lock().then(async () => {
+      if (await this.#lastChangeOf(database) === index) return void this.#unlocked.delete(database);
+      await rollBack();
+      throw new NodeError(
+        "transaction_conflict",
+        `Another write changed ${database} after this transaction read it; retry the transaction`,
+      );
+    });
+  }
+
+  #requireSnapshot(database: string): void {
     if (!this.#closed.has(database)) return;
     throw new MysqlFailure(
       1235,
@@ -58,6 +105,7 @@ export class OtherReads {
     const sessions = [...this.#sessions.values()];
     this.#sessions.clear();
     this.#closed.clear();
+    this.#unlocked.clear();
     for (const session of sessions) await session.close();
   }
 }

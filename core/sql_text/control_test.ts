@@ -34,7 +34,7 @@ Deno.test("parseControl() agrees with SQLite on all short statements, and on eve
   for (const verb of ["BEGIN", "COMMIT", "end", "ROLLBACK", "SAVEPOINT", "RELEASE"]) extend(verb, 3);
   extend("ROLLBACK TRANSACTION t TO", 3);
   const names = ['"x y"', "[x]", "`x`", '""', "é", "a$", "$a", "?", "1a", "x'00'", "'a", "a.b", "a /* b"];
-  for (const name of [...KEYWORDS, ...names]) {
+  for (const name of [...KEYWORDS.split(/\s+/), ...names]) {
     for (const head of ["SAVEPOINT", "RELEASE", "ROLLBACK/**/TO", "END TRANSACTION"]) {
       check(`${head} ${name}`);
     }

@@ -3,6 +3,12 @@ import { foldCase, type SqlToken, tokensOf, unquote } from "./sql_tokens.ts";
 /** An unquoted identifier, or a terminated string or quoted name. */
 const NAME = /^(?:[A-Za-z_\u0080-\uffff]|['"`[][^])/;
 
+/** Both parts are unquoted and in lowercase. */
+export interface QualifiedName {
+  readonly schema: string | undefined;
+  readonly name: string;
+}
+
 /** Reads a statement from left to right, and scans only as far as it reads. Pass keywords in lowercase. */
 export class TokenReader {
   readonly #tokens: Iterator<SqlToken, undefined>;
@@ -37,6 +43,13 @@ export class TokenReader {
   /** Consumes a name, and returns it unquoted and in lowercase. */
   takeName(): string | undefined {
     return NAME.test(this.peek()?.text ?? "") ? foldCase(unquote(this.next()!.text)) : undefined;
+  }
+
+  takeQualifiedName(): QualifiedName | undefined {
+    const first = this.takeName();
+    if (first === undefined) return undefined;
+    const [schema, name] = this.take(".") ? [first, this.takeName()] : [undefined, first];
+    return name === undefined ? undefined : { schema, name };
   }
 
   /** Consumes any semicolons, and returns whether the text ends there. */

@@ -26,7 +26,8 @@ export function temporaryQualifier(
     const { sql } = statement;
     const change = schemaStatementOf(sql);
     if (change === undefined || may(principal, "schema", database)) return statement;
-    const { verb, schema, name, other, start } = change;
+    const { verb, type, schema, name, start } = change;
+    const other = type === "trigger" ? undefined : change.other?.name;
     const isKnown = schema === undefined && names?.has(verb === "create" ? other : name) === true;
     if ((isKnown || schema === "temp") && (length += sql.length) <= SQL_LENGTH_MAX) {
       (names ??= new Set()).add(name).add(other ?? name);

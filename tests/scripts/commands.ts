@@ -1,0 +1,101 @@
+/** Runs a script through the commands, the console and the client. */
+import { messageOf } from "../../core/base/thrown.ts";
+import { runCommandLine } from "../../net/cli/command_line.ts";
+import { ShellSession } from "../../net/cli/shell/shell_session.ts";
+import { StatementRunner } from "../../net/cli/shell/statement_runner.ts";
+import { LastWrite } from "../../net/client/last_write.ts";
+import { runScript } from "../../net/console/sql/run_script.ts";
+import { statementsIn as consoleStatements } from "../../net/console/sql/script.ts";
+import { capturedContext } from "../support/captured_context.ts";
+import type { StatementResult } from "./reference.ts";
+import { outputIn, type Script, statementsIn, textOf, toShellInput } from "./script.ts";
+import type { ScriptNode } from "./script_node.ts";
+import { LIST_TABLES, ROWS, SCHEMA } from "./tables.ts";
+import type { ScriptResult } from "./verdict.ts";
+
+async function command(node: ScriptNode, words: readonly string[], input: string): Promise<StatementResult> {
+  const context = capturedContext({ input });
+  const code = await runCommandLine([...words, "--url", node.url], context);
+  return { error: code === 0 ? undefined : context.output.err, output: outputIn(context.output.out) };
+}
+
+function errorOf(work: Promise<unknown>): Promise<string | undefined> {
+  return work.then(() => undefined, messageOf);
+}
+
+export async function shell(node: ScriptNode, script: Script): Promise<ScriptResult> {
+  const { lines, files, targets } = toShellInput(script, node.directory);
+  for (const [path, nested] of files) Deno.writeTextFileSync(path, nested.join("\n"));
+  const result = await command(node, ["shell", "--mode", "list"], lines.join("\n"));
+  const output = [...result.output];
+  for (const { name } of [...Deno.readDirSync(node.directory)]) {
+    const path = `${node.directory}/${name}`;
+    if (!files.has(path)) output.push(...outputIn(Deno.readTextFileSync(path)).map((line) => name + line));
+    Deno.removeSync(path);
+  }
+  return { error: result.error, output, targets };
+}
+
+/** Types each complete statement, until an error makes the shell reject further statements. */
+export async function terminal(node: ScriptNode, script: Script): Promise<StatementResult[]> {
+  const { output, signal } = capturedContext();
+  using runner = new StatementRunner(node.client, "main", "linearizable");
+  using session = new ShellSession(runner, output, "list", true);
+  const results: StatementResult[] = [];
+  for (const sql of statementsIn(script)) {
+    output.out = output.err = "";
+    for (const line of sql.split("\n")) await session.line(line, signal);
+    session.resume(false);
+    if (session.clearInput()) break;
+    const error = output.err.includes("Error") ? output.err : undefined;
+    results.push({ error, output: outputIn(output.out) });
+    if (error !== undefined && session.prompt.includes("needs ROLLBACK")) break;
+  }
+  await session.line("ROLLBACK;", signal);
+  return results;
+}
+
+export async function webConsole(node: ScriptNode, script: Script): Promise<ScriptResult> {
+  const output: string[] = [];
+  const outcomes = runScript(consoleStatements(textOf(script)), {
+    database: node.db,
+    asOf: undefined,
+    signal: new AbortController().signal,
+    lastWrite: new LastWrite(),
+    confirm: () => Promise.resolve(),
+  });
+  const error = await errorOf(Array.fromAsync(outcomes, ({ rows }) => output.push(...outputIn(rows.join()))));
+  return { error, output };
+}
+
+export async function loadExisting(node: ScriptNode, script: Script): Promise<ScriptResult> {
+  const path = `${node.directory}/script.sql`;
+  Deno.writeTextFileSync(path, textOf(script));
+  const { error } = await command(node, ["load", "main", path], "");
+  Deno.removeSync(path);
+  return { error };
+}
+
+export async function loadNew(node: ScriptNode, script: Script): Promise<ScriptResult> {
+  await node.client.dropDatabase("main");
+  const setup = ["PRAGMA foreign_keys = ON", ...SCHEMA, ...ROWS].map((sql) => `${sql};`);
+  const result = await loadExisting(node, [...setup, ...script]);
+  // A failed load must leave no database, which corresponds to the initial rows of the other entry points.
+  if (result.error !== undefined && await errorOf(node.db.query(LIST_TABLES)) !== undefined) {
+    await node.create();
+  }
+  return result;
+}
+
+export async function migrate(node: ScriptNode, script: Script): Promise<ScriptResult> {
+  const error = await errorOf(node.db.migrate([textOf(script)]));
+  if (error === undefined) await node.db.execute("DELETE FROM applied_migration");
+  return { error };
+}
+
+export function batch(node: ScriptNode, script: Script): Promise<ScriptResult> {
+  return node.db.batch(statementsIn(script), { rows: "arrays" }).then(
+    ({ results }) => ({ error: undefined, output: outputIn(results.map(({ rows }) => rows).join()) }),
+    (error) => ({ error: messageOf(error) }),
+  );
+}

@@ -1,0 +1,104 @@
+/**
+ * The allowed differences from SQLite. Each one is in the manual of release 0.5.0. Delete a row when the
+ * difference disappears, and never add one to make a script pass.
+ *
+ * `Reference` applies one more difference to all entry points: `PRAGMA foreign_keys` also takes effect inside a
+ * transaction (guarantees.md, "Differences from SQLite").
+ */
+import type { EntryName } from "./entries.ts";
+import type { Step } from "./reference.ts";
+
+export interface Difference {
+  readonly entries: readonly EntryName[];
+  /** Whether the statement may fail with this message, although SQLite runs it. */
+  readonly rejects?: (step: Step, message: string, statementCount: number) => boolean;
+  /** Whether this error of SQLite may go unreported, given the statements that follow. */
+  readonly ignores?: (step: Step, error: string, rest: readonly string[]) => boolean;
+  /** Whether a failure may also undo these steps, the last of which failed. */
+  readonly undoes?: (steps: readonly Step[]) => boolean;
+  /** Whether SQLite has no equivalent for what follows this statement. */
+  readonly diverges?: (step: Step, error: string) => boolean;
+  /** Set if a failure must undo the whole script. */
+  readonly isAtomic?: true;
+}
+
+const CONNECTIONS: readonly EntryName[] = ["terminal", "libsql", "dqlite", "mysql"];
+const SEQUENCES: readonly EntryName[] = ["libsql-sequence", "dqlite-sequence"];
+const REQUESTS: readonly EntryName[] = ["batch", "line"];
+export const CONTROL = /^(BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)\b/i;
+const CREATES_TEMPORARY = /^CREATE (TEMP|TABLE temp\.)/;
+
+const usesOutlived = ({ sql, outlivedNames }: Step): boolean =>
+  sql.split(/\W+/).some((word) => outlivedNames.includes(word));
+
+export const DIFFERENCES: readonly Difference[] = [
+  // import-export.md and http-api.md: a migration, a load into a new database and a request are atomic.
+  { entries: ["migrate", "load-new", ...REQUESTS], isAtomic: true },
+  // http-api.md and other-protocols.md: a request cannot control its transaction.
+  { entries: REQUESTS, rejects: ({ sql }, message) => CONTROL.test(sql) && /transaction/i.test(message) },
+  // import-export.md and `load --help`: BEGIN and COMMIT are ignored, and ROLLBACK is an error.
+  {
+    entries: ["migrate", "load-existing"],
+    rejects: ({ sql }, message) => sql.startsWith("ROLLBACK") && message.includes("ROLLBACK"),
+    ignores: (_, error) => /cannot (start a transaction|commit)/.test(error),
+  },
+  // `load --help`: each batch is atomic and checks foreign keys at its end, and RELEASE is ignored.
+  {
+    entries: ["load-existing"],
+    undoes: () => true,
+    ignores: ({ sql }, error) => sql.startsWith("RELEASE") && error.includes("no such savepoint"),
+    diverges: (_, error) => error.includes("FOREIGN KEY"),
+  },
+  // import-export.md: statements that ROLLBACK undoes may never run, so their errors go unreported.
+  {
+    entries: ["shell", "console", "load-new"],
+    ignores: ({ isInTransaction }, _, rest) =>
+      isInTransaction &&
+      /^ROLLBACK;?$/.test(rest.find((sql) => /^(COMMIT|END|ROLLBACK;?$)/i.test(sql)) ?? ""),
+  },
+  // http-api.md: with foreign keys off, a batch still cannot orphan rows.
+  {
+    entries: ["migrate", ...REQUESTS],
+    rejects: ({ hasKeysOff }, message) => hasKeysOff && /foreign.key/i.test(message),
+  },
+  // import-export.md and guarantees.md: neither can a transaction, in which cascading statements may fail.
+  {
+    entries: ["shell", "console", ...CONNECTIONS, ...SEQUENCES],
+    rejects: ({ hasKeysOff, isInTransaction, temporaryNames }, message) =>
+      hasKeysOff && (isInTransaction || temporaryNames.length > 0) && /foreign.key/i.test(message),
+  },
+  // guarantees.md: while a script has temporary objects, it runs as one transaction.
+  {
+    entries: ["shell", "console", ...SEQUENCES],
+    undoes: ([first, ...rest]) =>
+      CREATES_TEMPORARY.test(first!.sql) &&
+      rest.every((step) => step.temporaryNames.length > 0 || step.isInTransaction),
+  },
+  // guarantees.md: on a connection, a temporary object needs a transaction and ends with it.
+  {
+    entries: [...CONNECTIONS, "console", ...SEQUENCES, "line"],
+    rejects: ({ sql, isInTransaction }, message, statementCount) =>
+      statementCount === 1 && CREATES_TEMPORARY.test(sql) && !isInTransaction && /temporary/i.test(message),
+  },
+  {
+    entries: CONNECTIONS,
+    rejects: (step, message) =>
+      usesOutlived(step) && /temporary|no such (table|view)|doesn't exist/i.test(message),
+    diverges: (step) =>
+      (CREATES_TEMPORARY.test(step.sql) && usesOutlived(step)) ||
+      (step.outlivedNames.includes("g") && step.sql.includes("INTO c")),
+  },
+  // other-protocols.md: SAVEPOINT works only inside a transaction.
+  {
+    entries: ["dqlite", "dqlite-sequence"],
+    rejects: ({ sql, isInTransaction }, message) =>
+      sql.startsWith("SAVEPOINT") && !isInTransaction && /savepoint/i.test(message),
+  },
+  // mysql.md: transaction control follows MySQL, which accepts more and commits before a schema change.
+  {
+    entries: ["mysql"],
+    diverges: ({ sql, isInTransaction }, error) =>
+      (CONTROL.test(sql) && error !== "" && !sql.includes("\n")) ||
+      (isInTransaction ? /^(CREATE TABLE|DROP|ALTER)/ : /^SAVEPOINT/).test(sql),
+  },
+];

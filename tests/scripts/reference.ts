@@ -1,0 +1,91 @@
+import { DatabaseSync } from "node:sqlite";
+import { messageOf } from "../../core/base/thrown.ts";
+import { outputIn } from "./script.ts";
+import { LIST_TABLES, ROWS, SCHEMA, stateQuery } from "./tables.ts";
+
+/** A statement, and the state of SQLite's connection just before it. */
+export interface Step {
+  readonly sql: string;
+  readonly isInTransaction: boolean;
+  /** Whether foreign keys are off, or were off earlier in the transaction. */
+  readonly hasKeysOff: boolean;
+  readonly temporaryNames: readonly string[];
+  /** The temporary names that have outlived the transaction that created them. */
+  readonly outlivedNames: readonly string[];
+}
+
+export interface StatementResult {
+  readonly output: readonly string[];
+  readonly error?: string | undefined;
+}
+
+/** Thrown if SQLite cannot reproduce a documented difference, so that the expected result is unknown. */
+export class NoReference extends Error {}
+
+/** Runs statements in native SQLite. It uses none of walraft's SQL parsing. */
+export class Reference implements Disposable {
+  readonly #db = new DatabaseSync(":memory:");
+  #temporaryNames: string[] = [];
+  #outlivedNames: string[] = [];
+  #hasKeysOff = false;
+  /** Whether part of the open transaction was committed in order to switch foreign keys. */
+  #isSplit = false;
+
+  constructor() {
+    this.#db.exec([...SCHEMA, ...ROWS].join(";"));
+  }
+
+  step(sql: string): Step {
+    return {
+      sql,
+      isInTransaction: this.#db.isTransaction,
+      hasKeysOff: this.#hasKeysOff,
+      temporaryNames: this.#temporaryNames,
+      outlivedNames: this.#outlivedNames,
+    };
+  }
+
+  run(sql: string): StatementResult {
+    if (this.#isSplit && /ROLLBACK|RELEASE/.test(sql)) throw new NoReference();
+    try {
+      const output = outputIn(this.#values(sql).join());
+      if (this.#db.isTransaction && sql.startsWith("PRAGMA foreign_keys")) this.#switchKeys(sql);
+      return { output };
+    } catch (error) {
+      if (error instanceof NoReference) throw error;
+      return { output: [], error: messageOf(error) };
+    } finally {
+      const isOpen = this.#db.isTransaction;
+      this.#isSplit &&= isOpen;
+      this.#hasKeysOff = (this.#hasKeysOff && isOpen) || this.#values("PRAGMA foreign_keys")[0] === "0";
+      if (this.#temporaryNames.length > 0 || /TEMP|ROLLBACK/i.test(sql)) {
+        this.#temporaryNames = this.#values("SELECT name FROM temp.sqlite_schema");
+        this.#outlivedNames = this.#temporaryNames.filter((name) =>
+          !isOpen || this.#outlivedNames.includes(name)
+        );
+      }
+    }
+  }
+
+  /** Rolls back any open transaction, as closing the connection would, and returns all rows. */
+  finish(): string {
+    if (this.#isSplit) throw new NoReference();
+    if (this.#db.isTransaction) this.#db.exec("ROLLBACK");
+    return this.#values(stateQuery(this.#values(LIST_TABLES)))[0]!;
+  }
+
+  [Symbol.dispose](): void {
+    this.#db.close();
+  }
+
+  /** SQLite ignores this PRAGMA in a transaction, but walraft applies it; see `documented.ts`. */
+  #switchKeys(sql: string): void {
+    if (this.#values("PRAGMA defer_foreign_keys")[0] === "1") throw new NoReference();
+    this.#db.exec(`COMMIT; ${sql}; BEGIN`);
+    this.#isSplit = true;
+  }
+
+  #values(sql: string): string[] {
+    return this.#db.prepare(sql).all().map((row) => String(Object.values(row)[0]));
+  }
+}

@@ -7,6 +7,7 @@ import {
   CREATE_MIGRATIONS,
   FIND_MIGRATIONS,
   inMigration,
+  isSameMigration,
   MODULES_WITH_SHARED_LIST,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
@@ -84,7 +85,7 @@ export async function migrate(
         applied = await readApplied(db, options, mustExist);
       }
     }
-    if (applied[i]?.sql !== text) throw await changed(db, i + 1, applied[i], options);
+    if (!isSameMigration(applied[i]?.sql, text)) throw await changed(db, i + 1, applied[i], text, options);
   }
 }
 
@@ -117,8 +118,12 @@ export async function markApplied(
   options: MigrateOptions,
 ): Promise<number> {
   const applied = await readApplied(db, options, true);
-  const differing = steps.findIndex(({ text }, i) => i < applied.length && applied[i]?.sql !== text);
-  if (differing >= 0) throw await changed(db, differing + 1, applied[differing], options);
+  const differing = steps.findIndex(({ text }, i) =>
+    i < applied.length && !isSameMigration(applied[i]?.sql, text)
+  );
+  if (differing >= 0) {
+    throw await changed(db, differing + 1, applied[differing], steps[differing]!.text, options);
+  }
   const rows = steps.map(({ text }, i) => ({ sql: ADD_MIGRATION, params: [i + 1, text] })).slice(
     applied.length,
   );
@@ -158,13 +163,16 @@ async function changed(
   db: Database,
   number: number,
   applied: AppliedMigration | undefined,
+  text: string,
   options: MigrateOptions,
 ): Promise<Error> {
   // The query fails if the database has no modules.
   const module = number > 1
     ? undefined
     : await db.first<{ name: string }>(MODULES_WITH_SHARED_LIST, [], options).catch(() => undefined);
-  const reason = module === undefined ? changedMigration(number, applied) : conflictingList(module.name);
+  const reason = module === undefined
+    ? changedMigration(number, applied, text)
+    : conflictingList(module.name);
   return invalidMigration(number, `Cannot migrate ${db.name}: ${reason}`);
 }
 

@@ -1,5 +1,6 @@
 /** Orders and applies migration files, including Flyway's files that are not versioned migrations. */
 import { messageOf } from "../../../core/base/thrown.ts";
+import { isSameMigration } from "../../../core/sql/procedures/built_in/migration_table.ts";
 import { migrate, readApplied, runMigration, toSteps } from "../../client/migrate.ts";
 import { forwardStatements } from "../../client/migration_script.ts";
 import { type Database, isWalraftError, WalraftError } from "../../client/mod.ts";
@@ -44,9 +45,9 @@ export async function planMigrations(
   const special = new Set([...repeatable, ...skipped]);
   const applied = special.size === 0 ? [] : await readApplied(db, call, mustExist);
   // Releases up to 0.4 applied every file once, in name order. A database that started that way must continue.
-  const early = files.find((file, i) => special.has(file) && applied[i]?.sql === file.sql);
+  const early = files.find((file, i) => special.has(file) && isSameMigration(applied[i]?.sql, file.sql));
   const versioned = files.filter((file) => !special.has(file));
-  if (early !== undefined && applied.some(({ sql }, i) => versioned[i]?.sql !== sql)) {
+  if (early !== undefined && applied.some(({ sql }, i) => !isSameMigration(versioned[i]?.sql, sql))) {
     onNote(
       `${db.name}: warning: ${early.name} was applied as a versioned migration, so all files run once, in name order`,
     );

@@ -1,4 +1,5 @@
 import type { ErrorDetails } from "../../../base/errors.ts";
+import { COMMENT, QUOTED, WORD } from "../../../sql_text/sql_tokens.ts";
 
 /** The table that records a database's applied migrations. Clients and module deployments both use this table. */
 const TABLE = "applied_migration";
@@ -62,10 +63,48 @@ export function inMigration(
   };
 }
 
+/** Matches a comment, a blob, a quoted text, a word or another visible character. */
+const PIECE = new RegExp(String.raw`${COMMENT}|[xX]'\w*'|${QUOTED}|${WORD}|\S`, "g");
+/** An error quotes at most this many characters on each side of the first difference. */
+const EXCERPT_CHARACTERS = 50;
+
+/** Whether two versions of a migration differ only in line endings, and in whitespace outside quotes. */
+export function isSameMigration(applied: string | undefined, text: string): boolean {
+  return applied === text || (typeof applied === "string" && firstDifference(applied, text) === undefined);
+}
+
+/** Returns the offset of the first difference in each text. Comments count, because they can mark sections. */
+function firstDifference(a: string, b: string): [number, number] | undefined {
+  const [left, right] = [a.matchAll(PIECE), b.matchAll(PIECE)];
+  for (;;) {
+    const [x, y] = [left.next().value, right.next().value];
+    if (x === undefined && y === undefined) return undefined;
+    if (x && y && normalize(x[0]) === normalize(y[0])) continue;
+    let shared = 0;
+    while (x && y && x[0][shared] === y[0][shared]) shared++;
+    return [(x?.index ?? a.length) + shared, (y?.index ?? b.length) + shared];
+  }
+}
+
+function normalize(piece: string): string {
+  // A statement's parameters are recorded as JSON in a line comment, where inner whitespace is significant.
+  if (piece.startsWith("--")) return piece.trimEnd();
+  return piece.startsWith("/*") ? piece.replace(/\s+/g, " ") : piece.replaceAll("\r\n", "\n");
+}
+
 /** Returns the error message for a migration that was edited after it was applied. */
-export function changedMigration(number: number, applied: AppliedMigration | undefined): string {
+export function changedMigration(
+  number: number,
+  applied: AppliedMigration | undefined,
+  text: string,
+): string {
+  const original = String(applied?.sql ?? "");
+  const [before, after] = firstDifference(original, text) ?? [0, 0];
+  const excerpt = (sql: string, at: number): string =>
+    JSON.stringify(sql.slice(Math.max(0, at - EXCERPT_CHARACTERS), at + EXCERPT_CHARACTERS));
   return `migration ${number} was applied on ${applied?.applied_at} with different SQL, ` +
-    `"${applied?.sql.slice(0, 100)}"; restore the original SQL and append the change as a new migration`;
+    `${excerpt(original, before)}, which is now ${excerpt(text, after)}; ` +
+    "restore the original SQL and append the change as a new migration";
 }
 
 /** Returns the error message for a client whose first migration differs from the one that `module` applied. */

@@ -3,6 +3,7 @@ import {
   type AppliedMigration,
   changedMigration,
   inMigration,
+  isSameMigration,
   type MigrationList,
   migrationList,
   MODULES_WITH_SHARED_LIST,
@@ -45,8 +46,8 @@ export function applyMigrations(
       if (warning !== undefined) tables.warn(`migration ${number}: ${warning}`);
       applyOne(list, number, text, statements, host);
       count += 1;
-    } else if (known.sql !== text) {
-      const message = `Cannot deploy ${module}: ${changedMigration(number, known)}`;
+    } else if (!isSameMigration(known.sql, text)) {
+      const message = `Cannot deploy ${module}: ${changedMigration(number, known, text)}`;
       throw new NodeError("bad_request", message, { migration: number });
     }
   }
@@ -66,7 +67,7 @@ function listOf(
   const [shared, own] = [migrationList(), migrationList(module)];
   if (tables.all(own.find).length > 0) return own;
   const [begun] = readApplied(shared, tables, host);
-  if (begun === undefined || begun.sql === first.text) return shared;
+  if (begun === undefined || isSameMigration(begun.sql, first.text)) return shared;
   const names = tables.all(MODULES_WITH_SHARED_LIST);
   return names.some(({ name }) => name === module) ? shared : own;
 }

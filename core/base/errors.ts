@@ -190,6 +190,8 @@ export interface ErrorDetails {
   readonly printed?: string;
   /** Hash of the shared module code that the call needed but did not find. */
   readonly module_code?: string;
+  /** `changes()` and `last_insert_rowid()` after a session's failed write. Clients do not receive them. */
+  readonly counters?: { readonly changes: number; readonly rowid: string };
   /** Byte offset of the error in the statement, as reported by SQLite. */
   readonly sql_offset?: number;
   /** Offset of the error in the statement in UTF-16 code units, as JavaScript and Java index strings. */

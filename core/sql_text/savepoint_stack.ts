@@ -1,9 +1,27 @@
 import type { Control } from "./control.ts";
 
+interface Entry<Value> {
+  /** Undefined for BEGIN. */
+  readonly name: string | undefined;
+  readonly value: Value;
+  /** The size of this entry and all earlier ones. */
+  readonly bytes: number;
+}
+
+const ENTRY_BYTES = 64;
+
 /** Follows a transaction and its savepoints, and keeps a value with each of them. */
 export class SavepointStack<Value> {
-  /** The first entry has no name if the transaction started with BEGIN. */
-  readonly #entries: { readonly name: string | undefined; readonly value: Value }[] = [];
+  readonly #entries: Entry<Value>[] = [];
+
+  /** The approximate memory use. */
+  get bytes(): number {
+    return this.#entries.at(-1)?.bytes ?? 0;
+  }
+
+  get startsWithSavepoint(): boolean {
+    return this.#entries[0]?.name !== undefined;
+  }
 
   get isOpen(): boolean {
     return this.#entries.length > 0;
@@ -20,9 +38,11 @@ export class SavepointStack<Value> {
     if (control.kind !== "savepoint") {
       const [first] = entries.splice(0);
       if (control.kind === "rollback") return first?.value;
-      if (control.kind !== "commit") entries.push({ name: undefined, value });
+      if (control.kind !== "commit") entries.push({ name: undefined, value, bytes: 0 });
     } else if (control.action === "open") {
-      entries.push({ name: control.name, value });
+      // A substring would keep the whole request in memory.
+      const name = structuredClone(control.name);
+      entries.push({ name, value, bytes: this.bytes + ENTRY_BYTES + name.length });
     } else {
       const index = this.#indexOf(control.name);
       if (index >= 0) entries.length = control.action === "release" ? index : index + 1;

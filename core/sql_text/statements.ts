@@ -43,6 +43,9 @@ export interface StatementText {
   readonly end: number;
 }
 
+/** The first words of the writes that set `changes()`. */
+export const COUNTS_CHANGES: RegExp = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
+
 /** The SQL construct that is still unterminated at the end of the input. */
 export type OpenPart = "nothing" | "statement" | "string" | "comment" | "trigger";
 

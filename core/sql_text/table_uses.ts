@@ -77,7 +77,7 @@ function* usesInClauses(reader: TokenReader): Generator<TableUse, undefined> {
     if (table === undefined) continue;
     const { schema, name } = table;
     if (action === "insert") inserted = table;
-    if (name.startsWith("pragma_")) {
+    if (name.startsWith("pragma_") && reader.peek(1)?.text.startsWith("'")) {
       table = pragmaArgument(reader, { schema: undefined, name: name.slice("pragma_".length) }) ?? table;
     }
     const isQuery = action === "read" && schema === undefined && queries.some((query) => query.name === name);

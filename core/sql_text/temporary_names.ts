@@ -96,6 +96,12 @@ export class TemporaryNames {
     return this.#liveCount === 0;
   }
 
+  /** The name of one table or view that the server holds. */
+  get liveTable(): string | undefined {
+    return this.#objects.values().find(({ table, scope }) => table === undefined && scope === this.#scope)
+      ?.name;
+  }
+
   get hasDiscarded(): boolean {
     return this.#objects.size > this.#liveCount;
   }
@@ -103,6 +109,10 @@ export class TemporaryNames {
   /** Whether a table or view has this lowercase name, even if it was discarded. */
   has(name: string): boolean {
     return this.#objects.has(keyOf("table", name));
+  }
+
+  isDiscarded(name: string): boolean {
+    return this.#discarded("table", { schema: undefined, name }) !== undefined;
   }
 
   /** Records that the server has dropped all objects. */

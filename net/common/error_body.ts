@@ -66,6 +66,7 @@ export interface ErrorBody {
 
 export function toErrorBody(error: NodeError): ErrorBody {
   const constraint = constraintOf(error.details.sqlite_code, withoutPlace(error));
+  const { counters: _, ...details } = error.details;
   const { data_json: data, ...thrown } = error.details.thrown ?? {};
   return {
     error: {
@@ -73,7 +74,7 @@ export function toErrorBody(error: NodeError): ErrorBody {
       message: error.message,
       retry: error.retry,
       may_have_committed: error.mayHaveCommitted,
-      ...error.details,
+      ...details,
       ...(constraint === undefined ? {} : { constraint }),
       ...(data === undefined ? {} : { thrown: { ...thrown, data: JSON.parse(data) } }),
     },

@@ -14,7 +14,7 @@ Deno.test("a MySQL multi-statement query keeps its temporary tables across schem
     await rejects(connection.query(`${rebuild}, missing`), { errno: 1146, message: /rolled back/ });
     await rejects(connection.query(`${rebuild}; USE main`), /drop them first/);
     await connection.query(
-      `${rebuild}; BEGIN; DELETE FROM item; DROP TABLE kept; ROLLBACK; SELECT * FROM kept`,
+      `${rebuild}; BEGIN; DELETE FROM item; ROLLBACK; SELECT * FROM kept; BEGIN; DROP TABLE kept; ROLLBACK`,
     );
     deepStrictEqual((await connection.query("SELECT * FROM item"))[0], [{ a: 7, b: "1.3" }]);
     await rejects(connection.query("SELECT * FROM kept"), { errno: 1146 });

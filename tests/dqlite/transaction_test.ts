@@ -40,7 +40,7 @@ Deno.test("ROLLBACK discards changes, and a failed statement leaves the transact
   await first.run("ROLLBACK");
   deepStrictEqual(await first.values("SELECT a FROM t"), []);
   deepStrictEqual(await first.failure("ROLLBACK"), [1, "cannot rollback - no transaction is active"]);
-  match((await first.failure("SAVEPOINT s"))[1], /run BEGIN first/);
+  match((await first.failure("RELEASE s"))[1], /no such savepoint/);
 });
 
 Deno.test("a dropped connection rolls back its transaction and unblocks waiting writers", async () => {

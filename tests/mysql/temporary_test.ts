@@ -34,7 +34,7 @@ Deno.test("a temporary table hides a permanent one only from its own transaction
     for (const sql of ["RENAME TABLE t TO u", "CREATE TABLE u (a INT)"]) {
       strictEqual(await errorOf(client, sql), 1235, sql);
     }
-    await client.run("COMMIT", "INSERT INTO t (id) VALUES (5)");
+    await client.run("COMMIT", "DROP TABLE t", "INSERT INTO t (id) VALUES (5)");
     other.close();
   });
 });
@@ -103,7 +103,61 @@ Deno.test("ALTER TABLE and SHOW treat a temporary table like a permanent one, an
     deepStrictEqual(await history("TEMPORARY TABLE"), expected);
     match(String(await client.rows("SHOW CREATE TABLE main.u")), /CREATE TEMPORARY TABLE `u`/);
     strictEqual(await errorOf(client, "ALTER TABLE u ADD FOREIGN KEY (id) REFERENCES t (z)"), 1215);
-    await client.run("COMMIT");
+    await client.run("COMMIT", "DROP TABLE u");
     deepStrictEqual([await describe("t"), await describe("u")], [hidden, expected.at(-1)]);
   });
 });
+
+for (const dialect of ["mysql", "sqlite"]) {
+  Deno.test(`a discarded temporary table never exposes the permanent one (${dialect} dialect)`, async () => {
+    await withClient(async (client) => {
+      const create = "CREATE TEMPORARY TABLE IF NOT EXISTS t (id INT, a INT UNIQUE)";
+      await client.run(
+        `SET walraft_dialect = '${dialect}'`,
+        "CREATE DATABASE other",
+        "CREATE TABLE t (id INT PRIMARY KEY, a INT, KEY k (a))",
+        "CREATE TABLE u (t INT)",
+        "INSERT INTO t VALUES (1, 1)",
+      );
+      const uses = `DELETE FROM t; DELETE FROM main.t LIMIT 1; TRUNCATE t; UPDATE u, t SET a = 2; DESCRIBE t;
+        DELETE x FROM t x JOIN u; INSERT t VALUES (1, 1) ON DUPLICATE KEY UPDATE a = 3; REPLACE t SET id = 1;
+        SELECT a FROM t WHERE id = 1; SET @a = (SELECT a FROM t); ALTER TABLE t DROP a; DROP INDEX k ON t;
+        CREATE INDEX j ON t (a); CREATE TABLE c LIKE t; CREATE TABLE c SELECT * FROM t; SHOW CREATE TABLE t;
+        CHECKSUM TABLE t; EXECUTE p`;
+      await client.run("PREPARE p FROM 'DELETE FROM main.t'");
+      const scopes = [
+        `BEGIN; ${create}; COMMIT; USE other; USE main`,
+        `BEGIN; ${create}; ROLLBACK`,
+        `BEGIN; ${create}; BEGIN`,
+        `BEGIN; SAVEPOINT s; ${create}; ROLLBACK TO s`,
+        `BEGIN; ${create}; SAVEPOINT s; DROP TEMPORARY TABLE t; ${create}; ROLLBACK TO s`,
+        `BEGIN; ${create}; LOCK TABLES u WRITE`,
+        `SET autocommit = 0; LOCK TABLES u WRITE; ${create}; UNLOCK TABLES`,
+        `${create}; COMMIT; ${create}; DELETE FROM t; SET autocommit = 1`,
+        "BEGIN; CREATE TEMPORARY TABLE x (a INT); ALTER TABLE x RENAME TO t; COMMIT",
+      ];
+      for (const scope of scopes) {
+        await client.run(...scope.split(";"));
+        const accepted = [];
+        for (const sql of uses.split(/;\s*/)) {
+          if (await errorOf(client, sql) === undefined) accepted.push(sql);
+        }
+        deepStrictEqual(accepted, [], scope);
+        await client.run(
+          "SELECT t, 't' FROM u t",
+          "SHOW TABLES",
+          "SELECT * FROM information_schema.columns t",
+        );
+        await client.run("DROP TABLE t");
+        deepStrictEqual(await client.rows("SELECT * FROM t"), [["1", "1"]], scope);
+        await client.run("ROLLBACK", "SELECT * FROM t");
+      }
+      await client.run("BEGIN", create, "SAVEPOINT s", "DROP TEMPORARY TABLE t", "ROLLBACK TO s");
+      deepStrictEqual(await client.rows("SELECT * FROM t"), [["1", "1"]]);
+      await client.run("DROP TABLE t", "BEGIN", create, "COMMIT", "USE other");
+      await client.run("CREATE TABLE main.t (a INT, at DATETIME ON UPDATE NOW(), KEY (a))");
+      strictEqual(await errorOf(client, "DELETE FROM main.t"), 1146);
+      await client.run("DROP TEMPORARY TABLE main.t", "DELETE FROM main.t");
+    });
+  });
+}

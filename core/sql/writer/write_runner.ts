@@ -66,6 +66,10 @@ export class WriteRunner {
   /** The caller of the running request. */
   #caller: Caller | undefined;
   #dryRun: DryRun | undefined;
+  /** Whether the client is a session, which keeps `changes()` and `last_insert_rowid()` between requests. */
+  #keepsCounters = false;
+  /** The value of `changes()` if the request fails. Undefined until it starts to change rows. */
+  #changesOnFailure: number | undefined;
 
   constructor(
     session: SqlSession,
@@ -162,6 +166,24 @@ export class WriteRunner {
     this.foreignKeys.load(client);
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
     connection.setChanges(client?.changes ?? 0);
+    this.#keepsCounters = client?.lastInsertRowid !== undefined;
+  }
+
+  /** Runs a request or statement through `SqlSession.guard`. A failed write's error includes the counters. */
+  guard<T>(work: () => T): T {
+    this.#changesOnFailure = undefined;
+    try {
+      return this.#session.guard(work);
+    } catch (error) {
+      const { connection, isDead } = this.#session;
+      if (
+        !(error instanceof NodeError) || isDead || !this.#keepsCounters ||
+        this.#changesOnFailure === undefined
+      ) throw error;
+      const changes = connection.isAutocommit() ? 0 : this.#changesOnFailure;
+      const counters = { changes, rowid: String(connection.lastInsertRowid()) };
+      throw new NodeError(error.code, error.message, { ...error.details, counters }, { cause: error });
+    }
   }
 
   /** Opens an interactive transaction. `run` must not be called until the transaction ends. */
@@ -435,9 +457,26 @@ export class WriteRunner {
     target: ResponseTarget,
   ): StatementOutcome {
     const { connection } = this.#session;
+    bindParameters(compiled.engine, parameters);
+    if (!compiled.countsChanges) return this.#step(compiled, target);
+    this.#changesOnFailure = 0;
+    try {
+      const outcome = this.#step(compiled, target);
+      connection.setChanges(outcome.changes);
+      return outcome;
+    } catch (error) {
+      if (!isOrdinary(error) || connection.failure !== undefined) throw error;
+      // SQLite counts the rows that OR FAIL keeps.
+      if (error instanceof SqliteError) this.#changesOnFailure = Number(connection.changes());
+      connection.setChanges(this.#changesOnFailure);
+      throw error;
+    }
+  }
+
+  #step(compiled: CompiledStatement, target: ResponseTarget): StatementOutcome {
+    const { connection } = this.#session;
     const { writer } = target;
     const { engine } = compiled;
-    bindParameters(engine, parameters);
     const reserved = compiled.facts.altersTable ? reservedNames(this.#session) : undefined;
     this.#temporary.beforeStatement(compiled.facts);
     const totalBefore = connection.totalChanges();
@@ -464,7 +503,6 @@ export class WriteRunner {
     // keeps its previous value.
     const isCounted = !compiled.facts.changesSchema && connection.totalChanges() !== totalBefore;
     const changes = isCounted ? connection.changes() : 0;
-    if (!compiled.isReadOnly && !compiled.facts.changesSchema) connection.setChanges(changes);
     const lastInsertRowid = connection.lastInsertRowid();
     writer.outcome(changes, lastInsertRowid);
     return { rowCount, changes, lastInsertRowid };

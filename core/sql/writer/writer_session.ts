@@ -385,7 +385,7 @@ export class WriterSession {
   runInTransaction(job: TransactionJob, wallMs?: Milliseconds): EncodedFields {
     const { wal } = this.#files;
     wal.exceeded = undefined;
-    return this.#session.guard(() => {
+    return this.#runner.guard(() => {
       assert(this.hasTransaction, "No transaction is open");
       const { commits } = wal;
       this.#session.wallMs = wallMs;
@@ -433,7 +433,7 @@ export class WriterSession {
     wal.exceeded = undefined;
     const commits = wal.commits;
     try {
-      const { fields, replayed } = this.#session.guard(() => this.#runner.run(job));
+      const { fields, replayed } = this.#runner.guard(() => this.#runner.run(job));
       const wrote = wal.commits > commits;
       if (wrote) this.#runner.procedures.countCommitted();
       return { ok: true, fields, replayed, wrote };

@@ -154,7 +154,7 @@ export class SqlRequests {
         throw hasCommitted ? notRetryable(error) : error;
       });
       hasCommitted ||= statement.kind === "commit" ||
-        (/^(?:write|call)$/.test(statement.kind) && session.isAutocommit);
+        (/^(?:write|call|savepoint)$/.test(statement.kind) && session.isAutocommit);
       const { rowCount, lastInsertRowid, ...outcome } = fields?.outcome ?? NO_OUTCOME;
       if (statement.kind === "read" && rowCount > 0) throw new FailureError(FAILURE.rowsFromExec);
       changes = Number(outcome.changes);

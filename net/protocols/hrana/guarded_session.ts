@@ -12,7 +12,7 @@ import type { Switch } from "./foreign_key_switches.ts";
 
 /** The first peer protocol version whose nodes know native clients and the mode `guarded`. */
 export const GUARDS_FOREIGN_KEYS = 8;
-const MAY_WRITE = /^(?:write|call|begin|begin_immediate)$/;
+const MAY_WRITE = /^(?:write|call|begin|begin_immediate|savepoint)$/;
 const MAY_CASCADE = /\b(?:DELETE|UPDATE|REPLACE|DROP)\b/i;
 
 /**

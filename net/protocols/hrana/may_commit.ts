@@ -21,7 +21,7 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
         if (kind === "commit") return true;
         if (kind === "rollback") isInside = false;
         else if (kind.startsWith("begin")) isInside = true;
-        else if (!isInside && (kind === "write" || kind === "call" || keyword === "PRAGMA")) return true;
+        else if (!isInside && (kind !== "read" || keyword === "PRAGMA")) return true;
       }
     }
   }

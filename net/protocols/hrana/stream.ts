@@ -64,9 +64,10 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  /** True if a transaction is open and none of the stream's stored SQL could end that transaction. */
+  /** True if a transaction is open and neither RELEASE nor the stream's stored SQL could end it. */
   get isInTransaction(): boolean {
-    return !this.#session.isAutocommit && this.#endings.size === 0;
+    const { isOpen, savepoints } = this.#session.transaction;
+    return isOpen && !savepoints.startsWithSavepoint && this.#endings.size === 0;
   }
 
   /** Whether the stream has no state, so that a new stream could replace it. */
@@ -88,9 +89,9 @@ export class Stream {
     return this.#session.foreignKeys.takePragma();
   }
 
-  /** See `Session.loseCounters`. */
+  /** See `SessionCounters.areLost`. */
   loseCounters(): void {
-    this.#session.loseCounters();
+    this.#session.counters.areLost = true;
   }
 
   /**
@@ -129,7 +130,7 @@ export class Stream {
         this.#endings.delete(request.sql_id);
         break;
       case "get_autocommit": {
-        const holdsLock = request.want_lock ? this.#session.blocksWriters : undefined;
+        const holdsLock = request.want_lock ? this.#session.transaction.blocksWriters : undefined;
         return [JSON.stringify({ type, is_autocommit: this.#session.isAutocommit, holds_lock: holdsLock })];
       }
       case "close":

@@ -6,6 +6,7 @@ import type { Access } from "../../server/service/access.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 import { MessageError, type MessageStream } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
+import { DiscardedNames } from "./discarded_names.ts";
 import { errorResponse, handleRequest, type Result } from "./handle_request.ts";
 import { readRequest } from "./request.ts";
 import { RequestRejected, type RequestText } from "./request_reader.ts";
@@ -21,6 +22,7 @@ const ONE_WRITE_BYTES = 64 * 1024;
 /** Serves one client, which may pipeline requests and half-close the connection after the last one. */
 export class LineConnection extends ServedMessages<RequestText> {
   readonly #deps: LineConnectionDeps;
+  readonly #discarded = new DiscardedNames();
 
   constructor(stream: MessageStream<RequestText>, deps: LineConnectionDeps) {
     super(stream, deps);
@@ -32,7 +34,10 @@ export class LineConnection extends ServedMessages<RequestText> {
     const principal = await access.admitProgram(bearerToken(text));
     this.admit();
     this.requireFreeSpace();
-    const response = await handleRequest(access.nodeFor(principal), readRequest(text), memory);
+    const response = await this.#discarded.run(
+      readRequest(text),
+      (request) => handleRequest(access.nodeFor(principal), request, memory),
+    );
     return await this.#respond(response, asksToClose(text));
   }
 

@@ -42,3 +42,15 @@ Deno.test("LineServer rejects an unencrypted client on a TLS port with a hint", 
     /^400 bad_request\r\n.*requires TLS; use `openssl s_client/s,
   );
 });
+
+Deno.test("LineServer rejects a discarded temporary table until the connection drops it", async () => {
+  const queries = [
+    "CREATE TEMP TABLE t (a); DELETE FROM t",
+    "DELETE FROM t",
+    "DROP TABLE t",
+    "DELETE FROM t",
+  ];
+  const requests = queries.map((sql) => `Query: ${sql}\nFormat: json\n`);
+  const response = await responseTo(`${requests.join("\n")}Connection: close\n\n`);
+  equal(response.match(/^\d{3}(?= )/gm)?.join(), "200,400,200,200");
+});

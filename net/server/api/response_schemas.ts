@@ -500,7 +500,7 @@ const DETAILS = {
   )
     .optional(),
   leader: z.string().optional(),
-} satisfies Record<keyof ErrorDetails, z.ZodType>;
+} satisfies Record<Exclude<keyof ErrorDetails, "counters">, z.ZodType>;
 
 export const ErrorResponse = z.strictObject({
   error: z.strictObject({

@@ -2,6 +2,7 @@ import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { type ForeignKeyMode, modeOf, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { andThen } from "../../../core/base/maybe_promise.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import type {
@@ -10,12 +11,11 @@ import type {
   QueryResponse,
   Transaction,
   TransactionOptions,
-  TransactionRunOptions,
   WriteRequest,
   WriteResponse,
 } from "../../../core/service/sql.ts";
-import type { ClientState, EncodedFields, Statement } from "../../../core/sql/values.ts";
-import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
+import type { ClientState } from "../../../core/sql/values.ts";
+import { createsTemporary, type TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { SessionNode } from "./session.ts";
 
 const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;
@@ -24,7 +24,6 @@ const SAVEPOINT = "transaction_in_script";
 /** A transaction whose commit is postponed. */
 interface Held {
   readonly transaction: Transaction;
-  readonly names: TemporaryNames;
   /** The longest timeout so far, since a script can raise it after creating its temporary objects. */
   commitMs: Milliseconds;
   /** The writer's foreign key mode, if it is known. */
@@ -41,15 +40,17 @@ interface Held {
  */
 export class ScriptTransaction implements SessionNode {
   readonly #node: SessionNode;
+  readonly #names: TemporaryNames;
   readonly #onCommit: (index: LogIndex) => void;
   #isRunning = false;
   #held: Held | undefined;
   /** The latest transaction that began in a script. */
-  #latest: Pick<Held, "transaction" | "names"> | undefined;
+  #latest: Transaction | undefined;
 
   /** @param onCommit receives the log index of each postponed commit */
-  constructor(node: SessionNode, onCommit: (index: LogIndex) => void) {
+  constructor(node: SessionNode, names: TemporaryNames, onCommit: (index: LogIndex) => void) {
     this.#node = node;
+    this.#names = names;
     this.#onCommit = onCommit;
   }
 
@@ -64,8 +65,7 @@ export class ScriptTransaction implements SessionNode {
 
   /** Whether there are temporary objects that the next commit would keep. */
   get keepsObjects(): boolean {
-    const latest = this.#latest;
-    return this.isHeld || (this.#isRunning && latest?.transaction.isOpen === true && !latest.names.isEmpty);
+    return this.isHeld || (this.#isRunning && this.#latest?.isOpen === true && !this.#names.isEmpty);
   }
 
   /** Runs `work` as one script. */
@@ -95,6 +95,11 @@ export class ScriptTransaction implements SessionNode {
         "Cannot finish the script: its last transaction is still open; add COMMIT, or drop its temporary objects before BEGIN",
       );
     }
+    await this.commitIfDone();
+  }
+
+  /** Commits if the script has dropped its last temporary object. Call it after noting each `write`. */
+  async commitIfDone(): Promise<void> {
     if (this.#held !== undefined) await this.#commitIfDone(this.#held);
   }
 
@@ -104,6 +109,7 @@ export class ScriptTransaction implements SessionNode {
     this.#isRunning = false;
     this.#held = undefined;
     if (held === undefined) return "";
+    this.#names.discard();
     await held.transaction.rollback();
     return error instanceof NodeError && ERROR_CODES[error.code].mayHaveCommitted
       ? ""
@@ -118,8 +124,11 @@ export class ScriptTransaction implements SessionNode {
   query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
     if (this.#held === undefined) return this.#node.query(request);
     const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed } = request;
-    return runIn(this.#held, { sql, parameters }, { format, rowShape, timeoutMs, signal, isDescribed })
-      .then((fields) => ({ fields, index: 0, ageMs: 0 }));
+    const options = { format, rowShape, timeoutMs, signal, isDescribed };
+    return andThen(
+      this.#held.transaction.run({ sql, parameters }, options),
+      (fields) => ({ fields, index: 0, ageMs: 0 }),
+    );
   }
 
   write(request: WriteRequest): Promise<WriteResponse> {
@@ -136,15 +145,20 @@ export class ScriptTransaction implements SessionNode {
         client,
         activityId,
       }),
-      names: new TemporaryNames(),
       commitMs: timeoutMs,
       mode: modeOf(client),
     };
     held.commitMs = Math.max(held.commitMs, timeoutMs);
     try {
       await setMode(held, client);
-      const fields = await runIn(held, statements[0]!, { format, rowShape, timeoutMs, needsWriter: true });
-      return { fields, ...await this.#commitIfDone(held), replayed: false };
+      const fields = await held.transaction.run(statements[0]!, {
+        format,
+        rowShape,
+        timeoutMs,
+        needsWriter: true,
+      });
+      this.#held = held;
+      return { fields, index: 0, replayed: false };
     } finally {
       if (this.#held !== held) await held.transaction.rollback();
     }
@@ -162,19 +176,15 @@ export class ScriptTransaction implements SessionNode {
 
   /** Wraps a transaction, so that its commit is postponed if it leaves temporary objects to the script. */
   #postponing(transaction: Transaction): Transaction {
-    const names = new TemporaryNames();
-    this.#latest = { transaction, names };
+    this.#latest = transaction;
     let isPostponed = false;
     return replacing(transaction, {
       get isOpen(): boolean {
         return !isPostponed && transaction.isOpen;
       },
-      run: (statement, options) => runIn({ transaction, names }, statement, options),
       commit: (commitMs) => {
-        isPostponed = this.#isRunning && !names.isEmpty;
-        return isPostponed
-          ? this.#commitIfDone({ transaction, names, commitMs })
-          : transaction.commit(commitMs);
+        isPostponed = this.#isRunning && !this.#names.isEmpty;
+        return isPostponed ? this.#commitIfDone({ transaction, commitMs }) : transaction.commit(commitMs);
       },
     });
   }
@@ -202,7 +212,7 @@ export class ScriptTransaction implements SessionNode {
           await runInternal(held, `SAVEPOINT ${SAVEPOINT}`);
           held.hasSavepoint = hasWritten = true;
         }
-        return await runIn(held, statement, options);
+        return await held.transaction.run(statement, options);
       },
       commit: async (timeoutMs) => {
         held.commitMs = Math.max(held.commitMs, timeoutMs);
@@ -217,26 +227,17 @@ export class ScriptTransaction implements SessionNode {
   /** Commits, unless the script still needs its temporary objects. */
   async #commitIfDone(held: Held): Promise<{ index: LogIndex }> {
     this.#held = held;
-    if (this.#isRunning && !held.names.isEmpty) return { index: 0 };
+    if (this.#isRunning && !this.#names.isEmpty) return { index: 0 };
     const { index } = await held.transaction.commit(held.commitMs);
     this.#held = undefined;
+    this.#names.discard();
     this.#onCommit(index);
     return { index };
   }
 }
 
-async function runIn(
-  { transaction, names }: Pick<Held, "transaction" | "names">,
-  statement: Statement,
-  options: TransactionRunOptions,
-): Promise<EncodedFields> {
-  const fields = await transaction.run(statement, options);
-  if (options.isDescribed !== true) names.note(statement.sql);
-  return fields;
-}
-
 async function runInternal(held: Held, sql: string): Promise<void> {
-  await runIn(held, { sql, parameters: [] }, INTERNAL);
+  await held.transaction.run({ sql, parameters: [] }, INTERNAL);
 }
 
 async function setMode(held: Held, client: ClientState | undefined): Promise<void> {

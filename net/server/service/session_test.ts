@@ -1,4 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { NodeId } from "../../../core/base/ids.ts";
 import { assertDefined } from "../../../core/base/assert.ts";
@@ -369,3 +370,38 @@ Deno.test("closing a session rolls back its transaction and releases the write l
   deepStrictEqual(await other.run("SELECT a FROM t"), []);
   await cluster.close();
 });
+
+Deno.test("Session: a discarded temporary table's name fails until the client drops or recreates it", () =>
+  withClients(async (one, other) => {
+    const create = "CREATE TEMP TABLE t (a UNIQUE)";
+    await one.run("CREATE TABLE t (a); INSERT INTO t VALUES (1)");
+    for (const scope of [`BEGIN; ${create}; COMMIT`, `SAVEPOINT s; ${create}; RELEASE s`]) {
+      await one.run(`${scope}; ${scope}; BEGIN; DROP TABLE t; ROLLBACK; SELECT * FROM main.t`);
+      await rejects(one.run("DELETE FROM t"), /temporary table t was discarded/);
+      await rejects(one.describe("SELECT * FROM t"), /discarded/);
+      strictEqual(one.session.hasOnlyCounters, false);
+      deepStrictEqual(await other.run("SELECT * FROM t"), [[1]]);
+      deepStrictEqual(await one.run("DROP TABLE t; SELECT * FROM t"), [[1]]);
+    }
+    await rejects(one.run(`BEGIN; ${create}; INSERT OR ROLLBACK INTO t VALUES (1), (1)`), /UNIQUE/);
+    deepStrictEqual(await one.run(`BEGIN; ${create}; ROLLBACK; SELECT * FROM t`), [[1]]);
+  }));
+
+Deno.test("Session: failed writes and outermost savepoints leave the same counters and rows as in SQLite", () =>
+  withClients(async (one) => {
+    using db = new DatabaseSync(":memory:");
+    const writes = `DELETE FROM t; INSERT INTO t VALUES (1), (2); INSERT INTO missing VALUES (1);
+      PRAGMA user_version = 1; INSERT INTO t VALUES (1); INSERT INTO t VALUES (3); UPDATE t SET a = 1;
+      INSERT INTO t VALUES (4); INSERT INTO t VALUES (9007199254740993), (1) RETURNING a; INSERT INTO t VALUES (5)`;
+    const script = `CREATE TABLE t (a INTEGER PRIMARY KEY); ${writes}; BEGIN; ${writes};
+      INSERT OR FAIL INTO t VALUES (6), (7), (1); COMMIT; RELEASE a; SAVEPOINT a; DELETE FROM t; ROLLBACK TO a;
+      BEGIN; SAVEPOINT A; RELEASE a; SAVEPOINT b; INSERT INTO t VALUES (8); RELEASE "a"; ROLLBACK`;
+    const state = "SELECT concat_ws(' ', changes(), last_insert_rowid(), group_concat(a)) AS state FROM t";
+    const succeeds = (run: () => unknown) => Promise.try(run).then(() => true, () => false);
+    for (const { text } of statementsOf(script)) {
+      deepStrictEqual(
+        [text, await succeeds(() => one.run(text)), await one.run(state), one.session.hasTransaction],
+        [text, await succeeds(() => db.exec(text)), [[db.prepare(state).get()!.state]], db.isTransaction],
+      );
+    }
+  }));

@@ -164,6 +164,10 @@ export class ClientSession implements ServerFacts {
     return this.temporary.has(database, name);
   }
 
+  isDiscarded(database: string, name: string): boolean {
+    return this.temporary.isDiscarded(database, name);
+  }
+
   async columnsOf(table: string): Promise<readonly string[]> {
     const statement = only(`SELECT * FROM ${quotedName(table)}`);
     return (await this.transactions.session.describe(statement)).columns.map(({ name }) => name);
@@ -202,12 +206,12 @@ export class ClientSession implements ServerFacts {
     if (!usesTemporary && statement.overrides === undefined) {
       return this.#run(statement, values, format, signal);
     }
-    const run = (): Promise<Result> =>
+    const run = (statement: ClientStatement): Promise<Result> =>
       this.transactions.withOverrides(
         statement.overrides,
         async () => await this.#run(statement, values, format, signal),
       );
-    return usesTemporary ? this.temporary.run(statement, run) : run();
+    return usesTemporary ? this.temporary.run(statement, run) : run(statement);
   }
 
   #run(

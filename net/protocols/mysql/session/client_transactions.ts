@@ -1,5 +1,6 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
+import { TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
@@ -60,6 +61,8 @@ export class ClientTransactions {
   readonly variables: Variables;
   /** Identifies this connection's writes in the activity list. */
   readonly activityId: string;
+  /** The names in the current database, and in every other database that has discarded objects. */
+  readonly temporaryNames: Map<string, TemporaryNames> = new Map([[DATABASE_DEFAULT, new TemporaryNames()]]);
   readonly #timeout: TimeoutSetting;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
@@ -156,6 +159,8 @@ export class ClientTransactions {
     }
     await this.#otherReads.closeIfOld(name, this.#deps.clock.nowMs() - this.#beganMs);
     const [left, resumed] = [this.#database, this.#otherReads.take(name)];
+    if (!previous.temporary.hasDiscarded) this.temporaryNames.delete(left);
+    this.temporaryNames.set(name, (resumed ?? this.sessionFor(name)).temporary);
     this.#database = name;
     this.#unlocked = resumed ?? this.#open();
     this.#withSettings(this.session);
@@ -459,6 +464,7 @@ export class ClientTransactions {
       mayBeMissing: this.#mayBeMissing(database),
       activityId: this.activityId,
       timeout: this.#timeout,
+      temporary: this.temporaryNames.get(database),
     };
     return this.#withSettings(new Session(node, database, options));
   }

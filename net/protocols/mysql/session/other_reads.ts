@@ -40,7 +40,7 @@ export class OtherReads {
   async unlock(database: string, session: Session): Promise<void> {
     if (session.isolation === "serializable" && !this.#unlocked.has(database)) {
       const index = await this.#lastChangeOf(database);
-      if (session.blocksWriters) this.#unlocked.set(database, index);
+      if (session.transaction.blocksWriters) this.#unlocked.set(database, index);
       else this.#closed.add(database);
     }
     await session.run(ROLLBACK, []);

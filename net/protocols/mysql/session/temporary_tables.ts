@@ -1,16 +1,18 @@
 import { replacing } from "../../../../core/base/replacing.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
+import { schemaStatementOf, type TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
 import type { EncodedFields, SqlParameters } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { type ClientStatement, only } from "../sql/client_statement.ts";
+import { quotedName } from "../sql/literals.ts";
 import { KnownTables } from "../tables/known_tables.ts";
 import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
 
 type Node = ClientTransactionsDeps["node"];
 
 const NAMES =
-  "SELECT lower(name) FROM sqlite_temp_schema WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'";
+  "SELECT type, name FROM pragma_table_list WHERE schema = 'temp' AND type <> 'shadow' AND name NOT GLOB 'sqlite_*'";
 const MAY_CHANGE_TABLES = /^(?:CREATE|DROP|ALTER|RENAME|ROLLBACK)$/;
 
 /**
@@ -22,7 +24,7 @@ export class TemporaryTables {
   readonly #shared: KnownTables;
   readonly #transactions: ClientTransactions;
   #own:
-    | { readonly node: Node; readonly tables: KnownTables; readonly names: ReadonlySet<string> }
+    | { readonly node: Node; readonly tables: KnownTables }
     | undefined;
 
   constructor(node: Node, transactions: ClientTransactions) {
@@ -32,7 +34,8 @@ export class TemporaryTables {
   }
 
   get isInUse(): boolean {
-    return this.#own !== undefined;
+    const { temporaryNames, session } = this.#transactions;
+    return this.#own !== undefined || temporaryNames.size > 1 || session.temporary.hasDiscarded;
   }
 
   /** The node from which to read the schema. */
@@ -46,21 +49,30 @@ export class TemporaryTables {
     return this.#own?.tables ?? this.#shared;
   }
 
+  /** Whether MySQL would have such a temporary table, even if walraft has discarded it. */
   readonly has = (database: string, table: string): boolean =>
-    this.#own?.names.has(foldCase(table)) === true && database === this.#transactions.database;
+    this.#transactions.temporaryNames.get(database)?.has(foldCase(table)) === true;
 
-  /** Runs a statement that creates the first temporary table, or any later statement of that transaction. */
-  async run<T>(statement: ClientStatement, work: () => Promise<T>): Promise<T> {
+  isDiscarded(database: string, table: string): boolean {
+    return this.#transactions.temporaryNames.get(database)?.isDiscarded(foldCase(table)) === true;
+  }
+
+  /** Runs a statement that creates a temporary table, or any statement while `isInUse`. */
+  async run<T>(statement: ClientStatement, work: (statement: ClientStatement) => Promise<T>): Promise<T> {
+    const names = this.#transactions.temporaryNames.get(statement.database ?? this.#transactions.database);
+    if (names?.hasDiscarded) statement = avoidingDiscarded(statement, names);
     this.#requireScope(statement);
-    const result = await work().finally(() => this.#forgetIfEnded());
-    if (this.#isOpen && MAY_CHANGE_TABLES.test(statement.command)) await this.#load();
+    const result = await work(statement).finally(() => this.#forgetIfEnded());
+    if (this.#isOpen && MAY_CHANGE_TABLES.test(statement.command)) await this.#load(statement.command);
+    names?.keepAcrossRollback();
     return result;
   }
 
   /** Rejects a schema change whose implicit commit would delete the temporary tables. MySQL keeps them. */
   requireNoneAtCommit(command: string): void {
-    const [name] = this.#own?.names ?? [];
-    if (name === undefined || this.#transactions.session.script.keepsObjects) return;
+    const { temporary, script } = this.#transactions.session;
+    const name = temporary.liveTable;
+    if (name === undefined || script.keepsObjects) return;
     throw rejection(
       `${command} would commit the transaction and so drop the temporary table ${name}; ` +
         "drop that table or COMMIT first, or send all statements as one multi-statement query",
@@ -98,15 +110,25 @@ export class TemporaryTables {
     );
   }
 
-  async #load(): Promise<void> {
-    const names = new Set(toRows<[string]>((await this.#query(NAMES, [])).bytes).flat());
+  async #load(command: string): Promise<void> {
+    if (command === "ROLLBACK" || command === "DROP") await this.#dropRestored();
     const node = replacing(this.#node, {
       query: async (request) =>
         request.database === this.#transactions.database
           ? { fields: await this.#query(request.sql, request.parameters), index: 0, ageMs: 0 }
           : await this.#node.query(request),
     });
-    this.#own = { node, names, tables: new KnownTables(node, this.has) };
+    const isLive = (database: string, table: string): boolean =>
+      this.has(database, table) && !this.isDiscarded(database, table);
+    this.#own = { node, tables: new KnownTables(node, isLive) };
+  }
+
+  /** SQLite's rollback restores dropped tables, which would hide permanent ones. MySQL's does not. */
+  async #dropRestored(): Promise<void> {
+    for (const [type, name] of toRows<[string, string]>((await this.#query(NAMES, [])).bytes)) {
+      if (this.has(this.#transactions.database, name)) continue;
+      await this.#query(`DROP ${type === "view" ? "VIEW" : "TABLE"} temp.${quotedName(name)}`, []);
+    }
   }
 
   async #query(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
@@ -119,6 +141,31 @@ export class TemporaryTables {
       session.format = format;
     }
   }
+}
+
+/** Returns the statement to run while there are discarded tables. Throws before any lock or implicit commit. */
+function avoidingDiscarded(statement: ClientStatement, names: TemporaryNames): ClientStatement {
+  const { text, more, alterations, isTemporary } = statement;
+  for (const sql of [text, ...alterations.map(({ table = "" }) => `ALTER TABLE ${quotedName(table)}`)]) {
+    const verdict = names.check(sql);
+    if (verdict.kind === "fail") {
+      throw new MysqlFailure(1146, "42S02", `Cannot run the statement: ${verdict.message}`);
+    }
+  }
+  const parts = [statement, ...more];
+  if (statement.command === "DROP" && parts.every((part) => names.check(part.text).kind === "drop")) {
+    // Without autocommit, running the statement would take the write lock and keep it.
+    parts.forEach((part) => names.note(part.text));
+    return { ...statement, isTemporary: false, action: { kind: "nothing" } };
+  }
+  if (isTemporary || statement.command !== "CREATE") return statement;
+  // A new permanent table can have a discarded table's name. Its indexes and triggers then need a schema.
+  return { ...statement, more: more.map((part) => ({ ...part, text: inMain(part.text) })) };
+}
+
+function inMain(sql: string): string {
+  const { other, schema, start } = schemaStatementOf(sql) ?? {};
+  return other === undefined || schema !== undefined ? sql : `${sql.slice(0, start)}main.${sql.slice(start)}`;
 }
 
 function rejection(message: string): MysqlFailure {

@@ -76,6 +76,8 @@ export class PreparedStatement {
       lock: (call) => facts.lock(call),
       isTemporary: (database, name) =>
         record(`temporary ${database}/${name}`, () => facts.isTemporary?.(database, name) === true),
+      isDiscarded: (database, name) =>
+        record(`discarded ${database}/${name}`, () => facts.isDiscarded?.(database, name) === true),
       table: (database, name) => record(`${database}/${name}`, () => facts.table(database, name)),
     };
   }

@@ -57,6 +57,8 @@ export interface ServerFacts {
   /** Returns a table's definition, or undefined if it is not loaded yet. See `TableNeeded`. */
   table(database: string, name: string): TableFacts | undefined;
   isTemporary?(database: string, name: string): boolean;
+  /** Whether the temporary table ended with its transaction, although the client has not dropped it. */
+  isDiscarded?(database: string, name: string): boolean;
 }
 
 /** A SQLite statement with the sources of its parameters `?1`, `?2` and so on. */
@@ -308,10 +310,15 @@ export class SqlWriter implements Context {
     return this.facts.isTemporary?.(name, toText(plainName(text)) ?? text) ? "temp" : "main";
   }
 
-  /** Like `table`, for a statement that must never reach a permanent table. */
-  temporaryTable(database: Token | undefined, table: Token): string {
+  isDiscarded({ database, table: { text } }: Omit<TableName, "end">): boolean {
+    const name = database === undefined ? this.facts.database : plainName(database.text);
+    return this.facts.isDiscarded?.(name, toText(plainName(text)) ?? text) === true;
+  }
+
+  /** Like `table`, for a statement that must never reach a table in the other schema. */
+  tableIn(schema: "main" | "temp", database: Token | undefined, table: Token): string {
     this.table(database, table);
-    return `temp.${asName(table.text)}`;
+    return `${schema}.${asName(table.text)}`;
   }
 
   /** Translates a name of the form `database.table.column`, where the last token may be `*`. */

@@ -40,14 +40,22 @@ export function createTable(
 ): void {
   const definition = tableOf(tokens, start, isTemporary);
   const { name: { database, table }, columns, keys, isConditional, query, like } = definition;
-  if (writer.schemaOf(database, table) === "temp") {
+  const isDiscarded = writer.isDiscarded(definition.name);
+  if (!isDiscarded && writer.schemaOf(database, table) === "temp") {
     if (!isTemporary) {
       throw unsupported(`Creating ${nameText(table)} while a temporary table has that name (drop it first)`);
     }
     if (isConditional) return void (writer.action = { kind: "nothing" });
   }
   if (isTemporary) requireTemporaryKeys(keys);
-  const target = isTemporary ? writer.temporaryTable(database, table) : writer.table(database, table).trim();
+  const target = isTemporary || isDiscarded
+    ? writer.tableIn(isTemporary ? "temp" : "main", database, table)
+    : writer.table(database, table).trim();
+  if (like !== undefined && writer.isDiscarded(like)) {
+    throw unsupported(
+      `Copying the temporary table ${nameText(like.table)} after its transaction (create it again)`,
+    );
+  }
   if (like !== undefined) return copyTable(writer, definition.name, target, like, isConditional);
   const condition = isConditional ? "IF NOT EXISTS " : "";
   const head = `CREATE TABLE ${condition}${target}`;

@@ -63,7 +63,7 @@ export function checksum(writer: SqlWriter, tokens: Tokens): void {
       `quote(${quotedName(toBinary(name))})`
     ).join(" || ',' || ");
     return `SELECT ${title} AS "Table", coalesce(sum(${PREFIX}crc32(${row})), 0) & 4294967295 AS "Checksum"
-      FROM main.${quotedName(plainName(token.text))}`;
+      FROM ${writer.schemaOf(databaseOf(tokens), token)}.${quotedName(plainName(token.text))}`;
   });
   writer.add(rows.join(" UNION ALL "));
 }

@@ -153,7 +153,7 @@ export function drop(writer: SqlWriter, all: Tokens): void {
     schemas.add(schema);
     writer.add(
       start +
-        (schema === "temp" ? writer.temporaryTable(database, table) : writer.table(database, table).trim()),
+        (schema === "temp" ? writer.tableIn(schema, database, table) : writer.table(database, table).trim()),
     );
     if (kind !== "VIEW" && schema === "main") writer.emptied.push(nameText(table));
   }

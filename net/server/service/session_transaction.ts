@@ -1,0 +1,205 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../../core/service/sql.ts";
+import type { EncodedFields, SqlParameters, Statement } from "../../../core/sql/values.ts";
+import type { Control } from "../../../core/sql_text/control.ts";
+import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
+import type { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
+import { ConflictHistory } from "./conflict_history.ts";
+import type { ClientRetries } from "./expected_retries.ts";
+import type { ScriptTransaction } from "./script_transaction.ts";
+import type { TimeoutSetting } from "./timeout_setting.ts";
+import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
+
+/**
+ * The state of a session's transaction:
+ * - `none`: each statement runs in its own transaction.
+ * - `lost`: the server rolled the transaction back. The session rejects statements until the client sends
+ * ROLLBACK, COMMIT or BEGIN. Otherwise, the remaining statements would commit without the earlier ones.
+ */
+type TransactionState =
+  | { readonly kind: "none" }
+  | { readonly kind: "open"; readonly transaction: Transaction }
+  | { readonly kind: "lost" };
+
+interface SessionTransactionDeps {
+  readonly script: ScriptTransaction;
+  readonly database: string;
+  readonly temporary: TemporaryNames;
+  readonly timeout: TimeoutSetting;
+  readonly retries: ClientRetries | undefined;
+}
+
+const NONE: TransactionState = { kind: "none" };
+
+/** Begins and ends a session's transactions, and runs statements in them. */
+export class SessionTransaction {
+  readonly savepoints: SavepointStack<void> = new SavepointStack();
+  readonly #deps: SessionTransactionDeps;
+  /** Whether the open transaction is known to hold the write lock. */
+  #hasWriter = false;
+  readonly #conflicts = new ConflictHistory();
+  /**
+   * The latest transaction, if it began with a plain BEGIN and can still conflict. Undefined once `#conflicts`
+   * has its outcome.
+   */
+  #optimistic: { firstStatement?: Statement } | undefined;
+  #state: TransactionState = NONE;
+  #isClosed = false;
+
+  constructor(deps: SessionTransactionDeps) {
+    this.#deps = deps;
+  }
+
+  get isOpen(): boolean {
+    return this.#state.kind === "open";
+  }
+
+  /** True from BEGIN until the client ends the transaction, even if the server has already rolled it back. */
+  get isBegun(): boolean {
+    return this.#state.kind !== "none";
+  }
+
+  get isReadOnly(): boolean {
+    return this.#state.kind === "open" && this.#state.transaction.isReadOnly === true;
+  }
+
+  /** Whether a transaction is open and has taken the write lock. */
+  get holdsLock(): boolean {
+    return this.#state.kind === "open" && this.#hasWriter;
+  }
+
+  /** Unlike `holdsLock`, this is true after a failed first write, and false as soon as the lock times out. */
+  get blocksWriters(): boolean {
+    if (this.#state.kind !== "open") return false;
+    const { isOpen, hasWriter = this.#hasWriter } = this.#state.transaction;
+    return isOpen && hasWriter;
+  }
+
+  async begin(options: TransactionOptions, isolation: Isolation): Promise<void> {
+    const { script, database } = this.#deps;
+    const { access } = options;
+    this.#state = NONE;
+    this.savepoints.note({ kind: "rollback" });
+    if (this.#optimistic?.firstStatement !== undefined) this.#conflicts.record("only_read");
+    this.#optimistic = access === "deferred" && isolation === "serializable" ? {} : undefined;
+    this.#hasWriter = access === "write";
+    const transaction = access === "write" || isolation === "serializable"
+      ? await script.beginTransaction(database, options)
+      : new UncheckedTransaction(script, database, options, isolation);
+    if (this.#isClosed) {
+      await transaction.rollback();
+      throw new NodeError("cancelled", "Cannot begin a transaction: the connection is closed");
+    }
+    this.#state = { kind: "open", transaction };
+  }
+
+  /** Records a successful BEGIN or savepoint statement. */
+  note(control: Control): undefined {
+    this.savepoints.note(control);
+    this.#deps.temporary.noteControl(control);
+  }
+
+  run(
+    sql: string,
+    parameters: SqlParameters,
+    options: TransactionRunOptions,
+  ): MaybePromise<EncodedFields> {
+    if (this.#state.kind !== "open") return Promise.reject(transactionLost());
+    const { transaction } = this.#state;
+    const statement = { sql, parameters };
+    const reserveMs = this.#reserveMsFor(statement);
+    const own = reserveMs === undefined ? options : { ...options, reserveMs };
+    const response = catching(() => transaction.run(statement, own), (error) => {
+      if (error instanceof NodeError && error.code === "transaction_conflict") {
+        this.#recordOutcome("conflicted");
+      }
+      if (!transaction.isOpen) this.#end({ kind: "lost" }, "rollback");
+      return this.#deps.timeout.rethrow(error);
+    });
+    return andThen(response, (fields) => {
+      this.#hasWriter ||= options.needsWriter === true;
+      if (this.#hasWriter) this.#recordOutcome("wrote");
+      return fields;
+    });
+  }
+
+  /** Returns the duration of the reservation, if the statement is the first of a transaction that needs one. */
+  #reserveMsFor(statement: Statement): Milliseconds | undefined {
+    if (this.#optimistic === undefined || this.#optimistic.firstStatement !== undefined) return undefined;
+    this.#optimistic.firstStatement = statement;
+    const conflicts = this.#deps.retries?.take(statement);
+    if (conflicts !== undefined) this.#conflicts.resume(conflicts);
+    return this.#conflicts.reserveMs;
+  }
+
+  #recordOutcome(outcome: "wrote" | "conflicted"): void {
+    const first = this.#optimistic?.firstStatement;
+    if (first === undefined) return;
+    this.#optimistic = undefined;
+    this.#conflicts.record(outcome);
+    if (outcome === "conflicted") this.#deps.retries?.add(first, this.#conflicts.conflicts);
+  }
+
+  async commit(): Promise<LogIndex> {
+    const state = this.#state;
+    const { timeout } = this.#deps;
+    if (state.kind === "none") throw rejection("cannot commit - no transaction is active");
+    if (state.kind === "lost") {
+      this.#end(NONE, "rollback");
+      throw transactionLost();
+    }
+    let mayHaveCommitted = true;
+    try {
+      return (await state.transaction.commit(timeout.commitMs)).index;
+    } catch (error) {
+      if (error instanceof NodeError) mayHaveCommitted = error.mayHaveCommitted;
+      return timeout.rethrow(error);
+    } finally {
+      // As in SQLite, a deferred foreign key violation leaves the transaction open. Any other outcome ends it.
+      if (!state.transaction.isOpen) this.#end(NONE, mayHaveCommitted ? "commit" : "rollback");
+    }
+  }
+
+  async rollback(): Promise<undefined> {
+    const state = this.#state;
+    if (state.kind === "none") throw rejection("cannot rollback - no transaction is active");
+    this.#end(NONE, "rollback");
+    if (state.kind === "open") await state.transaction.rollback(LIMITS.requestMsDefault);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const state = this.#state;
+    this.#end(NONE, "rollback");
+    if (this.#deps.script.isHeld) await this.#deps.script.close();
+    if (state.kind === "open") await state.transaction.rollback();
+  }
+
+  #end(next: TransactionState, kind: "commit" | "rollback"): void {
+    const { script, temporary } = this.#deps;
+    this.#state = next;
+    // A lost transaction keeps its savepoints, so that the client's final RELEASE ends it.
+    if (next === NONE) this.savepoints.note({ kind });
+    temporary.noteControl({ kind });
+    if (!script.isHeld) temporary.discard();
+  }
+}
+
+const SQLITE_ERROR = 1;
+const SQLITE_ABORT_ROLLBACK = 516;
+
+/** Builds an error that imitates one from SQLite, including the result code. */
+export function rejection(message: string): NodeError {
+  return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
+}
+
+function transactionLost(): NodeError {
+  return new NodeError(
+    "sql_error",
+    "Cannot run the statement: the transaction was rolled back by the server; nothing was committed; begin again",
+    { sqlite_code: SQLITE_ABORT_ROLLBACK },
+  );
+}

@@ -11,17 +11,26 @@ import {
   MODULES_WITH_SHARED_LIST,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
-import { timeoutPragma } from "../../core/sql_text/statement_timeout.ts";
+import { callsOneOf } from "../../core/sql_text/statements.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
 import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";
+import { atStatement } from "./scripts/script_requests.ts";
+import { SCRIPT_RULES } from "./scripts/script_rules.ts";
+import { ScriptConnection, ScriptRunner } from "./scripts/script_runner.ts";
+import { ScriptFailure, type ScriptStatement, toScriptStatement } from "./scripts/script_statement.ts";
 import type { MigrateOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, WalraftError } from "./walraft_error.ts";
 
 /** A statement, a script or an array of these. Each migration is applied atomically. */
 export type Migration = MigrationStatement | readonly MigrationStatement[];
+
+const callsCounter = callsOneOf("last_insert_rowid", "changes");
+const REMOVE_ZERO = "DELETE FROM applied_migration WHERE number = 0";
+/** Sets both counters back to 0 after the history row, as on a new connection. */
+const RESET_COUNTERS = [{ sql: ADD_MIGRATION, params: [0, ""] }, REMOVE_ZERO, REMOVE_ZERO];
 
 interface Step {
   /**
@@ -89,21 +98,33 @@ export async function migrate(
   }
 }
 
-/** Runs a migration as one batch. It has no time limit, unless `options` or its own `PRAGMA statement_timeout` sets one. */
+/** Runs a migration as one transaction. It has no time limit, unless `options` or its own `PRAGMA statement_timeout` sets one. */
 export async function runMigration(
   db: Database,
   statements: readonly MigrationStatement[],
-  { timeoutMs, ...options }: MigrateOptions,
+  { timeoutMs, foreignKeys = "on", ...options }: MigrateOptions,
 ): Promise<void> {
-  const settings = statements.map((each) => timeoutPragma(typeof each === "string" ? each : each.sql)?.ms);
-  // A script may restore the default at its end, so the longest setting applies.
-  const longestMs = settings.reduce<number>((max, ms) => Math.max(max, ms === 0 ? LONGEST_MS : ms ?? 0), 0);
-  // A placeholder keeps the statement numbers in error messages correct.
-  const sent = statements.map((each, at) => settings[at] === undefined ? each : "SELECT 0 WHERE 0");
-  await db.batch(sent, {
-    ...options,
-    timeoutMs: longestMs > (timeoutMs ?? 0) ? longestMs : timeoutMs ?? LONGEST_MS,
-  });
+  const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
+  const runner = new ScriptRunner(new ScriptConnection(db), rules);
+  runner.settings.foreignKeys = foreignKeys === "unchecked" ? "off" : foreignKeys;
+  runner.settings.timeoutMs = timeoutMs;
+  const script = statements.map(toScriptStatement);
+  const call = { ...options, timeoutMs: LONGEST_MS };
+  let current: ScriptStatement | undefined;
+  try {
+    for (current of script) {
+      await runner.run(current, call);
+      if (current.text !== ADD_MIGRATION || !script.some(({ text }) => callsCounter(text))) continue;
+      for (const reset of RESET_COUNTERS) await runner.run(toScriptStatement(reset), call);
+    }
+    await runner.finish(call);
+  } catch (error) {
+    const { cause, statement } = error instanceof ScriptFailure
+      ? error
+      : { cause: error, statement: current };
+    const at = script.indexOf(statement);
+    throw at < 0 ? cause : atStatement(cause, at, `Statement ${at + 1} of ${script.length}: `);
+  }
 }
 
 /**

@@ -3,9 +3,11 @@
  * their own BEGIN and COMMIT, and a "down" section that undoes the migration.
  */
 import { LineEndings } from "../../core/sql_text/line_endings.ts";
-import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../../core/sql_text/statements.ts";
+import { type OpenPart, StatementScanner } from "../../core/sql_text/statements.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { mayUndo } from "./migration_undo.ts";
+import { TransactionLevels } from "./scripts/transaction_levels.ts";
+import { controlOf, toScriptStatement } from "./scripts/script_statement.ts";
 import type { SqlStatement } from "./values/row_types.ts";
 
 export type MigrationStatement = string | SqlStatement;
@@ -74,7 +76,8 @@ export function forwardStatements(
   const statements = parts.flatMap((part): MigrationStatement[] =>
     typeof part === "string" ? forwardSection(part, warn) : [part]
   );
-  return withoutTransactionControl(statements);
+  checkTransactions(statements);
+  return statements;
 }
 
 function forwardSection(script: string, warn: (warning: string) => void): string[] {
@@ -182,20 +185,25 @@ function checkHeading(
   );
 }
 
-/** Replaces BEGIN and COMMIT with a placeholder, since a migration already runs as one transaction. */
-function withoutTransactionControl(statements: readonly MigrationStatement[]): MigrationStatement[] {
-  let isOpen = false;
-  const result = statements.map((statement) => {
-    const sql = typeof statement === "string" ? statement : statement.sql;
-    if (!["BEGIN", "COMMIT", "END", "ROLLBACK"].includes(keywordOf(sql))) return statement;
-    const [first, second] = statementsOf(sql);
-    if (!first?.keyword || second !== undefined || first.kind === "savepoint") return statement;
-    if (first.kind === "rollback") {
+/** Rejects transaction control that a migration cannot honor, before anything is sent or deployed. */
+function checkTransactions(statements: readonly MigrationStatement[]): void {
+  const levels = new TransactionLevels<undefined>();
+  for (const control of statements.map(toScriptStatement).map(controlOf)) {
+    if (control === undefined) continue;
+    if (control.kind === "rollback") {
       throw new MigrationScriptError("it contains ROLLBACK; remove the statements that must not be applied");
     }
-    isOpen = first.kind !== "commit";
-    return PLACEHOLDER;
+    if (levels.problemWith(control) === undefined) levels.apply(control, () => undefined);
+  }
+  if (!levels.isOpen) return;
+  const missing = levels.startsWithSavepoint ? "SAVEPOINT but no RELEASE" : "BEGIN but no COMMIT";
+  throw new MigrationScriptError(`it has ${missing}; check that the script is complete`);
+}
+
+/** Returns the batch that a node runs for a module's migration, which is already inside a transaction. */
+export function toModuleBatch(statements: readonly MigrationStatement[]): MigrationStatement[] {
+  return statements.map((statement) => {
+    const kind = controlOf(toScriptStatement(statement))?.kind;
+    return kind === undefined || kind === "savepoint" ? statement : PLACEHOLDER;
   });
-  if (isOpen) throw new MigrationScriptError("it has BEGIN but no COMMIT; check that the script is complete");
-  return result;
 }

@@ -1,5 +1,5 @@
 import { deepEqual, throws } from "node:assert/strict";
-import { forwardStatements } from "./migration_script.ts";
+import { forwardStatements, toModuleBatch } from "./migration_script.ts";
 
 const [CREATE, DROP] = ["CREATE TABLE a (id)", "DROP TABLE a"];
 
@@ -52,11 +52,11 @@ Deno.test("forwardStatements() keeps comments and strings that only resemble mar
   deepEqual(forwardStatements([`-- Revert\n${DROP};\n-- Rollback\n-- ${CREATE};`]), [DROP]);
 });
 
-Deno.test("forwardStatements() replaces BEGIN and COMMIT and keeps the statement numbers", () => {
+Deno.test("toModuleBatch() replaces BEGIN and COMMIT and keeps the statement numbers", () => {
   const expected = ["SELECT NULL", CREATE, "SELECT NULL"];
-  deepEqual(forwardStatements([`BEGIN IMMEDIATE TRANSACTION; ${CREATE}; END;`]), expected);
-  deepEqual(forwardStatements(["begin", CREATE, { sql: "COMMIT", params: [] }]), expected);
-  deepEqual(forwardStatements(["SAVEPOINT s; ROLLBACK TO s"]), ["SAVEPOINT s", "ROLLBACK TO s"]);
+  deepEqual(toModuleBatch(forwardStatements([`BEGIN IMMEDIATE TRANSACTION; ${CREATE}; END;`])), expected);
+  deepEqual(toModuleBatch(forwardStatements(["begin", CREATE, { sql: "COMMIT", params: [] }])), expected);
+  throws(() => forwardStatements(["SAVEPOINT s; ROLLBACK TO s"]), /SAVEPOINT but no RELEASE/);
   deepEqual(forwardStatements(["-- Nothing to do.\n"]), []);
 });
 

@@ -2,8 +2,7 @@
 import { messageOf } from "../../core/base/thrown.ts";
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { ShellSession } from "../../net/cli/shell/shell_session.ts";
-import { StatementRunner } from "../../net/cli/shell/statement_runner.ts";
-import { LastWrite } from "../../net/client/last_write.ts";
+import { ScriptConnection } from "../../net/client/scripts/script_runner.ts";
 import { runScript } from "../../net/console/sql/run_script.ts";
 import { statementsIn as consoleStatements } from "../../net/console/sql/script.ts";
 import { capturedContext } from "../support/captured_context.ts";
@@ -39,8 +38,7 @@ export async function shell(node: ScriptNode, script: Script): Promise<ScriptRes
 /** Types each complete statement, until an error makes the shell reject further statements. */
 export async function terminal(node: ScriptNode, script: Script): Promise<StatementResult[]> {
   const { output, signal } = capturedContext();
-  using runner = new StatementRunner(node.client, "main", "linearizable");
-  using session = new ShellSession(runner, output, "list", true);
+  await using session = new ShellSession(node.client, "main", output, "list", true);
   const results: StatementResult[] = [];
   for (const sql of statementsIn(script)) {
     output.out = output.err = "";
@@ -58,10 +56,9 @@ export async function terminal(node: ScriptNode, script: Script): Promise<Statem
 export async function webConsole(node: ScriptNode, script: Script): Promise<ScriptResult> {
   const output: string[] = [];
   const outcomes = runScript(consoleStatements(textOf(script)), {
-    database: node.db,
     asOf: undefined,
     signal: new AbortController().signal,
-    lastWrite: new LastWrite(),
+    connection: new ScriptConnection(node.db),
     confirm: () => Promise.resolve(),
   });
   const error = await errorOf(Array.fromAsync(outcomes, ({ rows }) => output.push(...outputIn(rows.join()))));

@@ -102,7 +102,7 @@ export class SqliteNode extends ScriptedNode {
     forgetInsertId(db);
     if (call === "query") return this.#query(db, body);
     if (call === "execute") return this.#write(() => run(db, body));
-    if (call === "batch") return this.#batch(db, body.statements);
+    if (call === "batch") return this.#batch(db, body.statements, request.json?.dry_run === true);
     if (call === "backup") return this.#backup(db);
     return answer(this.#describe(name));
   }
@@ -139,12 +139,12 @@ export class SqliteNode extends ScriptedNode {
     }
   }
 
-  #batch(db: DatabaseSync, statements: readonly StatementBody[]): Response {
+  #batch(db: DatabaseSync, statements: readonly StatementBody[], isDry: boolean): Response {
     const results: object[] = [];
     db.exec("BEGIN");
     try {
       for (const statement of statements) results.push(run(db, statement));
-      db.exec("COMMIT");
+      db.exec(isDry ? "ROLLBACK" : "COMMIT");
     } catch (error) {
       db.exec("ROLLBACK");
       return toFailure(error, { statement_index: results.length });

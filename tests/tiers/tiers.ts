@@ -37,7 +37,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^net\/server\/service\/tenant_faults_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
-  [/^tests\/(sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
+  [/^tests\/(scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
 ];
 
 /** These files run a second time, with two serving processes per node. */

@@ -60,10 +60,9 @@ to set.
 A SQLite file is loaded atomically. Replacing a database that has tables requires --replace.
 
 A SQL script for a new or empty database runs locally, and the result is uploaded atomically. If the database
-has tables, the script is sent in batches, each of which is atomic. BEGIN, COMMIT, END, SAVEPOINT and RELEASE
-are then ignored, and ROLLBACK is rejected. Foreign keys are checked at the end of each batch, unless the
-script sets PRAGMA foreign_keys=OFF. If a batch fails, earlier batches stay committed and the error names the
-line.`,
+has tables, the script is sent in batches, each of which is atomic. A transaction can span several batches.
+Foreign keys are checked at the end of each batch, unless the script sets PRAGMA foreign_keys=OFF. If a batch
+fails, earlier batches stay committed and the error names the line.`,
   timeout: UPLOAD,
   read: (given, reader): LoadOptions => ({ ...given, read: toReadOptions(reader.valuesOf(READ_OPTIONS)) }),
   run: async (options, context) => await (await import("./load_file.ts")).runLoad(options, context),

@@ -1,18 +1,20 @@
 import { messageOf } from "../../../core/base/thrown.ts";
-import { type Client, isWalraftError, type SqlStatement, WalraftError } from "../../client/mod.ts";
+import { type Client, isWalraftError, WalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
-import { isSent, rejectOtherFiles, type ScriptBatch, ScriptBatches } from "./script_batches.ts";
 import { readChunks } from "./file_stream.ts";
 import { type Source, spool } from "./source.ts";
 import { adviceForError } from "../scripts/script_origin.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { CommittedEarly } from "../scripts/private_transactions.ts";
-import { findRolledBack } from "../scripts/rolled_back.ts";
+import { endsInTransaction, findRolledBack } from "../scripts/rolled_back.ts";
 import { ScriptReader } from "../scripts/read_script.ts";
-import { LastWrite } from "../../client/last_write.ts";
-import { ScriptTranslator } from "../scripts/script_translator.ts";
+import { SCRIPT_RULES } from "../../client/scripts/script_rules.ts";
+import { MissingCommit, ScriptConnection, ScriptRunner } from "../../client/scripts/script_runner.ts";
+import type { Commit } from "../../client/scripts/script_sender.ts";
+import { ScriptFailure } from "../../client/scripts/script_statement.ts";
+import { type LineStatement, ScriptTranslator } from "../scripts/script_translator.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 
 /** Calls `onStatement` for each statement in a script and returns the count. Errors include the file and line. */
@@ -27,15 +29,24 @@ async function eachStatement(
       signal.throwIfAborted();
       try {
         if (statement.text.startsWith(".")) throw new Error('near ".": syntax error');
+        rejectOtherFiles(statement);
         await onStatement(statement);
       } catch (cause) {
-        if (isWalraftError(cause) || cause instanceof CommittedEarly) throw cause;
+        const isRemote = isWalraftError(cause) && cause.code !== "invalid_argument";
+        if (isRemote || cause instanceof ScriptFailure || cause instanceof CommittedEarly) throw cause;
         throw script.failure(statement, messageOf(cause), cause);
       }
       count++;
     }
   }
   return count;
+}
+
+/** Throws if a statement would access other files on the local machine. */
+function rejectOtherFiles({ keyword, text }: StatementText): void {
+  if (keyword === "ATTACH" || keyword === "DETACH" || /^VACUUM\b.*\bINTO\b/is.test(text)) {
+    throw new Error(`${keyword} cannot be loaded: a script may access only one database`);
+  }
 }
 
 /**
@@ -75,7 +86,6 @@ async function runScript(
   using db = open();
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
   const count = await eachStatement(reader, context.signal, (statement) => {
-    rejectOtherFiles(statement);
     return isSkipped(statement) ? undefined : db.runAny({ sql: statement.text }, statement.keyword);
   });
   try {
@@ -93,12 +103,16 @@ interface Progress {
   statements: number;
   batches: number;
   changes: number;
-  index: number;
-  /** The line number of the last statement that was fully committed. */
+  /** Undefined after a stream, which does not report it. */
+  index: number | undefined;
+  /** The line number of the last committed statement. */
   lastLine: number;
-  /** Whether part of the statement after `lastLine` has also been committed. */
+  /** Whether only a part of that statement has been committed. */
   hasPart: boolean;
 }
+
+/** A larger file is first checked for truncation, because the runner may be unable to hold back its transactions. */
+const UNCHECKED_BYTES_MAX = 1024 * 1024;
 
 /** Sends a script in atomic batches to a database that already has tables. */
 export async function sendScript(
@@ -109,89 +123,70 @@ export async function sendScript(
 ): Promise<string> {
   using bar = new ProgressBar(context.output, "sending", script.bytes);
   const database = client.database(options.database);
-  const batches = new ScriptBatches(options.batchStatements);
   const done: Progress = { statements: 0, batches: 0, changes: 0, index: 0, lastLine: 0, hasPart: false };
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
   using translator = new ScriptTranslator();
-  const lastWrite = new LastWrite();
-  const send = async (batch: ScriptBatch | undefined) => {
-    if (batch === undefined) return;
-    try {
-      const call = { ...batch.options, signal: context.signal };
-      const { results, index } = await database.batch(
-        lastWrite.rewrite(batch.statements),
-        call,
-      );
-      lastWrite.note(batch.statements, results);
-      // The batch may start with a PRAGMA that is not part of the script.
-      const own = results.slice(results.length - batch.parts.length);
-      note(done, batch, own.reduce((sum, result) => sum + result.changes, 0), index);
-    } catch (error) {
-      throw nameLine(error, script.name, reader, batch, done);
-    }
-  };
-  const sendAll = async (statements: Iterable<SqlStatement>, line: number) => {
-    let waiting: SqlStatement | undefined;
-    const add = async (isLast: boolean) => {
-      const foreignKeys = translator.foreignKeys ?? "on";
-      if (waiting !== undefined) await send(batches.add({ statement: waiting, line, isLast, foreignKeys }));
-    };
-    for (const statement of statements) {
-      await add(false);
-      waiting = statement;
-    }
-    await add(true);
+  const rules = { ...SCRIPT_RULES.load, batchStatements: options.batchStatements };
+  const runner = new ScriptRunner<LineStatement>(new ScriptConnection(database), rules, {
+    onCommit: (commit) => note(done, commit),
+  });
+  const { signal } = context;
+  const runAll = async (statements: Iterable<LineStatement>): Promise<void> => {
+    for (const statement of statements) await runner.run(statement, { signal });
   };
   try {
-    let line = 1;
-    await eachStatement(reader, context.signal, async (statement) => {
-      line = statement.line;
-      if (isSent(statement)) await sendAll(translator.translate(statement), line);
-    });
-    await sendAll(translator.finish(), line);
-    await send(batches.take());
-  } catch (error) {
+    if (script.path !== undefined && (script.bytes ?? 0) > UNCHECKED_BYTES_MAX) {
+      const statements = new ScriptReader(script.name, script.open(() => {})).statements();
+      if (await endsInTransaction(statements, signal)) throw new MissingCommit();
+    }
+    await eachStatement(reader, signal, (statement) => runAll(translator.translate(statement)));
+    await runAll(translator.finish());
+    await runner.finish({ signal });
+  } catch (thrown) {
+    if (thrown instanceof ScriptFailure && isWalraftError(thrown.cause)) {
+      throw nameLine(thrown.cause, script.name, reader, thrown, done);
+    }
+    const error = thrown instanceof MissingCommit ? reader.failure(undefined, thrown.message) : thrown;
     if (isWalraftError(error) || context.signal.aborted) throw error;
     throw new Error(`${messageOf(error)}; ${loaded(done)}`, { cause: error });
+  } finally {
+    await runner.close();
   }
-  return `${done.statements} statements in ${done.batches} batches, ${done.changes} rows changed, index ${done.index}`;
+  const index = done.index === undefined ? "" : `, index ${done.index}`;
+  return `${done.statements} statements in ${done.batches} batches, ${done.changes} rows changed${index}`;
 }
 
 /** Matches the prefix of a node's error message. The prefix is replaced with the file name and line number. */
-const PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
+const PREFIX = /^Cannot run the statement: /;
 
 const TOO_LARGE =
   "a value larger than 11 MiB can be loaded only into a new database, from a script or a SQLite file";
 
-function note(done: Progress, { parts }: ScriptBatch, changes: number, index: number): void {
-  const whole = parts.filter(({ isLast }) => isLast);
-  done.statements += whole.length;
+function note(done: Progress, { count, changes, index, last }: Commit<LineStatement>): void {
+  done.statements += count;
   done.batches++;
   done.changes += changes;
   done.index = index;
-  done.lastLine = whole.at(-1)?.line ?? done.lastLine;
-  done.hasPart = parts.at(-1)?.isLast === false;
+  done.lastLine = last?.line ?? done.lastLine;
+  done.hasPart = last?.continues === true;
 }
 
 /** Rewrites an error to say where the script failed, how much was loaded, and what to do. */
 function nameLine(
-  error: unknown,
+  error: WalraftError,
   file: string,
   reader: ScriptReader,
-  { parts, statements }: ScriptBatch,
+  { statement, statements }: ScriptFailure<LineStatement>,
   done: Progress,
-): unknown {
-  if (!isWalraftError(error)) return error;
+): WalraftError {
   const { code, retry, mayHaveCommitted, status, details } = error;
-  // The batch may start with a PRAGMA that is not part of the script.
-  const position = (details.statement_index ?? 0) - (statements.length - parts.length);
-  const [first, last] = [parts[0]?.line ?? 1, parts.at(-1)?.line];
+  const [first, last] = [statements[0]?.line ?? 1, statements.at(-1)?.line];
   const fate = mayHaveCommitted
     ? `, and lines ${first} to ${last} may have been; check for their changes before retrying`
     : "";
   const problem = reader.explain(error.message.replace(PREFIX, ""));
   const advice = code === "body_too_large" ? TOO_LARGE : adviceForError(problem);
-  const message = `Cannot load ${file}:${parts[position]?.line ?? first}: ${problem}; ${
+  const message = `Cannot load ${file}:${statement?.line ?? first}: ${problem}; ${
     loaded(done, first)
   }${fate}${advice === undefined ? "" : `; ${advice}`}`;
   return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });

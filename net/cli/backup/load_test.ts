@@ -455,10 +455,7 @@ Deno.test("load rejects scripts that access other files or are truncated", async
       load("attach.sql", "\nATTACH 'x.db' AS x;"),
       /attach\.sql:2: ATTACH cannot be loaded/,
     );
-    await assert.rejects(
-      load("rollback.sql", "BEGIN;\nROLLBACK;"),
-      /rollback\.sql:2: ROLLBACK cannot be loaded/,
-    );
+    await assert.rejects(load("cut.sql", "BEGIN; DELETE FROM t;"), /no COMMIT; nothing was loaded/);
     assert.deepEqual([...node.databases.keys()], ["main"]);
   });
 });

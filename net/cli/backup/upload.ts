@@ -19,7 +19,7 @@ const LOOK_MS_MAX = 30_000;
 
 interface LookOptions {
   readonly timeoutMs?: number;
-  readonly signal: AbortSignal;
+  readonly signal?: AbortSignal;
 }
 
 interface Content {
@@ -34,7 +34,7 @@ export async function findContent(
   name: string,
   { timeoutMs = LOOK_MS_MAX, signal }: LookOptions,
 ): Promise<Content> {
-  const call = { timeoutMs: Math.min(timeoutMs, LOOK_MS_MAX), signal };
+  const call = { timeoutMs: Math.min(timeoutMs, LOOK_MS_MAX), ...(signal && { signal }) };
   try {
     const { rows: [row], index } = await client.database(name).query<{ count: number }>(
       `SELECT count(*) AS count FROM sqlite_schema WHERE ${IS_USER_OBJECT}`,

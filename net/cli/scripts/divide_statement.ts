@@ -1,5 +1,5 @@
 /** Splits a statement that is too large for one request. */
-import { Buffer } from "node:buffer";
+import { requestBytesOf } from "../../client/scripts/script_statement.ts";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { CLOSINGS } from "../../../core/sql_text/statements.ts";
 
@@ -41,18 +41,6 @@ export function divideStatement(sql: string, bytesMax: number): SqlStatement[] {
   }
   flush();
   return statements;
-}
-
-/** Estimates a statement's size in a request. */
-export function requestBytesOf({ sql, params = [] }: SqlStatement): number {
-  return Buffer.byteLength(sql) +
-    Object.values(params).reduce((sum: number, value) => sum + lengthOf(value), 0);
-}
-
-function lengthOf(value: SqlParameter): number {
-  if (typeof value === "string") return Buffer.byteLength(value);
-  // Blobs are sent as base64.
-  return value instanceof Uint8Array ? Math.ceil(value.length / 3) * 4 : 20;
 }
 
 /** Splits SQL from left to right into a head (through VALUES), parenthesized rows, and a tail. */

@@ -1,15 +1,19 @@
 import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { parseControl } from "../../../core/sql_text/control.ts";
+import { parsePragma } from "../../../core/sql_text/pragma.ts";
+import { countsChanges } from "../../client/scripts/last_write.ts";
+import type { ScriptResult } from "../../client/scripts/script_requests.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { parseColumnChange } from "../../../core/sql/column_change.ts";
-import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
+import type { SqlParameter, SqlRowArray, SqlStatement } from "../../client/mod.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { visible } from "../../common/table_format.ts";
 import { NativeConnection } from "./native_connection.ts";
 import { PrivateForeignKeys } from "./private_foreign_keys.ts";
-import { CommittedEarly, PrivateTransactions, TRANSACTION_CONTROL } from "./private_transactions.ts";
+import { CommittedEarly, PrivateTransactions } from "./private_transactions.ts";
 import { PythonDump } from "./python_dump.ts";
-import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
+import { createdTable, isInternalTable, isVacuum } from "./skipped_statements.ts";
 
 /** The statements that can safely run inside an implicit transaction. */
 const GROUPED: ReadonlySet<string> = new Set([
@@ -23,7 +27,7 @@ const GROUPED: ReadonlySet<string> = new Set([
   "DROP",
 ]);
 /** Nodes accept only UTF-8, and `runAsNode` needs a rollback journal and no exclusive lock. */
-const SKIPPED_PRAGMA = /^PRAGMA\b[^=(]*\b(?:encoding|journal_mode|locking_mode)\b/i;
+const SKIPPED_PRAGMA = /^(?:encoding|journal_mode|locking_mode)$/;
 
 /** `insert` binds about this many values per statement, because each call into the driver has a fixed cost. */
 const INSERT_VALUES = 350;
@@ -42,6 +46,8 @@ export class PrivateDatabase implements Disposable {
   /** The prepared statements of `insert`, by table and row count. */
   readonly #inserts = new Map<string, StatementSync>();
   readonly #isUpgradedCluster: (() => Promise<boolean>) | undefined;
+  #onRows: ((columns: string[], rows: SqlRowArray[]) => void) | undefined;
+  #counters: StatementSync | undefined;
 
   /** @param isUpgradedCluster whether the target predates 0.5; it is called only if the script depends on that */
   constructor(path: string, isUpgradedCluster?: () => Promise<boolean>) {
@@ -68,6 +74,21 @@ export class PrivateDatabase implements Disposable {
     await runAsNode(this.#path, statement.sql, this.#foreignKeys.areOn);
   }
 
+  /** Like `runAny`, but returns the result. */
+  async resultOf(statement: SqlStatement): Promise<ScriptResult> {
+    const keyword = keywordOf(statement.sql);
+    let result: Pick<ScriptResult, "columns" | "rows"> = { columns: [], rows: [] };
+    // Preparing each INSERT of a dump would be slow.
+    const hasNoRows = keyword === "INSERT" && !/\bRETURNING\b/i.test(statement.sql);
+    this.#onRows = hasNoRows ? undefined : (columns, rows) => result = { columns, rows };
+    await this.runAny(statement, keyword);
+    this.#counters ??= this.#db.prepare(
+      "SELECT changes() AS changes, CAST(last_insert_rowid() AS TEXT) AS id",
+    );
+    const { changes, id } = this.#counters.get() as { changes: number; id: string };
+    return { ...result, changes: countsChanges(statement) ? changes : 0, lastInsertRowid: BigInt(id) };
+  }
+
   /** Runs a statement and discards any rows that it returns. */
   run(statement: SqlStatement, keyword?: string): void {
     try {
@@ -83,25 +104,32 @@ export class PrivateDatabase implements Disposable {
 
   #run({ sql, params }: SqlStatement, keyword: string): void {
     // Skip VACUUM: it would not shrink a new file, and Deno forbids the ATTACH that it uses.
-    if (keyword === "VACUUM" || SKIPPED_PRAGMA.test(sql)) return;
-    if (CREATES_STATISTICS.test(sql)) return;
+    if (keyword === "VACUUM" && isVacuum(sql)) return;
+    if (keyword === "PRAGMA" && SKIPPED_PRAGMA.test(parsePragma(sql)?.name ?? "")) return;
+    const table = keyword === "CREATE" ? createdTable(sql) : undefined;
     // sqlite_sequence cannot be created directly. Creating and dropping an AUTOINCREMENT table makes SQLite
     // create it.
-    if (CREATES_SEQUENCE.test(sql)) {
+    if (table === "sqlite_sequence") {
       this.#db.exec(
         "CREATE TABLE walraft_counted (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE walraft_counted",
       );
-      return;
     }
+    if (isInternalTable(table)) return;
     const run = (): void =>
       this.#connection.additions.run(sql, (text) => {
-        if (params === undefined) this.#db.exec(text);
-        else this.#db.prepare(text).run(...(params as readonly SqlParameter[]).map(toNative));
+        if (params === undefined && this.#onRows === undefined) return this.#db.exec(text);
+        const prepared = this.#db.prepare(text);
+        prepared.setReadBigInts(true);
+        // Deno's type definitions lack this method.
+        (prepared as unknown as { setReturnArrays(isOn: boolean): void }).setReturnArrays(true);
+        const rows = prepared.all(...((params ?? []) as readonly SqlParameter[]).map(toNative));
+        this.#onRows?.(prepared.columns().map(({ name }) => name), rows as unknown as SqlRowArray[]);
       });
     if (GROUPED.has(keyword)) return this.#foreignKeys.write(sql, keyword, run);
-    if (TRANSACTION_CONTROL.has(keyword)) {
+    const control = parseControl(sql);
+    if (control !== undefined) {
       if (!this.#transactions.isExplicit) this.#foreignKeys.beforeTransaction();
-      return this.#transactions.control(sql, keyword);
+      return this.#transactions.control(control, sql);
     }
     this.#transactions.endGroup();
     const foreignKeys = foreignKeysSwitch(sql);

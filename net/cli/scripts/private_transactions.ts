@@ -1,19 +1,10 @@
 import type { DatabaseSync } from "node:sqlite";
-import { foldCase, nameOf, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
-
-export const TRANSACTION_CONTROL: ReadonlySet<string> = new Set([
-  "BEGIN",
-  "COMMIT",
-  "END",
-  "ROLLBACK",
-  "SAVEPOINT",
-  "RELEASE",
-]);
+import type { Control } from "../../../core/sql_text/control.ts";
+import { TransactionLevels } from "../../client/scripts/transaction_levels.ts";
 
 /** A transaction or savepoint that the script has opened. */
 interface Level {
   readonly sql: string;
-  readonly savepoint: string | undefined;
   hasChanges: boolean;
   isCommitted?: boolean;
 }
@@ -21,19 +12,13 @@ interface Level {
 /** A ROLLBACK failed because its changes were committed early. The script must be rerun without them. */
 export class CommittedEarly extends Error {}
 
-/** Returns the savepoint that a statement with a keyword in `TRANSACTION_CONTROL` names, if any. */
-export function savepointOf(sql: string, keyword: string): string | undefined {
-  const words = [...tokensOf(sql)].map((token) => foldCase(nameOf(token)));
-  return keyword === "SAVEPOINT" || keyword === "RELEASE" || words.includes("to") ? words.at(-1) : undefined;
-}
-
 /**
  * The transactions of a script that runs in a private file. The file is discarded after any failure, so a
  * transaction can be committed early, unless the script later rolls it back.
  */
 export class PrivateTransactions {
   readonly #db: DatabaseSync;
-  readonly #levels: Level[] = [];
+  readonly #levels = new TransactionLevels<Level>();
 
   constructor(db: DatabaseSync) {
     this.#db = db;
@@ -41,13 +26,13 @@ export class PrivateTransactions {
 
   /** Whether the script has opened a transaction of its own. */
   get isExplicit(): boolean {
-    return this.#levels.length > 0;
+    return this.#levels.isOpen;
   }
 
   /** Call this before a write. Grouping autocommit statements makes a script of inserts four times faster. */
   beginWrite(): void {
     if (!this.#db.isTransaction) this.#db.exec("BEGIN");
-    for (const level of this.#levels) level.hasChanges = true;
+    for (const level of this.#levels.values) level.hasChanges = true;
   }
 
   /** Commits the grouped statements. */
@@ -55,27 +40,22 @@ export class PrivateTransactions {
     if (!this.isExplicit && this.#db.isTransaction) this.#db.exec("COMMIT");
   }
 
-  /** Runs a statement whose keyword is in `TRANSACTION_CONTROL`. */
-  control(sql: string, keyword: string): void {
+  control(control: Control, text: string): void {
+    // SQLite lacks forms such as COMMIT WORK. It rejects a read-only transaction, which is not enforced here.
+    const isPlain = control.kind === "savepoint" || control.kind === "begin_read_only";
+    const sql = isPlain ? text : control.kind.replace("_", " ");
     this.endGroup();
     this.#db.exec(sql);
-    const savepoint = savepointOf(sql, keyword);
-    const isNamed = savepoint !== undefined;
-    if (keyword === "BEGIN" || keyword === "SAVEPOINT") {
-      this.#levels.push({ sql, savepoint, hasChanges: false });
-      return;
-    }
-    const at = isNamed ? this.#levels.findLastIndex((level) => level.savepoint === savepoint) : 0;
-    if (keyword === "ROLLBACK" && this.#levels[at]?.isCommitted) {
+    const { undone } = this.#levels.apply(control, () => ({ sql, hasChanges: false }));
+    if (undone?.isCommitted) {
       throw new CommittedEarly("ROLLBACK cannot undo changes that were committed early");
     }
-    this.#levels.length = keyword === "ROLLBACK" && isNamed ? at + 1 : at;
   }
 
   /** Commits all changes. Disposing the result reopens the script's transaction and savepoints. */
   suspend(): Disposable {
     if (this.#db.isTransaction) this.#db.exec("COMMIT");
-    for (const level of this.#levels) level.isCommitted = level.hasChanges;
-    return { [Symbol.dispose]: () => this.#levels.forEach(({ sql }) => this.#db.exec(sql)) };
+    for (const level of this.#levels.values) level.isCommitted = level.hasChanges;
+    return { [Symbol.dispose]: () => this.#levels.values.forEach(({ sql }) => this.#db.exec(sql)) };
   }
 }

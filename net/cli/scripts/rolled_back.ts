@@ -1,5 +1,6 @@
 import type { StatementText } from "../../../core/sql_text/statements.ts";
-import { savepointOf, TRANSACTION_CONTROL } from "./private_transactions.ts";
+import { controlOf } from "../../client/scripts/script_statement.ts";
+import { TransactionLevels } from "../../client/scripts/transaction_levels.ts";
 
 /** A PRAGMA such as `foreign_key_check` may name a table whose creation was skipped. */
 const CHECK_PRAGMA = /^PRAGMA\b[^=(]*_check\b/i;
@@ -12,32 +13,46 @@ export async function findRolledBack(
   script: AsyncIterable<readonly StatementText[]>,
   signal: AbortSignal,
 ): Promise<(statement: StatementText) => boolean> {
-  const levels: { savepoint: string | undefined; start: number }[] = [];
+  const levels = new TransactionLevels<number>();
   const ranges: { start: number; end: number }[] = [];
   for await (const statements of script) {
     signal.throwIfAborted();
-    for (const { text, keyword, end } of statements) {
-      if (!TRANSACTION_CONTROL.has(keyword)) continue;
-      const savepoint = savepointOf(text, keyword);
-      if (keyword === "BEGIN" || keyword === "SAVEPOINT") {
-        levels.push({ savepoint, start: end });
-        continue;
-      }
-      const at = savepoint === undefined ? 0 : levels.findLastIndex((level) => level.savepoint === savepoint);
-      const start = levels[at]?.start;
-      // SQLite reports the missing transaction or savepoint when the script runs.
+    for (const statement of statements) {
+      const { end } = statement;
+      const control = controlOf(statement);
+      // SQLite reports a missing transaction or savepoint when the script runs.
+      if (control === undefined || levels.problemWith(control) !== undefined) continue;
+      const { undone: start } = levels.apply(control, () => end);
       if (start === undefined) continue;
-      levels.length = keyword === "ROLLBACK" && savepoint !== undefined ? at + 1 : at;
-      if (keyword !== "ROLLBACK") continue;
       ranges.length = ranges.findLastIndex((range) => range.start < start) + 1;
       ranges.push({ start, end });
     }
   }
   let next = 0;
-  return ({ text, keyword, end }) => {
+  return (statement) => {
+    const { text, keyword, end } = statement;
     // A rollback does not undo connection settings.
-    if (TRANSACTION_CONTROL.has(keyword) || (keyword === "PRAGMA" && !CHECK_PRAGMA.test(text))) return false;
+    if (controlOf(statement) !== undefined || (keyword === "PRAGMA" && !CHECK_PRAGMA.test(text))) {
+      return false;
+    }
     while (end > (ranges[next]?.end ?? Infinity)) next++;
     return end > (ranges[next]?.start ?? Infinity);
   };
+}
+
+/** Whether a script leaves a transaction open, which usually means that it is truncated. */
+export async function endsInTransaction(
+  script: AsyncIterable<readonly StatementText[]>,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const levels = new TransactionLevels<undefined>();
+  for await (const statements of script) {
+    signal.throwIfAborted();
+    for (const control of statements.map(controlOf)) {
+      if (control !== undefined && levels.problemWith(control) === undefined) {
+        levels.apply(control, () => undefined);
+      }
+    }
+  }
+  return levels.isOpen;
 }

@@ -1,9 +1,12 @@
 import { Buffer } from "node:buffer";
-import { foreignKeysSwitch, isSwitchedOn } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { isSwitchedOn } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { COMMENT } from "../../../core/sql_text/sql_tokens.ts";
+import { parsePragma } from "../../../core/sql_text/pragma.ts";
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlStatement } from "../../client/mod.ts";
 import { keywordOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { type ScriptStatement, toScriptStatement } from "../../client/scripts/script_statement.ts";
+import { createdTable, isInternalTable, isVacuum } from "./skipped_statements.ts";
 import { divideStatement } from "./divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
 import { nameAt, textAt } from "./sql_names.ts";
@@ -29,18 +32,7 @@ const FILE_SETTINGS: ReadonlySet<string> = new Set([
   "wal_checkpoint",
 ]);
 
-const PRAGMA = /^PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]*))?/i;
-const COMMENTS = new RegExp(COMMENT, "g");
-
 const SEQUENCE = String.raw`["'\`[]?sqlite_sequence["'\`\]]?`;
-/**
- * Matches a statement that creates sqlite_sequence. `.schema` and `.dump` include this statement, although
- * SQLite creates the table automatically.
- */
-export const CREATES_SEQUENCE = new RegExp(
-  String.raw`^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?${SEQUENCE}\s*\(`,
-  "i",
-);
 const EMPTIES_SEQUENCE = new RegExp(String.raw`^DELETE\s+FROM\s+${SEQUENCE}$`, "i");
 const FILLS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*(?:\([^)]*\)\s*)?VALUES\s*\(\s*`,
@@ -54,9 +46,6 @@ const NUMBERS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*\(rowid,\s*name,\s*seq\)\s*VALUES\s*\(\d+,\s*`,
   "i",
 );
-/** Matches the creation of the statistics tables, which only ANALYZE may create. */
-export const CREATES_STATISTICS =
-  /^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?["'`[]?sqlite_stat[134]["'`\]]?\s*\(/i;
 /** The suffixes of the shadow tables in which each virtual table module stores its data. */
 const SHADOWS: Readonly<Record<string, readonly string[]>> = {
   fts5: ["data", "idx", "content", "docsize", "config"],
@@ -65,45 +54,68 @@ const SHADOWS: Readonly<Record<string, readonly string[]>> = {
 const CREATES_VIRTUAL = /^CREATE\s+VIRTUAL\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?/i;
 const CREATES_IF_MISSING = /^CREATE\s+TABLE\s+IF\s+NOT\s+EXISTS\s+/i;
 
+export interface LineStatement extends ScriptStatement {
+  readonly line: number;
+}
+
 /**
  * Adapts a script to run in a shared database, which may already have tables. Most scripts assume that they
  * have their own database and connection.
  */
 export class ScriptTranslator implements Disposable {
-  /** The script's last `PRAGMA foreign_keys` setting, or undefined if it has none. */
-  foreignKeys: "on" | "off" | undefined;
   #writesSchema = false;
   readonly #pythonDump = new PythonDump();
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
   /**
-   * Whether a `DELETE FROM sqlite_sequence` is being held back. If inserts into sqlite_sequence follow, as
+   * A `DELETE FROM sqlite_sequence` that is being held back. If inserts into sqlite_sequence follow, as
    * they do in a dump, the DELETE is discarded. Running it would cause the database's existing tables to
    * reuse IDs.
    */
-  #emptiesSequence = false;
+  #held: StatementText | undefined;
+  #line = 1;
 
   /** Yields the statements to send in place of `statement`. Throws if the statement cannot be sent. */
-  *translate(statement: StatementText): Generator<SqlStatement> {
-    const instead = this.#pythonDump.rewrite(statement.text);
-    if (instead === undefined) yield* this.#translate(statement.text, statement.keyword);
-    else for (const sql of instead) yield* this.#translate(sql, keywordOf(sql));
+  *translate(statement: StatementText): Generator<LineStatement> {
+    const { text, keyword } = statement;
+    this.#line = statement.line;
+    if (FILLS_SEQUENCE.test(text)) this.#held = undefined;
+    yield* this.release();
+    const instead = this.#pythonDump.rewrite(text);
+    if (EMPTIES_SEQUENCE.test(text)) this.#held = this.#writesSchema ? undefined : statement;
+    else if (instead === undefined) yield* this.#joined(this.#translate(text, keyword), statement);
+    else yield* this.#joined(instead.values().flatMap((sql) => this.#translate(sql, keywordOf(sql))));
+  }
+
+  /** Yields the statement that was held back, if any. Call it before anything that is not a statement. */
+  *release(): Generator<LineStatement> {
+    const held = this.#held;
+    this.#held = undefined;
+    if (held !== undefined) yield held;
+  }
+
+  /** Yields the statements to send after the script has ended. */
+  *finish(): Generator<LineStatement> {
+    yield* this.release();
+    yield* this.#joined(this.#virtualRows());
+  }
+
+  /** Marks the replacements for one statement as its parts. */
+  *#joined(parts: Iterable<SqlStatement>, original?: StatementText): Generator<LineStatement> {
+    let previous: LineStatement | undefined;
+    for (const part of parts) {
+      if (previous !== undefined) yield { ...previous, continues: true };
+      previous = part.sql === original?.text ? original : { ...toScriptStatement(part), line: this.#line };
+    }
+    if (previous !== undefined) yield previous;
   }
 
   *#translate(source: string, keyword: string): Generator<SqlStatement> {
     const text = source.replace(NUMBERS_SEQUENCE, "INSERT INTO sqlite_sequence(name, seq) VALUES (");
     const sequence = FILLS_SEQUENCE.exec(text);
-    if (this.#emptiesSequence) {
-      this.#emptiesSequence = false;
-      if (sequence === null) yield { sql: "DELETE FROM sqlite_sequence" };
-    }
     if (keyword === "PRAGMA") return yield* this.#pragma(text);
-    if (keyword === "VACUUM" && !/\bINTO\b/i.test(text)) return;
-    if (CREATES_SEQUENCE.test(text) || CREATES_STATISTICS.test(text) || this.#isShadow(text)) return;
-    if (EMPTIES_SEQUENCE.test(text)) {
-      this.#emptiesSequence = !this.#writesSchema;
-      return;
-    }
+    if (keyword === "VACUUM" && isVacuum(text)) return;
+    if (keyword === "CREATE" && (isInternalTable(createdTable(text)) || this.#isShadow(text))) return;
     if (sequence !== null) {
       const table = textAt(text, sequence[0].length);
       if (table !== undefined) yield { sql: "DELETE FROM sqlite_sequence WHERE name = ?", params: [table] };
@@ -123,33 +135,26 @@ export class ScriptTranslator implements Disposable {
   #isShadow(text: string): boolean {
     const virtual = nameAt(text, CREATES_VIRTUAL.exec(text)?.[0].length);
     const [, module = ""] = /\bUSING\s+(fts5|rtree)\b/i.exec(virtual === undefined ? "" : text) ?? [];
-    for (const suffix of SHADOWS[module.toLowerCase()] ?? []) this.#shadows.add(`${virtual}_${suffix}`);
-    if (this.#shadows.size === 0) return false;
-    return this.#shadows.has(nameAt(text, CREATES_IF_MISSING.exec(text)?.[0].length) ?? "");
+    for (const suffix of SHADOWS[module.toLowerCase()] ?? []) {
+      this.#shadows.add(foldCase(`${virtual}_${suffix}`));
+    }
+    return CREATES_IF_MISSING.test(text) && this.#shadows.has(createdTable(text) ?? "");
   }
 
-  /** Yields the statements to send after the script has ended. */
-  *finish(): Generator<SqlStatement> {
-    if (this.#emptiesSequence) yield { sql: "DELETE FROM sqlite_sequence" };
-    this.#emptiesSequence = false;
+  *#virtualRows(): Generator<SqlStatement> {
     if (this.#virtualTables !== undefined) yield* this.#virtualTables.rows();
     this[Symbol.dispose]();
   }
 
   *#pragma(text: string): Generator<SqlStatement> {
-    const foreignKeys = foreignKeysSwitch(text);
-    if (foreignKeys !== undefined) {
-      this.foreignKeys = foreignKeys;
-      return;
-    }
-    const { setting, value } = settingOf(text);
+    const { name: setting = "", value } = parsePragma(text) ?? {};
     if (value === undefined && setting !== "wal_checkpoint") return yield { sql: text };
     if (FILE_SETTINGS.has(setting)) return;
     if (setting === "writable_schema") {
       const isOn = isSwitchedOn(value ?? "");
       // A dump turns writable_schema off only after creating all other objects, so the deferred statements
       // can run now.
-      if (!isOn) yield* this.finish();
+      if (!isOn) yield* this.#virtualRows();
       this.#writesSchema = isOn;
     } else yield { sql: text };
   }
@@ -158,11 +163,6 @@ export class ScriptTranslator implements Disposable {
     this.#virtualTables?.[Symbol.dispose]();
     this.#virtualTables = undefined;
   }
-}
-
-function settingOf(pragma: string): { setting: string; value: string | undefined } {
-  const [, name = "", value] = PRAGMA.exec(pragma.replace(COMMENTS, " ")) ?? [];
-  return { setting: name.toLowerCase(), value };
 }
 
 /**

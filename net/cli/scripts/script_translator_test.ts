@@ -6,7 +6,7 @@ import { ScriptTranslator } from "./script_translator.ts";
 function sent(script: string): unknown[] {
   using translator = new ScriptTranslator();
   const statements = [...statementsOf(script)].flatMap((statement) => [...translator.translate(statement)]);
-  return [...statements, ...translator.finish()].map(({ sql, params }) =>
+  return [...statements, ...translator.finish()].map(({ text: sql, params }) =>
     params === undefined ? sql : [sql, params]
   );
 }

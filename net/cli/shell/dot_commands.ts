@@ -72,7 +72,7 @@ export async function runDotCommand(session: ShellSession, line: string, signal:
   }
   const argumentsMax = command.usage.includes("…") ? Infinity : command.usage.split(" ").length - 1;
   if (args.length > argumentsMax) throw new Error(`Too many arguments: ${command.usage}`);
-  if (command.ignoresAsOf && session.runner.asOf !== undefined) {
+  if (command.ignoresAsOf && session.runner.view.asOf !== undefined) {
     session.output.stderr(
       `Note: ${word} uses the current state; .asof applies only to queries, .dump and .backup\n`,
     );

@@ -15,6 +15,8 @@ export const FILE_COMMANDS: DotCommands = [
     help: "run the statements in a file",
     run: async (session, args, signal) => {
       const path = required(args, ".read FILE");
+      // A script can generate SQL and then read it.
+      if (session.isBehind && session.results.isWriting(path)) await session.runner.openStream({ signal });
       const bytes = standardStreamOf(path) === "stdin"
         ? session.takeInput()
         : (await Deno.open(path)).readable;
@@ -62,22 +64,25 @@ function withoutPipe(path: string | undefined): string | undefined {
 }
 
 /** Returns the session's read level and point in time, for calls that read a whole database. */
-function pointInTimeOf({ runner }: ShellSession) {
-  const { level, asOf } = runner;
+function pointInTimeOf({ level, runner }: ShellSession) {
+  const { asOf } = runner.view;
   return {
     level: level === "stale" ? "stale" : "linearizable",
     ...(asOf === undefined ? {} : { asOf }),
   } as const;
 }
 
-function noteUncommitted({ runner, output }: ShellSession): void {
-  if (runner.serverTransaction?.state === "locked") {
-    output.stderr("Note: uncommitted changes are not included\n");
+/** A copy contains only committed changes, so it must not silently overtake a script's earlier statements. */
+async function prepareCopy(session: ShellSession, signal: AbortSignal): Promise<void> {
+  const { runner, output } = session;
+  if (runner.typedStream?.state === "locked") output.stderr("Note: uncommitted changes are not included\n");
+  if (session.isBehind && !runner.dryRun && await runner.mayHaveChanges({ signal })) {
+    await session.commitBefore("copy uncommitted changes", signal);
   }
 }
 
 async function dump(session: ShellSession, tables: readonly string[], signal: AbortSignal): Promise<void> {
-  noteUncommitted(session);
+  await prepareCopy(session, signal);
   await withCopy(session.runner.database, { ...pointInTimeOf(session), signal }, (copy) => {
     for (const chunk of dumpDatabase(copy, tables)) {
       signal.throwIfAborted();
@@ -88,9 +93,9 @@ async function dump(session: ShellSession, tables: readonly string[], signal: Ab
 
 async function backup(session: ShellSession, args: readonly string[], signal: AbortSignal): Promise<void> {
   const path = required(args, ".backup FILE");
-  const { database, asOf } = session.runner;
+  const { database, view: { asOf } } = session.runner;
   const options = { ...pointInTimeOf(session), replace: true, signal };
-  noteUncommitted(session);
+  await prepareCopy(session, signal);
   const bytes = await saveDatabase(database, path, options, session.output);
   const past = asOf === undefined ? "" : `, as of ${asOf}`;
   session.output.stderr(`${targetName(path)}: ${formatBytes(bytes)}${past}\n`);

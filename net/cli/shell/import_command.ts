@@ -1,5 +1,6 @@
 /** Implements sqlite3's `.import` with the readers from `walraft load`. */
 import { readTable } from "../../client/tabular/target_table.ts";
+import { quoteName } from "../../common/value_text.ts";
 import { openSource } from "../backup/source.ts";
 import { OptionReader } from "../options/option_reader.ts";
 import { loadTable } from "../tables/load_table.ts";
@@ -31,10 +32,14 @@ export async function importFile(
   if (path.startsWith("|")) {
     throw new Error("Cannot import from a program: pipe it into walraft load DB - --table TABLE");
   }
-  const { serverTransaction: server, dryRun } = session.runner;
-  if (dryRun) throw new Error("Cannot import in a dry run: the rows would be written");
-  const timeoutMs = Math.max(TIMEOUT_MS, session.runner.timeoutMs);
-  const database = server ? importInside(server, { timeoutMs, signal }) : session.runner.database;
+  const { runner } = session;
+  if (runner.dryRun) throw new Error("Cannot import in a dry run: the rows would be written");
+  const verdict = runner.connection.temporary.check(`INSERT INTO ${quoteName(table)} DEFAULT VALUES`);
+  if (verdict.kind === "fail") throw new Error(`Cannot import: ${verdict.message}`);
+  const timeoutMs = Math.max(TIMEOUT_MS, runner.settings.timeoutMs ?? 0);
+  const database = runner.hasUncommitted
+    ? importInside(await runner.openStream({ signal }), runner.settings.foreignKeys, { timeoutMs, signal })
+    : runner.database;
   const target = await readTable(database, table, { signal });
   const read = toReadOptions(new OptionReader(READ_OPTIONS, { flags }).valuesOf(READ_OPTIONS));
   const input = { isTerminal: false, bytes: () => session.takeInput() };

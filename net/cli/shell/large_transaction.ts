@@ -1,43 +1,74 @@
-import type { Database, SqlStatement } from "../../client/mod.ts";
+import type { Client } from "../../client/mod.ts";
+import type { Request } from "../../client/scripts/pending_statements.ts";
+import type {
+  CommitFacts,
+  OpenTransaction,
+  ScriptResult,
+  SendOptions,
+} from "../../client/scripts/script_requests.ts";
+import { atStatement } from "../../client/scripts/script_requests.ts";
+import { invalidArgument } from "../../client/walraft_error.ts";
 import { openStream } from "../backup/file_stream.ts";
 import { explainUnknownOutcome } from "../backup/unknown_outcome.ts";
+import { checkStillEmpty, findContent } from "../backup/upload.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 
-/**
- * A transaction that is too large for one request, such as a whole dump. If the database has no tables, the
- * transaction runs in a local file, which is then uploaded atomically.
- */
-export class LargeTransaction implements Disposable {
+/** Returns undefined if the database has tables. */
+export async function openLarge(
+  client: Client,
+  name: string,
+  options: SendOptions,
+): Promise<OpenTransaction | undefined> {
+  const { bytes } = await findContent(client, name, options);
+  return bytes === undefined ? new LargeTransaction(client, name) : undefined;
+}
+
+/** Runs a transaction such as a whole dump in a local file, which is then uploaded atomically. */
+class LargeTransaction implements OpenTransaction {
+  readonly #client: Client;
+  readonly #name: string;
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-shell-" });
   readonly #path = `${this.#directory}/transaction.db`;
   readonly #db = new PrivateDatabase(this.#path);
-  count = 0;
+  /** Undefined before the first statement. */
+  #foreignKeys: "on" | "off" | undefined;
 
-  /** @param foreignKeys the shell's setting when the transaction began */
-  constructor(foreignKeys: "on" | "off") {
-    if (foreignKeys === "off") this.#db.run({ sql: "PRAGMA foreign_keys = OFF" });
-    this.#db.run({ sql: "BEGIN" });
+  constructor(client: Client, name: string) {
+    this.#client = client;
+    this.#name = name;
   }
 
-  async add(statement: SqlStatement): Promise<void> {
-    await this.#db.runAny(statement);
-    this.count++;
+  async runAll(requests: readonly Request[]): Promise<ScriptResult[]> {
+    const results: ScriptResult[] = [];
+    for (const request of requests) {
+      const { foreignKeys } = request;
+      if (foreignKeys !== (this.#foreignKeys ?? "on")) {
+        this.#db.run({ sql: `PRAGMA foreign_keys = ${foreignKeys}` });
+      }
+      if (this.#foreignKeys === undefined) this.#db.run({ sql: "BEGIN" });
+      this.#foreignKeys = foreignKeys;
+      const result = await this.#db.resultOf(request).catch((cause: Error) => {
+        throw atStatement(invalidArgument(cause.message, cause), results.length);
+      });
+      results.push(result);
+    }
+    return results;
   }
 
-  async commit(
-    database: Database,
-    options: { readonly signal: AbortSignal; readonly ifUnchangedSince: number },
-  ): Promise<{ index: number; warnings: readonly string[] }> {
+  /** The statement timeout does not apply to the upload. */
+  async commit({ timeoutMs: _, ...options }: SendOptions): Promise<CommitFacts> {
+    const ifUnchangedSince = await checkStillEmpty(this.#client, this.#name, options);
     this.#db.run({ sql: "COMMIT" });
     const warnings = this.#db.finish();
-    const { index } = await database.restore(() => openStream(this.#path), options).catch((error) => {
-      throw explainUnknownOutcome(error, database.name);
-    });
+    const { index } = await this.#client.database(this.#name)
+      .restore(() => openStream(this.#path), { ...options, ifUnchangedSince }).catch((error) => {
+        throw explainUnknownOutcome(error, this.#name);
+      });
     return { index, warnings };
   }
 
-  [Symbol.dispose](): void {
+  async end(): Promise<void> {
     this.#db[Symbol.dispose]();
-    Deno.removeSync(this.#directory, { recursive: true });
+    await Deno.remove(this.#directory, { recursive: true });
   }
 }

@@ -6,7 +6,6 @@ import { type LineEditor, terminalEditor } from "./line_editor.ts";
 import { decodeScript } from "../scripts/decode_script.ts";
 import type { ShellOptions } from "./shell.ts";
 import { ShellSession } from "./shell_session.ts";
-import { StatementRunner } from "./statement_runner.ts";
 import { complete } from "./tab_completion.ts";
 
 /**
@@ -24,12 +23,18 @@ export async function runShell(
     );
   }
   const isInteractive = commands.length === 0 && context.input.isTerminal;
-  using runner = new StatementRunner(context.client, options.database, options.level);
-  using session = new ShellSession(runner, context.output, options.mode, isInteractive);
+  await using session = new ShellSession(
+    context.client,
+    options.database,
+    context.output,
+    options.mode,
+    isInteractive,
+  );
+  session.setView(options.level, undefined);
   if (commands.length > 0) session.input = context.input;
   session.guard = options.guard;
-  runner.dryRun = options.dryRun;
-  runner.timeoutMs = options.timeoutMs;
+  session.runner.dryRun = options.dryRun;
+  session.runner.settings.timeoutMs = options.timeoutMs;
   if (!isInteractive) {
     const scripts = commands.length === 0 ? [decodeScript(context.input.bytes())] : commands.map(only);
     for (const script of scripts) {
@@ -60,7 +65,7 @@ async function* only(text: string): AsyncIterable<string> {
 
 /** Prints the connection banner, so that the user learns of an unreachable cluster before typing a statement. */
 async function greet(session: ShellSession): Promise<void> {
-  const { client, database } = session.runner;
+  const { client, runner: { database } } = session;
   try {
     const cluster = await client.cluster({ timeoutMs: 3_000 });
     const leader = cluster.leaderId === undefined ? "no leader" : `leader node ${cluster.leaderId}`;
@@ -87,7 +92,7 @@ export async function converse(
   let earlier = "";
   editor.onComplete((before, after) =>
     running === undefined
-      ? complete(earlier + before, after, (statement, signal) => session.runner.inspect(statement, signal))
+      ? complete(earlier + before, after, (statement, signal) => session.inspect(statement, signal))
       : Promise.resolve([["\t"], ""])
   );
   const ask = () => {
@@ -117,7 +122,7 @@ export async function converse(
     session.output.stdout("\n");
   } finally {
     signal.removeEventListener("abort", leave);
-    const server = session.runner.serverTransaction;
+    const server = session.runner.stream;
     await server?.end();
     if (server !== undefined) session.output.stderr(`${server.outcome}.\n`);
   }

@@ -1,5 +1,8 @@
 /** The dot commands that describe a database or the cluster. */
 import { fetchStatus, formatDatabases, formatStatus } from "../admin/status.ts";
+import type { SqlRowArray } from "../../client/mod.ts";
+import { ScriptConnection } from "../../client/scripts/script_runner.ts";
+import { toScriptStatement } from "../../client/scripts/script_statement.ts";
 import { visible } from "../../common/table_format.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
@@ -12,13 +15,19 @@ import type { ShellSession } from "./shell_session.ts";
  */
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>
-  async ({ runner, results }, [pattern = null], signal) => {
+  async (session, [pattern = null], signal) => {
     const sql = `SELECT ${column} FROM sqlite_schema WHERE ${where} AND ${IS_USER_OBJECT}
        AND (?1 IS NULL OR ${named} LIKE ?1) ORDER BY ${column === "sql" ? "rowid" : "name"}`;
-    const rows = await runner.inspect({ sql, params: [pattern] }, signal);
-    results.write(
-      rows.map(([text]) => column === "sql" ? `${text};\n` : `${visible(String(text))}\n`).join(""),
-    );
+    const { results, results: { destination } } = session;
+    const query = { sql, params: [pattern] };
+    const format = (rows: readonly SqlRowArray[]): string =>
+      rows.map(([text]) => column === "sql" ? `${text};\n` : `${visible(String(text))}\n`).join("");
+    if (!session.isBehind) return results.write(format(await session.inspect(query, signal)));
+    await session.runner.run({
+      ...toScriptStatement(query),
+      show: ({ rows }) => destination.write(format(rows)),
+    }, { signal });
+    results.endResult(true);
   };
 
 export const SCHEMA_COMMANDS: DotCommands = [
@@ -42,21 +51,25 @@ export const SCHEMA_COMMANDS: DotCommands = [
     help: "list the cluster's databases",
     ignoresAsOf: true,
     run: async (session, _args, signal) => {
-      const databases = await session.runner.client.databases({ signal });
+      const databases = await session.client.databases({ signal });
       session.results.write(formatDatabases(databases, session.results.columns));
     },
   }],
   ["open", {
     usage: ".open NAME",
     help: "switch to another database",
-    run: (session, args) => session.runner.useDatabase(required(args, ".open NAME")),
+    run: async (session, args, signal) => {
+      const database = session.client.database(required(args, ".open NAME"));
+      await session.commitBefore("change the database", signal);
+      session.runner.connection = new ScriptConnection(database);
+    },
   }],
   ["status", {
     usage: ".status",
     help: "show the cluster's nodes and databases",
     ignoresAsOf: true,
     run: async (session, _args, signal) => {
-      const { cluster, databases } = await fetchStatus(session.runner.client, signal);
+      const { cluster, databases } = await fetchStatus(session.client, signal);
       session.results.write(formatStatus(cluster, databases, session.results.columns));
     },
   }],

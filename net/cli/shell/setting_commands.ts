@@ -61,8 +61,8 @@ export const SETTING_COMMANDS: DotCommands = [
         "level",
         SHELL_LEVELS,
         args[0],
-        session.runner.level,
-        (level) => session.runner.level = level,
+        session.level,
+        (level) => session.setView(level, session.runner.view.asOf),
       ),
   }],
   ["asof", {
@@ -82,34 +82,39 @@ export const SETTING_COMMANDS: DotCommands = [
   }],
 ];
 
-function showPointInTime(session: ShellSession, [given]: readonly string[]): void {
+async function showPointInTime(
+  session: ShellSession,
+  [given]: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
   const { runner, results } = session;
-  if (given === undefined) return results.write(`asof ${runner.asOf ?? "off"}\n`);
+  if (given === undefined) return results.write(`asof ${runner.view.asOf ?? "off"}\n`);
   const pointInTime = given === "off" ? undefined : readPointInTime(given);
   if (pointInTime === undefined && given !== "off") {
     throw new Error(
       `Cannot use "${given}" for .asof: specify a log index, a time such as ${TIME_EXAMPLE}, or off`,
     );
   }
-  runner.showPointInTime(pointInTime);
+  await session.commitBefore("change .asof", signal);
+  session.setView(session.level, pointInTime);
 }
 
 function describe(
-  { mode, headers, timer, echo, bail, changes, guard, style, runner, results }: ShellSession,
+  { mode, headers, timer, echo, bail, changes, guard, style, level, runner, results }: ShellSession,
 ): string {
   const onOff = (value: boolean) => value ? "on" : "off";
   const settings: [string, string][] = [
-    ["asof", String(runner.asOf ?? "off")],
+    ["asof", String(runner.view.asOf ?? "off")],
     ["bail", onOff(bail)],
     ["changes", onOff(changes)],
     ["database", runner.database.name],
     ["echo", onOff(echo)],
     ["guard", onOff(guard)],
     ["headers", onOff(headers)],
-    ["level", runner.level],
+    ["level", level],
     ["mode", mode],
     ["nullvalue", style.nullText === undefined ? "mode default" : JSON.stringify(style.nullText)],
-    ["output", results.path],
+    ["output", results.destination.path],
     ["separator", style.separator === undefined ? "mode default" : JSON.stringify(style.separator)],
     ["timer", onOff(timer)],
     ["width", (style.widths ?? []).join(" ")],

@@ -1,6 +1,26 @@
 /** The shell's core, independent of the terminal: it takes lines and prints results. */
 import { messageOf } from "../../../core/base/thrown.ts";
-import { isWalraftError, type SqlValue } from "../../client/mod.ts";
+import { parseControl } from "../../../core/sql_text/control.ts";
+import {
+  type AsOf,
+  type Client,
+  isWalraftError,
+  type SqlRowArray,
+  type SqlStatement,
+} from "../../client/mod.ts";
+import { EXACT_ROWS } from "../../client/scripts/script_requests.ts";
+import { SCRIPT_RULES } from "../../client/scripts/script_rules.ts";
+import { ReadsPast, ScriptConnection, ScriptRunner } from "../../client/scripts/script_runner.ts";
+import {
+  ScriptFailure,
+  type ScriptStatement,
+  toScriptStatement,
+} from "../../client/scripts/script_statement.ts";
+import { opens } from "../../client/scripts/transaction_levels.ts";
+import { withMessage } from "../../client/tabular/rejected_row.ts";
+import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
+import { REQUEST } from "../connection/client_command.ts";
+import { isVacuum } from "../scripts/skipped_statements.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { isDotCommand, runDotCommand } from "./dot_commands.ts";
 import { caretHint } from "./error_hint.ts";
@@ -8,10 +28,10 @@ import { type Input, type Output, ReaderGone } from "../terminal/output.ts";
 import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/script_origin.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
 import { requireWhere } from "../../common/change_guard.ts";
-import { ScriptGrouping } from "../../common/script_grouping.ts";
-import { StatementScanner, type StatementText } from "../../../core/sql_text/statements.ts";
-import type { StatementOutcome, StatementRunner } from "./statement_runner.ts";
-import { formatRows, type OutputMode, type ResultStyle } from "./result_format.ts";
+import { keywordOf, StatementScanner, type StatementText } from "../../../core/sql_text/statements.ts";
+import { ResultPrinter, type ShellStatement } from "./result_printer.ts";
+import type { ShellLevel } from "./shell.ts";
+import type { OutputMode, ResultStyle } from "./result_format.ts";
 import { ResultTarget } from "./result_target.ts";
 import { StatementProgress } from "../terminal/statement_progress.ts";
 
@@ -25,11 +45,9 @@ const TIMEOUT_SYNTAX = "PRAGMA statement_timeout = MS";
 /** How the prompt shows the state of a transaction. */
 const MARKS = { open: "*", locked: "*(write lock)", ended: "!(needs ROLLBACK)" } as const;
 
-/** The modes that print column names even if there are no rows. */
-const TABLES: ReadonlySet<OutputMode> = new Set<OutputMode>(["table", "column"]);
-
-export class ShellSession implements Disposable {
-  readonly runner: StatementRunner;
+export class ShellSession implements AsyncDisposable {
+  readonly client: Client;
+  readonly runner: ScriptRunner<ShellStatement>;
   /** Receives notes and errors. */
   readonly output: Output;
   readonly results: ResultTarget;
@@ -53,7 +71,8 @@ export class ShellSession implements Disposable {
   exitCode = 0;
   /** Whether any statement failed, even if the script continued. */
   hasFailed = false;
-  #totalChanges = 0;
+  readonly #printer: ResultPrinter = new ResultPrinter(this);
+  #level: ShellLevel = "linearizable";
   /** An interactive session prints status messages and continues after errors. */
   readonly isInteractive: boolean;
   #scanner = new StatementScanner();
@@ -62,15 +81,23 @@ export class ShellSession implements Disposable {
   #depth = 0;
   /** The translator for the current script. */
   #translator: ScriptTranslator | undefined;
-  /** Undefined for typed statements, and for a script that is read inside a typed transaction. */
-  #grouping: ScriptGrouping<StatementText> | undefined;
   /** Advice to add to errors if the script is a dump from a database system other than SQLite. */
   #advice: string | undefined;
 
-  constructor(runner: StatementRunner, output: Output, mode: OutputMode, isInteractive: boolean) {
-    this.runner = runner;
+  constructor(client: Client, database: string, output: Output, mode: OutputMode, isInteractive: boolean) {
+    this.client = client;
+    this.runner = new ScriptRunner(new ScriptConnection(client.database(database)), SCRIPT_RULES.shell, {
+      onResult: (statement, result) => this.#printer.result(statement, result),
+      onCommit: (commit) => this.#printer.commit(commit),
+      openLarge: async (options) =>
+        await (await import("./large_transaction.ts")).openLarge(client, this.runner.database.name, options),
+    });
+    this.runner.settings.timeoutMs = REQUEST.defaultMs;
     this.output = output;
-    this.results = new ResultTarget(output);
+    this.results = new ResultTarget(output, (action) => {
+      if (this.#isTyped && !this.results.hasFiles) action(true);
+      else this.runner.after((isReached) => action(isReached || !this.bail));
+    });
     this.mode = mode;
     this.isInteractive = isInteractive;
   }
@@ -79,12 +106,55 @@ export class ShellSession implements Disposable {
     return this.#state;
   }
 
+  get #isTyped(): boolean {
+    return this.isInteractive && this.#depth === 0;
+  }
+
+  /** Whether earlier statements of a script may not have run yet. */
+  get isBehind(): boolean {
+    return !this.#isTyped && this.runner.hasUncommitted && this.runner.typedStream === undefined;
+  }
+
+  get level(): ShellLevel {
+    return this.#level;
+  }
+
+  /** @param asOf the point in time that queries read, or undefined for the current state at `level` */
+  setView(level: ShellLevel, asOf: AsOf | undefined): void {
+    this.#level = level;
+    this.runner.view = asOf === undefined ? { level } : { asOf };
+  }
+
+  /** Commits the statements that wait because of temporary objects. Throws if a transaction is open. */
+  async commitBefore(action: string, signal: AbortSignal): Promise<void> {
+    if (this.runner.isInTransaction) {
+      throw new Error(`Cannot ${action} in a transaction: COMMIT or ROLLBACK first`);
+    }
+    await this.runner.finish({ signal });
+  }
+
+  /** Runs a query for the shell itself. The query sees a typed transaction's changes, and cannot cause a conflict. */
+  async inspect(statement: SqlStatement, signal: AbortSignal): Promise<readonly SqlRowArray[]> {
+    const { typedStream: stream, database, view, settings } = this.runner;
+    await stream?.refresh();
+    if (stream?.state === "locked") {
+      // The signal is not passed, because canceling the request would end the transaction.
+      const [result] = await stream.run([toHranaStatement(statement, "params")], settings.foreignKeys, {});
+      return toStatementResult<SqlRowArray>(result!, EXACT_ROWS).rows;
+    }
+    return (await database.query<SqlRowArray>(statement.sql, statement.params, {
+      ...EXACT_ROWS,
+      ...view,
+      signal,
+    })).rows;
+  }
+
   /** The prompt, which shows the database and any open transaction or incomplete statement. */
   get prompt(): string {
-    const { asOf, database } = this.runner;
+    const { view: { asOf }, database } = this.runner;
     const name = asOf === undefined ? database.name : `${database.name}@${asOf}`;
     const { open } = this.#scanner;
-    const mark = this.runner.isInTransaction ? MARKS[this.runner.serverTransaction?.state ?? "open"] : "";
+    const mark = this.runner.isInTransaction ? MARKS[this.runner.stream?.state ?? "open"] : "";
     if (open === "nothing") return `${name}${mark}> `;
     const sign = { statement: "...", string: "'..", comment: "/*.", trigger: ";.." }[open];
     return `${sign.padStart(name.length)}${mark}> `;
@@ -100,8 +170,9 @@ export class ShellSession implements Disposable {
     this.exitCode = code;
   }
 
-  [Symbol.dispose](): void {
-    this.results[Symbol.dispose]();
+  async [Symbol.asyncDispose](): Promise<void> {
+    using _results = this.results;
+    await this.runner.close();
   }
 
   takeInput(): ReadableStream<Uint8Array<ArrayBuffer>> {
@@ -127,8 +198,11 @@ export class ShellSession implements Disposable {
       // The SQL scanner does not need the dot command, but it needs the newline to count lines for error
       // messages.
       this.#scanner.push("\n");
-      if (this.echo) this.results.write(`${line}\n`);
-      await this.#guard(undefined, () => runDotCommand(this, line.replace(/\r$/, ""), signal));
+      await this.#guard(undefined, async () => {
+        await this.#submit(this.#translator?.release() ?? [], signal);
+        if (this.echo) this.results.write(`${line}\n`);
+        await runDotCommand(this, line.replace(/\r$/, ""), signal);
+      });
       this.results.endResult(false);
       return;
     }
@@ -141,7 +215,6 @@ export class ShellSession implements Disposable {
     this.#scanner = new StatementScanner();
     using translator = new ScriptTranslator();
     this.#translator = translator;
-    if (!this.runner.isInTransaction) this.#grouping ??= new ScriptGrouping();
     this.#depth++;
     try {
       if (this.#depth > SCRIPT_DEPTH_MAX) {
@@ -182,34 +255,32 @@ export class ShellSession implements Disposable {
    */
   async nestedScript(chunks: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
     await this.script(chunks, signal);
-    if (this.isInteractive && this.#depth === 0) await this.#endGrouping(signal);
+    if (this.#isTyped && !this.runner.isInTransaction) await this.finish(signal);
     if (this.isInteractive && this.#state === "failed") this.#state = "running";
   }
 
   /** Finishes a script. Its last statement may lack a semicolon. */
   async #end(signal: AbortSignal): Promise<void> {
     const { last, open } = this.#scanner.finish();
-    if (open !== "nothing") return this.#fail(`Cannot run the last statement: a ${open} is not closed`);
-    if (last !== undefined) await this.#runAll(() => [last], signal);
-    const rest = [...this.#translator?.finish() ?? []];
-    if (rest.length > 0) {
-      await this.#guard(undefined, async () => void await this.runner.runTogether(rest, signal));
-    }
-  }
-
-  /** Sends the statements that were buffered because of temporary objects, or discards them after a failure. */
-  async #endGrouping(signal: AbortSignal): Promise<void> {
-    const rest = [...this.#grouping?.finish() ?? []];
-    this.#grouping = undefined;
-    if (this.#state !== "failed" && !signal.aborted) await this.#runAll(() => rest, signal);
-    else if (rest.length > 0) this.runner[Symbol.dispose]();
+    if (open === "nothing" && last !== undefined) await this.#runAll(() => [last], signal);
+    if (this.#state !== "running") return;
+    await this.#guard(undefined, () => this.#submit(this.#translator!.finish(), signal));
+    if (open !== "nothing") this.#fail(`Cannot run the last statement: a ${open} is not closed`);
   }
 
   /** Sends any remaining statements, and reports an uncommitted transaction. Call it after the last script. */
   async finish(signal: AbortSignal): Promise<void> {
-    await this.#endGrouping(signal);
-    if (this.#state !== "running" || !this.runner.isInTransaction) return;
-    this.#fail("BEGIN has no COMMIT, so the transaction was not sent");
+    const { runner } = this;
+    if (this.#state === "failed" || signal.aborted) return await runner.discard();
+    await this.#guard(undefined, async () => {
+      if (runner.isInTransaction) {
+        if (this.#state !== "quit") {
+          throw new Error("BEGIN has no COMMIT, so the transaction was not committed");
+        }
+        await this.#submit([toScriptStatement({ sql: "ROLLBACK" })], signal);
+      }
+      await runner.finish({ signal });
+    });
   }
 
   async #runAll(split: () => readonly StatementText[], signal: AbortSignal): Promise<void> {
@@ -219,84 +290,52 @@ export class ShellSession implements Disposable {
       return Promise.resolve();
     });
     if (!isSplit) return this.#scanner.clear();
-    for (const statement of statements) {
+    for (const [at, statement] of statements.entries()) {
       if (this.echo) this.results.write(`${statement.text};\n`);
-      const isDone = await this.#guard(statement, async () => {
-        const startMs = performance.now();
-        const progress = new StatementProgress(this.output);
-        for (const each of this.#grouping?.push(statement) ?? [statement]) {
-          const outcomes = await progress.during(this.runner.database, () => this.#run(each, signal));
-          for (const outcome of outcomes) this.print(outcome, performance.now() - startMs);
-        }
-      });
+      const isDone = await this.#guard(statement, () => this.#run(statement, signal));
       this.results.endResult(true);
+      if (isDone) continue;
       // Skip the remaining statements on this line, because they assume that the failed statement succeeded.
-      if (!isDone && this.bail) return;
+      const notRun = this.bail ? statements.slice(at) : [statement];
+      if (this.#isTyped && this.runner.view.asOf === undefined && wouldLeaveOpen(notRun)) {
+        await this.runner.failToBegin();
+      }
+      if (this.bail) return;
     }
   }
 
-  /**
-   * Runs a statement. A statement that the user typed runs unchanged. A statement from a script first goes
-   * through `ScriptTranslator`.
-   */
-  async #run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
-    const { runner } = this;
+  /** A typed statement runs unchanged. A statement from a script first goes through `ScriptTranslator`. */
+  async #run(statement: StatementText, signal: AbortSignal): Promise<void> {
     if (this.guard) requireWhere([{ sql: statement.text }]);
     const translator = this.#translator;
-    if (translator === undefined) return await runner.run(statement, signal, this.isInteractive);
-    const before = translator.foreignKeys;
-    const instead = [...translator.translate(statement)];
-    const { foreignKeys } = translator;
-    if (foreignKeys !== undefined && foreignKeys !== before) {
-      await runner.switchForeignKeys(foreignKeys, signal);
+    await this.#submit(translator?.translate(statement) ?? [statement], signal);
+    if (translator !== undefined && statement.keyword === "VACUUM" && isVacuum(statement.text)) {
+      await this.#vacuum(statement, signal);
     }
-    const [first, ...others] = instead;
-    if (statement.keyword === "VACUUM" && instead.at(-1)?.sql !== statement.text) {
-      if (first !== undefined) await runner.runTogether(instead, signal);
-      return await this.#vacuum(statement, signal);
+  }
+
+  async #submit(statements: Iterable<ScriptStatement>, signal: AbortSignal): Promise<void> {
+    const show = this.#printer.capture();
+    const progress = new StatementProgress(this.output);
+    this.#printer.start(progress);
+    for (const statement of statements) {
+      const run = (): Promise<string | undefined> =>
+        this.runner.run({ ...statement, show }, { signal }, this.#isTyped);
+      this.#printer.note(await progress.during(this.runner.database, run));
     }
-    if (first === undefined) return [];
-    if (others.length === 0 && first.sql === statement.text) return await runner.run(statement, signal);
-    return await runner.runTogether(instead, signal);
   }
 
   /** Runs a script's VACUUM. A failure is only a warning, because scripts written for 0.4 and earlier ran without it. */
-  async #vacuum(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
+  async #vacuum(statement: StatementText, signal: AbortSignal): Promise<void> {
     try {
-      if (this.runner.dryRun) return [];
-      if (!this.runner.isInTransaction) return await this.runner.run(statement, signal);
+      if (this.runner.dryRun) return;
+      if (!this.runner.hasUncommitted) return await this.#submit([statement], signal);
       this.output.stderr(
         "Warning: Skipped VACUUM: it cannot run in a transaction or while temporary objects exist\n",
       );
     } catch (error) {
       if (signal.aborted) throw error;
-      this.output.stderr(`Warning: VACUUM failed: ${describeError(error, TIMEOUT_SYNTAX)}\n`);
-    }
-    return [];
-  }
-
-  print(outcome: StatementOutcome, elapsedMs: number): void {
-    const { mode, headers, results } = this;
-    const isShown = outcome.rows.length > 0 || mode === "json" || (headers && TABLES.has(mode));
-    if (outcome.columns.length > 0 && isShown) {
-      const rows = outcome.rows as readonly (readonly SqlValue[])[];
-      const style = { ...this.style, mode, headers, columns: results.columns };
-      results.write(formatRows(outcome.columns, rows, style));
-    }
-    if (this.isInteractive && outcome.note !== undefined) this.output.stdout(`${outcome.note}\n`);
-    for (const warning of outcome.warnings ?? []) this.output.stderr(`Warning: ${warning}\n`);
-    if (this.changes && outcome.changes !== undefined) {
-      this.#totalChanges += outcome.changes;
-      results.write(`changes: ${outcome.changes}   total_changes: ${this.#totalChanges}\n`);
-    }
-    if (this.timer && outcome.nodeMs !== undefined) {
-      results.write(
-        `time ${elapsedMs.toFixed(1)} ms (${
-          outcome.nodeMs.toFixed(1)
-        } ms on the node), index ${outcome.index}\n`,
-      );
-    } else if (this.timer && this.runner.serverTransaction !== undefined) {
-      results.write(`time ${elapsedMs.toFixed(1)} ms\n`);
+      this.output.stderr(`Warning: VACUUM failed: ${describeError(explained(error), TIMEOUT_SYNTAX)}\n`);
     }
   }
 
@@ -304,17 +343,22 @@ export class ShellSession implements Disposable {
    * Calls `run` and returns whether it succeeded. Prints any error, with a caret at the error position if the
    * statement is known.
    */
-  async #guard(statement: StatementText | undefined, run: () => Promise<void>): Promise<boolean> {
+  async #guard(current: StatementText | undefined, run: () => Promise<void>): Promise<boolean> {
     try {
       await run();
       return true;
-    } catch (error) {
-      if (error instanceof ReaderGone) throw error;
+    } catch (thrown) {
+      if (thrown instanceof ReaderGone) throw thrown;
+      const error = explained(thrown, current);
+      const failed: ShellStatement | undefined = thrown instanceof ScriptFailure
+        ? thrown.statement
+        : undefined;
+      const statement = failed ?? current;
       const offset = isWalraftError(error) ? error.details.sql_offset : undefined;
       const hint = statement === undefined
         ? undefined
         : caretHint(statement.text, messageOf(error), typeof offset === "number" ? offset : undefined);
-      const place = this.#depth > 0 && statement !== undefined ? `line ${statement.line}: ` : "";
+      const place = !this.#isTyped && statement?.line !== undefined ? `line ${statement.line}: ` : "";
       const known = this.#advice ?? (this.#depth > 0 ? adviceForError(messageOf(error)) : undefined);
       const advice = known === undefined ? "" : `; ${known}`;
       const message = describeError(error, statement && TIMEOUT_SYNTAX);
@@ -326,7 +370,7 @@ export class ShellSession implements Disposable {
   #fail(message: string): void {
     this.output.stderr(`Error: ${message}\n`);
     this.hasFailed = true;
-    this.runner.serverTransaction?.noteError();
+    this.runner.typedStream?.noteError();
     if (this.bail || this.isInteractive) this.#state = "failed";
   }
 
@@ -335,7 +379,36 @@ export class ShellSession implements Disposable {
    * @param hasTypeAhead whether the next line has already been entered
    */
   resume(hasTypeAhead: boolean): void {
-    this.runner.serverTransaction?.endLine(hasTypeAhead);
+    this.runner.typedStream?.endLine(hasTypeAhead);
     if (this.#state === "failed") this.#state = "running";
   }
+}
+
+/** Whether the user expects a transaction to be open after these statements, even if they are not valid. */
+function wouldLeaveOpen(statements: readonly StatementText[]): boolean {
+  let isOpen = false;
+  for (const { text, kind } of statements) {
+    // After a missing semicolon, BEGIN is the last line of another statement.
+    const last = parseControl(text.slice(text.lastIndexOf("\n") + 1));
+    if (kind === "commit" || kind === "rollback") isOpen = false;
+    else {isOpen ||= /^(?:BEGIN|START|SAVEPOINT)$/.test(keywordOf(text)) ||
+        (last !== undefined && opens(last));}
+  }
+  return isOpen;
+}
+
+/** Returns the error to print. It quotes the failed statement, unless that is the one that was just read. */
+function explained(error: unknown, current?: StatementText): unknown {
+  if (error instanceof ReadsPast) {
+    return new Error(`${error.message}; use .asof off to return to the present`);
+  }
+  if (!(error instanceof ScriptFailure)) return error;
+  const { cause, statement, statements } = error as ScriptFailure<ShellStatement>;
+  if (!isWalraftError(cause) || statement === undefined || cause.mayHaveCommitted) return cause;
+  if (statements.length === 1 && (current ?? statement).text === statement.text) return cause;
+  const place = `statement ${statements.indexOf(statement) + 1} of the transaction`;
+  return withMessage(
+    cause,
+    `${cause.message}, in ${place}, which was rolled back: ${statement.text.slice(0, 200)}`,
+  );
 }

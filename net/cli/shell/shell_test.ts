@@ -7,7 +7,6 @@ import { connect } from "../../client/mod.ts";
 import type { LineEditor } from "./line_editor.ts";
 import { converse } from "./run_shell.ts";
 import { ShellSession } from "./shell_session.ts";
-import { StatementRunner } from "./statement_runner.ts";
 
 const SCRIPT = `
 CREATE TABLE city (id INTEGER PRIMARY KEY, name TEXT); -- ; comment
@@ -216,7 +215,7 @@ Deno.test("a truncated script fails", async () => {
   assert.deepEqual(node.rows("main", "SELECT * FROM t"), []);
 });
 
-Deno.test("BEGIN … COMMIT is sent as one batch, ROLLBACK sends nothing", async () => {
+Deno.test("BEGIN … COMMIT is sent as one batch, and ROLLBACK as a dry run", async () => {
   await using node = new SqliteNode();
   const { out, code } = await shell(
     node,
@@ -226,7 +225,7 @@ Deno.test("BEGIN … COMMIT is sent as one batch, ROLLBACK sends nothing", async
      SELECT count(*) AS n FROM t;`,
   );
   assert.deepEqual([code, out], [0, "a\n2\nn\n2\n"]);
-  assert.equal(node.seen("/v1/databases/main/batch").length, 1);
+  assert.deepEqual(node.seen("/v1/databases/main/batch").map(({ json }) => json?.dry_run), [undefined, true]);
   const failed = await shell(node, "BEGIN; INSERT INTO t VALUES (7); INSERT INTO t VALUES (1); COMMIT;");
   assert.equal(failed.code, 1);
   assert.match(
@@ -443,7 +442,8 @@ class TestKeyboard implements LineEditor {
 
 function conversation(node: SqliteNode, context: CapturedContext): ShellSession {
   return new ShellSession(
-    new StatementRunner(connect(node.url), "main", "linearizable"),
+    connect(node.url),
+    "main",
     context.output,
     "list",
     true,

@@ -3,27 +3,35 @@ import type { QueryOptions, SqlParameters } from "../../client/mod.ts";
 import type { ImportDatabase } from "../../client/tabular/import_rows.ts";
 import { Transaction } from "../../client/transactions/transaction.ts";
 import type { SqlText } from "../../client/values/call_arguments.ts";
-import type { RequestOptions, ServerTransaction } from "./server_transaction.ts";
+import type { SendOptions } from "../../client/scripts/script_requests.ts";
+import type { HranaResult, HranaStatement } from "../../client/transactions/hrana_values.ts";
+import type { ServerTransaction } from "../../client/scripts/server_transaction.ts";
 
 /** Lets an import write into an open transaction. Savepoints replace the import's own transactions. */
-export function importInside(server: ServerTransaction, options: RequestOptions): ImportDatabase {
+export function importInside(
+  server: ServerTransaction,
+  foreignKeys: "on" | "off",
+  options: SendOptions,
+): ImportDatabase {
+  const run = async (statement: HranaStatement): Promise<HranaResult> =>
+    (await server.run([statement], foreignKeys, options))[0]!;
   const tx = new Transaction({
     // Deferring foreign keys would affect the rest of the user's transaction.
     run: (list) =>
       Array.fromAsync(
         list,
-        (each) => server.run(each.sql === DEFER_FOREIGN_KEYS ? { sql: "SELECT 1" } : each, options),
+        (each) => run(each.sql === DEFER_FOREIGN_KEYS ? { sql: "SELECT 1" } : each),
       ),
   });
   const transaction: ImportDatabase["transaction"] = async (work) => {
-    await server.run({ sql: "SAVEPOINT import" }, options);
+    await run({ sql: "SAVEPOINT import" });
     try {
       return await work(tx);
     } catch (error) {
-      if (server.state !== "ended") await server.run({ sql: "ROLLBACK TO import" }, options);
+      if (server.state !== "ended") await run({ sql: "ROLLBACK TO import" });
       throw error;
     } finally {
-      if (server.state !== "ended") await server.run({ sql: "RELEASE import" }, options);
+      if (server.state !== "ended") await run({ sql: "RELEASE import" });
     }
   };
   const uncommitted = { index: 0, timeMs: 0, ageMs: 0, level: "linearizable", replayed: false } as const;

@@ -1,4 +1,5 @@
 import { type Migration, toSteps } from "../migrate.ts";
+import { toModuleBatch } from "../migration_script.ts";
 import { encodeParameters } from "../values/json_values.ts";
 import { knownOptions } from "../values/option_checks.ts";
 import type { ModuleOptions, Timer } from "./procedure_types.ts";
@@ -35,7 +36,7 @@ function encodeMigrations(migrations: readonly Migration[]): object[] {
   const warnings = new Map<number, string>();
   return toSteps(migrations, (warning, number) => warnings.set(number, warning)).map((step, i) => {
     try {
-      const statements = step.statements().map((statement) => {
+      const statements = toModuleBatch(step.statements()).map((statement) => {
         const { sql, params = [] } = typeof statement === "string" ? { sql: statement } : statement;
         return { sql, params: encodeParameters(params) };
       });

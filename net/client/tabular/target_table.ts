@@ -9,7 +9,7 @@ type RunQuery = (
   params: readonly string[],
 ) => Promise<{ readonly rows: readonly SqlRowArray[] }>;
 
-/** Returns the definition of a table or view, or undefined if it does not exist. */
+/** Returns the definition of a table or view, or undefined if it does not exist. A temporary one comes first. */
 export async function describeTable(
   run: RunQuery,
   table: string,
@@ -17,7 +17,8 @@ export async function describeTable(
   const { rows } = await run(
     `SELECT l.name, l.type, l.strict, x.name, x.type, x.hidden, x."notnull", x.pk, x.dflt_value
      FROM pragma_table_list AS l JOIN pragma_table_xinfo(l.name) AS x
-     WHERE l.schema = 'main' AND l.name = ?1 COLLATE NOCASE AND x.hidden <> 1 ORDER BY x.cid`,
+     WHERE l.schema = (SELECT max(schema) FROM pragma_table_list WHERE name = ?1 COLLATE NOCASE)
+       AND l.name = ?1 COLLATE NOCASE AND x.hidden <> 1 ORDER BY x.cid`,
     [table],
   );
   const [first] = rows;

@@ -1,6 +1,7 @@
 /** Asks for confirmation before running statements that destroy data. */
 import { isWalraftError, type TableChanges, type WriteOptions } from "../../client/mod.ts";
 import { someToken } from "../../../core/sql_text/statements.ts";
+import { meansEveryRow } from "../../common/change_guard.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import type { ScriptStatement } from "./script.ts";
 
@@ -27,26 +28,15 @@ export interface DryRunResult {
 
 /**
  * Sends a request. If the request drops something or changes every row of a table, the user must confirm it
- * first. The node's `guard` option detects a missing WHERE clause, so a harmless write needs only one round
- * trip.
+ * first.
  */
 export async function sendConfirmed<Result extends DryRunResult>(
   statements: readonly ScriptStatement[],
-  send: (options: Pick<WriteOptions, "guard" | "dryRun">) => Promise<Result>,
+  send: (options: Pick<WriteOptions, "dryRun">) => Promise<Result>,
   confirm: Confirm,
 ): Promise<Result> {
-  let destructive = statements.filter(isDrop);
-  if (destructive.length === 0) {
-    try {
-      return await send({ guard: true });
-    } catch (error) {
-      if (!isWalraftError(error, "statement_refused")) throw error;
-      // Assume that the `guard` option caused the rejection. If the cause was something else, the dry run
-      // below fails with the same error.
-      const index = error.details.statement_index ?? 0;
-      destructive = statements.slice(index, index + 1);
-    }
-  }
+  const destructive = statements.filter((each) => isDrop(each) || meansEveryRow(each.text));
+  if (destructive.length === 0) return await send({});
   const dryRun = await send({ dryRun: true }).catch((error): DryRunResult => {
     // A dry run fails if the database does not exist yet. In that case, there is no data to lose.
     if (isWalraftError(error, "database_not_found")) return { wouldChange: [] };
@@ -59,7 +49,7 @@ export async function sendConfirmed<Result extends DryRunResult>(
   return await send({});
 }
 
-/** Detects DROP and ALTER TABLE … DROP, which the node's `guard` option does not reject. */
+/** Detects DROP and ALTER TABLE … DROP. */
 export function isDrop({ keyword, text }: ScriptStatement): boolean {
   if (keyword !== "ALTER") return keyword === "DROP";
   return someToken(text, (token, kind) => kind === "word" && /^drop$/i.test(token));

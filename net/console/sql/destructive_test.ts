@@ -8,16 +8,15 @@ const failure = (code: string) =>
 const removed = (table: string, count: number) => ({ table, added: 0, changed: 0, removed: count });
 
 interface Responses {
-  readonly guard?: WalraftError;
   readonly dryRun?: DryRunResult | WalraftError;
   readonly declines?: boolean;
 }
 
 /** Records each request and confirmation prompt in `steps`. */
-async function stepsOf(sql: string, { guard, dryRun = {}, declines }: Responses, steps: string[] = []) {
+async function stepsOf(sql: string, { dryRun = {}, declines }: Responses, steps: string[] = []) {
   await sendConfirmed(statementsIn(sql), (options) => {
     steps.push(Object.keys(options)[0] ?? "write");
-    const response = options.guard ? guard ?? {} : options.dryRun ? dryRun : {};
+    const response = options.dryRun ? dryRun : {};
     return response instanceof Error ? Promise.reject(response) : Promise.resolve(response);
   }, ({ effects }) => {
     steps.push(effects.join(" "));
@@ -26,9 +25,9 @@ async function stepsOf(sql: string, { guard, dryRun = {}, declines }: Responses,
   return steps;
 }
 
-Deno.test("sendConfirmed() writes only after confirmation when the guard rejects a statement", async () => {
-  const responses = { guard: failure("statement_refused"), dryRun: { wouldChange: [removed("task", 6)] } };
-  const asked = ["guard", "dryRun", "This removes 6 rows from task."];
+Deno.test("sendConfirmed() writes only after confirmation if a statement changes every row", async () => {
+  const responses = { dryRun: { wouldChange: [removed("task", 6)] } };
+  const asked = ["dryRun", "This removes 6 rows from task."];
   deepEqual(await stepsOf("DELETE FROM task", responses), [...asked, "write"]);
   const steps: string[] = [];
   await rejects(stepsOf("DELETE FROM task", { ...responses, declines: true }, steps), /declined/);
@@ -36,7 +35,7 @@ Deno.test("sendConfirmed() writes only after confirmation when the guard rejects
 });
 
 Deno.test("sendConfirmed() asks nothing when no data is at risk, and stops when the dry run fails", async () => {
-  deepEqual(await stepsOf("DELETE FROM task WHERE id = 1", {}), ["guard"]);
+  deepEqual(await stepsOf("DELETE FROM task WHERE id = 1", {}), ["write"]);
   for (const dryRun of [{ wouldChange: [] }, failure("database_not_found")]) {
     deepEqual(await stepsOf("DROP TABLE IF EXISTS gone", { dryRun }), ["dryRun", "write"]);
   }

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
-import { LastWrite } from "../../client/last_write.ts";
+import { ScriptConnection } from "../../client/scripts/script_runner.ts";
 import { runScript } from "./run_script.ts";
 import { statementsIn } from "./script.ts";
 
@@ -11,10 +11,9 @@ Deno.test("foreign key PRAGMAs apply to the statements that follow them", () =>
       BEGIN; PRAGMA foreign_keys = OFF; REPLACE INTO a VALUES (1);
       PRAGMA foreign_keys = ON; DELETE FROM a WHERE id = 2; COMMIT; SELECT a FROM b`;
     const outcomes = runScript(statementsIn(script), {
-      database: db,
       asOf: undefined,
       signal: new AbortController().signal,
-      lastWrite: new LastWrite(),
+      connection: new ScriptConnection(db),
       confirm: () => Promise.resolve(),
     });
     deepStrictEqual((await cluster.finish(Array.fromAsync(outcomes))).at(-1)?.rows, [[1n]]);

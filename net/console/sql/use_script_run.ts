@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { LastWrite } from "../../client/last_write.ts";
+import { ScriptConnection } from "../../client/scripts/script_runner.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
 import type { Confirm } from "./destructive.ts";
 import type { PendingConfirmation } from "./destructive_dialog.tsx";
@@ -32,7 +32,7 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined) {
   const abort = useRef<AbortController | undefined>(undefined);
   const [pending, setPending] = useState<PendingConfirmation>();
   const elapsedMs = useElapsed(isRunning && pending === undefined);
-  const lastWrite = useMemo(() => new LastWrite(), [database]);
+  const connection = useMemo(() => new ScriptConnection(database), [database]);
   useEffect(() => () => abort.current?.abort(), []);
 
   const start = async (statements: readonly ScriptStatement[], asPlan: boolean): Promise<void> => {
@@ -58,7 +58,7 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined) {
     try {
       const script = asPlan ? statements.map(toPlan) : statements;
       for await (
-        const outcome of runScript(script, { database, asOf, signal: mine.signal, lastWrite, confirm })
+        const outcome of runScript(script, { connection, asOf, signal: mine.signal, confirm })
       ) {
         change((before) => withOutcome(before, outcome));
       }

@@ -4,7 +4,6 @@ import golden from "../../../tests/formats/v1/shell_transaction.json" with { typ
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { ShellSession } from "./shell_session.ts";
-import { StatementRunner } from "./statement_runner.ts";
 import { complete } from "./tab_completion.ts";
 
 /** Pastes the lines, and matches the output, the errors and the next prompt, in that order. */
@@ -20,8 +19,9 @@ function test(
     () =>
       ClientCluster.with(size, "CREATE TABLE t (a INTEGER PRIMARY KEY)", async (fixture) => {
         const { output, signal } = capturedContext();
-        using session = new ShellSession(
-          new StatementRunner(fixture.client, "main", "linearizable"),
+        await using session = new ShellSession(
+          fixture.client,
+          "main",
           output,
           "list",
           true,
@@ -52,7 +52,6 @@ async function assertEnded(enter: Enter, count: number): Promise<void> {
 }
 
 test("a typed transaction sees its changes, has savepoints and survives SQL errors", async (enter) => {
-  await enter("SAVEPOINT s;", /run BEGIN first/);
   await enter(`BEGIN DEFERRED; ${COUNT}`, /n\n0\nmain\*> $/);
   await enter(INSERT + COUNT, /n\n1\nmain\*\(write lock\)> $/);
   await enter(`ROLLBACK; ${COUNT}`, /n\n0\nmain> $/);
@@ -70,6 +69,30 @@ test("a missing semicolon after BEGIN or COMMIT is an error", async (enter, { db
   await enter(`BEGIN; COMMIT\n${INSERT}`, /syntax error/);
   await enter("ROLLBACK;", /main> $/);
   await assert.rejects(db.migrate([`BEGIN TRANSACTION\n${INSERT}\nCOMMIT;`]), /syntax error/);
+});
+
+test("a pasted block that ends with ROLLBACK commits nothing, however it begins", async (enter) => {
+  await enter(`SAVEPOINT a;\n${INSERT}\nROLLBACK TO a;\nRELEASE a;\n${COUNT}`, /Committed.\nn\n0\nmain> $/);
+  for (
+    const begin of [
+      "START TRANSACTION;",
+      "BEGIN NOW;",
+      "SAVEPOINT;",
+      "SELEC; BEGIN;",
+      "DELETE FROM t\nBEGIN;",
+    ]
+  ) {
+    await enter(`${begin}\n${INSERT}`, ENDED);
+    await assertEnded(enter, 0);
+  }
+});
+
+test("the name of a temporary table never reaches the permanent one", async (enter) => {
+  await enter(INSERT, /changed/);
+  for (const create of ["BEGIN; CREATE TEMP TABLE t (a); COMMIT;", "CREATE TEMP TABLE t (a);"]) {
+    await enter(`${create}\nDELETE FROM t;`, /temporary table t was discarded/);
+    await enter(`DROP TABLE t; ${COUNT}`, /n\n1\nmain> $/);
+  }
 });
 
 test("a pasted COMMIT is rejected after an error", async (enter) => {
@@ -208,7 +231,7 @@ test("dot commands and scripts commit nothing during a typed transaction", async
   await enter(`BEGIN; ${INSERT} COMMIT; ${COUNT}`, /tried[^]*n\n0\n/);
 });
 
-test("Tab completes names, including uncommitted ones", async (enter, _, { runner }) => {
+test("Tab completes names, including uncommitted ones", async (enter, _, session) => {
   await enter(
     `BEGIN; CREATE TABLE "order" (amount, "unit price", "u\x1b[2J"); CREATE VIEW broken AS SELECT * FROM gone;`,
     LOCKED,
@@ -228,7 +251,7 @@ test("Tab completes names, including uncommitted ones", async (enter, _, { runne
   };
   for (const [line, expected] of Object.entries(cases)) {
     const [before = "", after = ""] = line.split("|");
-    assert.deepEqual((await complete(before, after, runner.inspect.bind(runner)))[0], expected, line);
+    assert.deepEqual((await complete(before, after, session.inspect.bind(session)))[0], expected, line);
   }
   await enter("COMMIT;", /^Committed/);
 });

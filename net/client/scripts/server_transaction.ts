@@ -1,21 +1,36 @@
-/** Runs a transaction that is typed on a terminal as an interactive transaction, over libSQL's pipeline protocol. */
+/** Runs a transaction that cannot be one batch as a stream, over libSQL's pipeline protocol. */
 import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { Json } from "../../client/calls/attempt.ts";
-import { Database, type WalraftError } from "../../client/mod.ts";
-import type { QueryTarget } from "../../client/query_calls.ts";
-import { withMessage } from "../../client/tabular/rejected_row.ts";
-import type { HranaResult, HranaStatement } from "../../client/transactions/hrana_values.ts";
-import { type BatchResult, timeoutRequest, toError } from "../../client/transactions/transaction_stream.ts";
-import { statementsOf } from "../../../core/sql_text/statements.ts";
+import type { Json } from "../calls/attempt.ts";
+import { Database } from "../database.ts";
+import type { WalraftError } from "../walraft_error.ts";
+import type { QueryTarget } from "../query_calls.ts";
+import { withMessage } from "../tabular/rejected_row.ts";
+import {
+  type HranaResult,
+  type HranaStatement,
+  toHranaStatement,
+  toStatementResult,
+} from "../transactions/hrana_values.ts";
+import { type BatchResult, timeoutRequest, toError } from "../transactions/transaction_stream.ts";
+import type { SqlRowArray } from "../values/row_types.ts";
+import { BATCH_BYTES_MAX, type Request } from "./pending_statements.ts";
+import {
+  atStatement,
+  type CommitFacts,
+  EXACT_ROWS,
+  failedIndexOf,
+  type OpenTransaction,
+  type ScriptResult,
+  type SendOptions,
+} from "./script_requests.ts";
+import { requestBytesOf, toScriptStatement } from "./script_statement.ts";
 
 /** `ended` means that the transaction is over on the server, but the user has not typed ROLLBACK yet. */
 export type TransactionState = "open" | "locked" | "ended";
 
-export interface RequestOptions {
-  readonly timeoutMs: number;
-  readonly signal?: AbortSignal | undefined;
-}
+/** Nodes before 0.5 do not report the lock, and cannot switch or check foreign keys inside a transaction. */
+export class NoStreams extends Error {}
 
 interface PipelineResult {
   readonly response?: {
@@ -29,6 +44,8 @@ interface PipelineResult {
 const KEEP_ALIVE_MS = LIMITS.hranaStreamIdleMsMax / 3;
 /** The time allowed for a round trip, in addition to the time for any SQL. */
 const ROUND_TRIP_MS = 5_000;
+/** The maximum number of statements in one request. More would save few round trips. */
+const STEPS_MAX = 1_000;
 const GET_STATE = { type: "get_autocommit", want_lock: true };
 const IN_TRANSACTION = { type: "not", cond: { type: "is_autocommit" } };
 /** The HTTP statuses of a node or proxy that serves only the HTTP API. */
@@ -38,9 +55,9 @@ const ENDING_CODES = /^(?:timeout|cancelled|view_expired|transaction_conflict)$/
 /** Matches the queries whose result can depend on the foreign key setting. */
 const USES_SETTING = /foreign_keys\b|\bcall\s*\(/i;
 
-export class ServerTransaction {
+export class ServerTransaction implements OpenTransaction {
   readonly #target: QueryTarget;
-  readonly #foreignKeys: () => "on" | "off";
+  readonly #checksOrphans: boolean;
   /** The setting that was last sent. Undefined if foreign keys have been on since BEGIN. */
   #sentForeignKeys: "on" | "off" | undefined;
   /**
@@ -59,8 +76,8 @@ export class ServerTransaction {
   #previous: Promise<unknown> = Promise.resolve();
   #stopKeepAlive = (): void => {};
 
-  constructor(database: Database, foreignKeys: () => "on" | "off") {
-    this.#foreignKeys = foreignKeys;
+  constructor(database: Database, checksOrphans: boolean) {
+    this.#checksOrphans = checksOrphans;
     this.#target = Database.targetOf(database);
   }
 
@@ -98,31 +115,58 @@ export class ServerTransaction {
   }
 
   /**
-   * Returns false if the server lacks what the shell needs. Nodes before 0.5 do not report the lock, and cannot
-   * switch or check foreign keys inside a transaction.
    * @param statements any connection settings, followed by BEGIN
+   * @throws NoStreams
    */
-  async begin(statements: readonly string[], options: RequestOptions): Promise<boolean> {
+  async begin(statements: readonly string[], options: SendOptions): Promise<void> {
     await this.#batch(statements.map((sql) => ({ stmt: { sql } })), options).catch((error) => {
       if (!NO_PIPELINE.includes(error.status)) throw error;
     });
-    if (this.#holdsLock === undefined) await this.end();
-    return !this.#hasEnded;
+    if (this.#holdsLock !== undefined) return;
+    await this.end();
+    throw new NoStreams(
+      "Cannot run a transaction that is partly rolled back or needs several requests: " +
+        "that needs walraft 0.5 or later, and access to its libSQL routes",
+    );
   }
 
-  async run(statement: HranaStatement, options: RequestOptions): Promise<HranaResult> {
-    const setting = this.#foreignKeys();
-    // Changing the setting takes the write lock, so it waits for a statement that depends on it.
-    if (setting !== (this.#sentForeignKeys ?? "on") && usesForeignKeys(statement.sql)) {
-      if (this.#sentForeignKeys === undefined) await this.#checkOrphans(options);
-      await this.#run({ sql: modeStatement(setting) }, options);
-      this.#sentForeignKeys = setting;
+  /** Takes the write lock first if the statements write, because a script cannot retry after a conflict. */
+  beginFor(requests: readonly Request[], options: SendOptions): Promise<void> {
+    const writes = requests.some((request) => toScriptStatement(request).kind === "write");
+    return this.begin([writes ? "BEGIN IMMEDIATE" : "BEGIN"], options);
+  }
+
+  async runAll(requests: readonly Request[], options: SendOptions): Promise<ScriptResult[]> {
+    const results: ScriptResult[] = [];
+    while (results.length < requests.length) {
+      const part = firstPart(requests.slice(results.length, results.length + STEPS_MAX));
+      const statements = part.map((request) => toHranaStatement(request, "params"));
+      const responses = await this.run(statements, part[0]!.foreignKeys, options).catch((error) => {
+        const failed = part.length === 1 ? 0 : failedIndexOf(error);
+        throw failed === undefined ? error : atStatement(error, results.length + failed);
+      });
+      for (const response of responses) results.push(toStatementResult<SqlRowArray>(response, EXACT_ROWS));
     }
-    return await this.#run(statement, options);
+    return results;
+  }
+
+  /** Runs statements in one request, up to the first error. */
+  async run(
+    statements: readonly HranaStatement[],
+    foreignKeys: "on" | "off",
+    options: SendOptions,
+  ): Promise<HranaResult[]> {
+    // Changing the setting takes the write lock, so it waits for a statement that depends on it.
+    if (foreignKeys !== (this.#sentForeignKeys ?? "on") && statements.some(usesForeignKeys)) {
+      if (this.#sentForeignKeys === undefined) await this.#checkOrphans(options);
+      await this.#run([{ sql: modeStatement(foreignKeys) }], options);
+      this.#sentForeignKeys = foreignKeys;
+    }
+    return await this.#run(statements, options);
   }
 
   /** As in SQLite, a foreign key violation leaves the transaction open. */
-  async commit(options: RequestOptions): Promise<void> {
+  async commit(options: SendOptions): Promise<CommitFacts> {
     if (this.#error !== undefined) {
       this.#error = "reported";
       throw new Error(
@@ -132,6 +176,7 @@ export class ServerTransaction {
     if (this.#sentForeignKeys !== undefined) await this.#checkOrphans(options);
     await this.#batch([{ stmt: { sql: "COMMIT" } }], options, true);
     await this.end();
+    return {};
   }
 
   /** Rolls back any uncommitted changes. Never rejects, because an unreachable transaction times out. */
@@ -143,8 +188,9 @@ export class ServerTransaction {
     this.#baton = undefined;
   }
 
-  async #checkOrphans(options: RequestOptions): Promise<void> {
-    await this.#run({ sql: CHECK_ORPHANS }, options).catch((error) => {
+  async #checkOrphans(options: SendOptions): Promise<void> {
+    if (!this.#checksOrphans) return;
+    await this.#run([{ sql: CHECK_ORPHANS }], options).catch((error) => {
       // The server's messages name the internal PRAGMA, or give advice for batches.
       const message = error.code === "statement_refused"
         ? "Cannot run the statement with foreign keys off: the transaction or the token is read-only"
@@ -153,24 +199,27 @@ export class ServerTransaction {
     });
   }
 
-  #run(stmt: HranaStatement, options: RequestOptions): Promise<HranaResult> {
-    return this.#batch([{ stmt, condition: IN_TRANSACTION }], options);
+  #run(statements: readonly HranaStatement[], options: SendOptions): Promise<HranaResult[]> {
+    const conditionOf = (at: number): Json => at === 0 ? IN_TRANSACTION : { type: "ok", step: at - 1 };
+    return this.#batch(statements.map((stmt, at) => ({ stmt, condition: conditionOf(at) })), options);
   }
 
-  async #batch(steps: readonly Json[], options: RequestOptions, isCommit = false): Promise<HranaResult> {
+  async #batch(steps: readonly Json[], options: SendOptions, isCommit = false): Promise<HranaResult[]> {
     this.requireOpen();
-    const settings = options.timeoutMs === this.#timeoutMs ? [] : [timeoutRequest(options.timeoutMs)];
-    this.#timeoutMs = options.timeoutMs;
+    const { timeoutMs = this.#target.defaults.timeoutMs } = options;
+    const settings = timeoutMs === this.#timeoutMs ? [] : [timeoutRequest(timeoutMs)];
+    this.#timeoutMs = timeoutMs;
     this.#stopKeepAlive();
     let isOpen = false;
     try {
       const requests = [...settings, { type: "batch", batch: { steps } }, GET_STATE];
-      const [batch, status] = (await this.#send(requests, options, isCommit)).slice(-2);
+      const [batch, status] = (await this.#send(requests, { ...options, timeoutMs }, isCommit)).slice(-2);
       isOpen = status?.response?.is_autocommit === false;
       const outcomes = batch?.response?.result;
-      const result = outcomes?.step_results.at(-1);
-      if (result) return result;
-      throw toError((batch?.error ?? outcomes?.step_errors.find((error) => error !== null))?.error);
+      if (outcomes?.step_results.at(-1)) return outcomes.step_results as HranaResult[];
+      const failed = outcomes?.step_errors.findIndex((error) => error !== null) ?? -1;
+      const error = toError((batch?.error ?? outcomes?.step_errors[failed])?.error);
+      throw failed >= 0 && steps.length > 1 ? atStatement(error, failed) : error;
     } catch (error) {
       const { code, retry, mayHaveCommitted, details } = error as WalraftError;
       // A baton is also rejected if a proxy delivers the request twice.
@@ -193,7 +242,7 @@ export class ServerTransaction {
     });
   }
 
-  #send(requests: readonly Json[], options?: RequestOptions, isWrite = false): Promise<PipelineResult[]> {
+  #send(requests: readonly Json[], options?: SendOptions, isWrite = false): Promise<PipelineResult[]> {
     const results = this.#previous.then(async () => {
       const baton = this.#baton;
       const response = await this.#target.runner.run({
@@ -218,7 +267,16 @@ export class ServerTransaction {
   }
 }
 
-function usesForeignKeys(sql: string): boolean {
-  const [statement] = statementsOf(sql);
-  return statement?.kind !== "read" || USES_SETTING.test(sql);
+function usesForeignKeys({ sql }: HranaStatement): boolean {
+  return toScriptStatement({ sql }).kind !== "read" || USES_SETTING.test(sql);
+}
+
+/** Returns the leading statements that fit in one request and have the same settings. */
+function firstPart(requests: readonly Request[]): readonly Request[] {
+  let bytes = 0;
+  const end = requests.findIndex((request, at) => {
+    bytes += requestBytesOf(request);
+    return at > 0 && (bytes > BATCH_BYTES_MAX || request.foreignKeys !== requests[0]!.foreignKeys);
+  });
+  return end < 0 ? requests : requests.slice(0, end);
 }

@@ -1,0 +1,53 @@
+import { defersAfter, foreignKeysSwitch, isSwitchedOn } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { parsePragma } from "../../../core/sql_text/pragma.ts";
+import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
+import { LONGEST_MS } from "../calls/long_call.ts";
+import type { ScriptStatement } from "./script_statement.ts";
+
+/** The connection settings of a script. A node forgets them after each request, so the runner repeats them. */
+export class ScriptSettings {
+  /** Unlike in SQLite, this setting also changes inside a transaction. */
+  foreignKeys: "on" | "off" = "on";
+  /** Whether the next transaction defers foreign keys. */
+  defersNext = false;
+  /** Undefined for the command's default. */
+  timeoutMs: number | undefined;
+  /** Undefined until it is first turned on. */
+  #legacyAlterTable: boolean | undefined;
+
+  /** Follows every statement. Returns a status message if the statement only changes a setting. */
+  apply(statement: ScriptStatement, isInTransaction: boolean): string | undefined {
+    this.defersNext = !isInTransaction && defersAfter(statement, this.defersNext);
+    if (statement.keyword !== "PRAGMA") return undefined;
+    const foreignKeys = foreignKeysSwitch(statement.text);
+    if (foreignKeys !== undefined) {
+      this.foreignKeys = foreignKeys;
+      return `Foreign keys are ${foreignKeys} from now on.`;
+    }
+    const ms = timeoutPragma(statement.text)?.ms;
+    if (ms !== undefined) {
+      this.timeoutMs = Math.min(ms || Infinity, LONGEST_MS);
+      return `Statements time out after ${this.timeoutMs} ms.`;
+    }
+    const { name, value } = parsePragma(statement.text) ?? {};
+    if (name !== "legacy_alter_table" || value === undefined) return undefined;
+    const isOn = isSwitchedOn(value);
+    if (isOn || this.#legacyAlterTable) this.#legacyAlterTable = isOn;
+    return `legacy_alter_table is ${isOn ? "on" : "off"} from now on.`;
+  }
+
+  /** Returns a setting that the statement reads, unless a node would report the right value. */
+  read({ keyword, text }: ScriptStatement): { readonly name: string; readonly value: number } | undefined {
+    const { name, value } = (keyword === "PRAGMA" ? parsePragma(text) : undefined) ?? {};
+    if (value !== undefined) return undefined;
+    if (name === "statement_timeout") return { name, value: this.timeoutMs ?? 0 };
+    if (name === "foreign_keys" && this.foreignKeys === "off") return { name, value: 0 };
+    return name === "legacy_alter_table" ? { name, value: this.#legacyAlterTable ? 1 : 0 } : undefined;
+  }
+
+  /** Returns the statements that must precede `statement` in the same transaction. */
+  before({ keyword }: ScriptStatement): readonly string[] {
+    if (keyword !== "ALTER" || this.#legacyAlterTable === undefined) return [];
+    return [`PRAGMA legacy_alter_table = ${this.#legacyAlterTable ? "ON" : "OFF"}`];
+  }
+}

@@ -7,6 +7,7 @@ import type { CopyOptions, StateOptions } from "./file_options.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
+import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
 import { openSource } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes, visible } from "../../common/table_format.ts";
@@ -47,6 +48,7 @@ export async function runBackup(
     const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...pointInTime };
     const bytes = await saveDatabase(client.database(name), file, call, output, (n) => bar.update(n));
     if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
+    if (!isStandardOutput(file)) await saveRelease(name, file, { level, ...pointInTime }, context);
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   });
 }
@@ -54,6 +56,7 @@ export async function runBackup(
 export async function runRestore(options: Connected<CopyOptions>, context: ClientContext): Promise<number> {
   const { database, path, replace, timeoutMs } = options;
   const copies = database === undefined ? await copiesIn(path) : [{ name: database, file: path }];
+  const restored: Copy[] = [];
   return await copyEach(copies, context, async ({ name, file }) => {
     const source = await openSource(file, context);
     await checkSource(source, context);
@@ -75,9 +78,13 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
       (mark) => upload(context.client, name, source, { timeoutMs, ifUnchangedSince, ...mark }, context),
       context,
     );
+    restored.push({ name, file });
     return `restored from ${source.name}, ${summary}${
       old === undefined ? "" : `; it replaced ${formatBytes(old)}`
     }`;
+  }).finally(async () => {
+    // This comes last, because restoring the settings database replaces all releases.
+    for (const { name, file } of restored) await restoreRelease(name, () => savedRelease(file), context);
   });
 }
 

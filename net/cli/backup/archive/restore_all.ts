@@ -14,6 +14,7 @@ import { describeError } from "../../terminal/describe_error.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { visible } from "../../../common/table_format.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
+import { restoreReleases } from "./archived_release.ts";
 import { copySettings } from "./archived_settings.ts";
 import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
 import { beginRestore, endRestore } from "./unfinished_restore.ts";
@@ -82,6 +83,7 @@ export async function runRestoreAll(
     if (loss !== undefined) run.older.push(SETTINGS_DATABASE);
     output.stdout(`Tokens: ${tokens}, quotas: ${quotas}${loss === undefined ? "" : `; ${loss}`}\n`);
   }
+  if (!isOwn) await restoreReleases(source, sinceIndex, context);
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
   await endRestore(context);
   if (run.older.length === 0) return EXIT.ok;

@@ -12,7 +12,9 @@ import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { findContent } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
+import { archivedReleases } from "./archived_release.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
+import { restoreRelease } from "../restored_release.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
 export interface RestoreOptions {
@@ -117,6 +119,7 @@ export async function runRestoreOne(
   const { summary, loss } = await restoreOne(source, { directory, name, onBytes, prepare }, options, context);
   bar.end();
   output.stdout(`${name}: ${summary}\n`);
+  await restoreRelease(name, async () => (await archivedReleases(source))(directory), context);
   if (loss === undefined) return EXIT.ok;
   throw new Error(`${name} was restored, but ${loss}`);
 }

@@ -203,6 +203,7 @@ export const STATEMENTS: readonly (readonly [weight: number, shape: Shape, templ
       templates(`
       UPDATE t SET {set}${WHERE} ORDER BY id[[ LIMIT 2]] ;; UPDATE t SET {qty = qty + 1|price = price * 1.1} WHERE {bool}
       UPDATE t JOIN u ON u.id = t.parent SET t.{qty|price|name} = {u.@exact}[[ WHERE {tu.bool}]]
+      UPDATE t JOIN u ON u.qty = t.qty AND u.name = t.name SET t.ratio = 1 WHERE {t|u}.id = {?int}
       DELETE FROM t WHERE {bool} ORDER BY id LIMIT 1 ;; DELETE FROM t WHERE id = {?int} AND ({bool})
       INSERT [[IGNORE ]]INTO t (id, name, price) SELECT id + {0|6}, {u.@scalar}, {u.@num} FROM u ORDER BY id LIMIT 2`),
     ],

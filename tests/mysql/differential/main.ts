@@ -21,7 +21,10 @@ const { seed, shrink, statements, ...servers } = new Command("deno run -A tests/
     "use the MariaDB server on this loopback port, as root without a password",
     integer,
   )
-  .option("--release <directory>", "fail unsupported statements that this older checkout runs correctly")
+  .option(
+    "--release <directory>",
+    "fail new errors and scans in statements that this older checkout runs correctly",
+  )
   .parse(Deno.args, { from: "user" })
   .opts<
     {

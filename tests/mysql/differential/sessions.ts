@@ -6,7 +6,8 @@ export const RESET: readonly string[] = [
   "SET NAMES utf8mb4 COLLATE utf8mb4_0900_as_ci",
   "SET sql_mode = 'STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO', " +
   "time_zone = '+00:00', foreign_key_checks = 1, auto_increment_increment = 1, auto_increment_offset = 1, " +
-  "div_precision_increment = 4, lc_time_names = 'en_US', default_week_format = 0, completion_type = 0",
+  "div_precision_increment = 4, lc_time_names = 'en_US', default_week_format = 0, completion_type = 0, " +
+  "sql_auto_is_null = 0",
   "ROLLBACK",
   "SET autocommit = 1",
 ];
@@ -31,6 +32,8 @@ const SETTINGS: readonly (readonly [affected: RegExp, ...settings: string[]])[] 
   ],
   [/ \/ |AVG/, "SET div_precision_increment = 0", "SET div_precision_increment = 8"],
   [/NAME\(|_FORMAT/, "SET lc_time_names = 'de_DE'"],
+  [/IS NULL/, "SET sql_auto_is_null = 1"],
+  [/^SELECT id FROM/, "SET character_set_results = latin1"],
   [/WEEK\b/, "SET default_week_format = 1", "SET default_week_format = 6"],
   [/'[a-z]+' [<=>]/i, "SET NAMES utf8mb4 COLLATE utf8mb4_0900_bin"],
 ];

@@ -113,7 +113,9 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
 };
 
 const UNIQUE_KEYS = list("(n); (code(3)); (code); (day); (n, state); (data(4)); (at)");
-const PLAIN_KEYS = list("(qty); (price); (name); (name(2)); (at); (day, qty); (state); (clock); (data(4))");
+const PLAIN_KEYS = list(
+  "(qty); (price); (name); (name(2)); (at); (day, qty); (state); (clock); (data(4)); (qty, name)",
+);
 
 const ACTIONS = list("CASCADE; CASCADE; SET NULL; RESTRICT; NO ACTION");
 
@@ -127,6 +129,7 @@ const TRIGGERS: readonly string[] = [
   "AFTER UPDATE ON $ FOR EACH ROW IF NEW.price <> OLD.price THEN INSERT INTO log VALUES (NEW.id, NEW.price, 0); END IF",
   "AFTER DELETE ON $ FOR EACH ROW UPDATE log SET qty = 0 WHERE id = OLD.id",
   "BEFORE INSERT ON $ FOR EACH ROW SET NEW.price = COALESCE(NEW.price, 1.5)",
+  "AFTER UPDATE ON $ FOR EACH ROW IF NEW.at <> OLD.at THEN INSERT INTO log VALUES (NEW.id, 'moved', 0); END IF",
   "BEFORE UPDATE ON $ FOR EACH ROW SET NEW.ratio = OLD.ratio + 1",
   "BEFORE DELETE ON $ FOR EACH ROW IF OLD.id = 2 THEN SIGNAL SQLSTATE '45000'; END IF",
 ];
@@ -165,7 +168,7 @@ export function generateTable(random: SeededRandom, name: "t" | "u"): Table {
   ];
   // MySQL can index only a prefix of a TEXT column.
   const isValid = (key: string): boolean =>
-    !columns.some(({ name, type }) => type.startsWith("TEXT") && key.endsWith(`(${name})`));
+    !columns.some(({ name, type }) => type.startsWith("TEXT") && key.endsWith(`${name})`));
   return { name, columns, keys: keys.filter(isValid), triggers, rows: [] };
 }
 

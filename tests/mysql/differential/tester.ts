@@ -19,6 +19,7 @@ import {
   describe,
   differenceOf,
   errorOf,
+  hasNewScan,
   isDefinite,
   isSame,
   isUnsupported,
@@ -115,7 +116,30 @@ export class Tester {
   }
 
   async #judge(tested: Case): Promise<Judgment> {
-    const { walraft, mysql, release } = this.#servers;
+    const judgment = await this.#compareWithMysql(tested);
+    const isAccepted = judgment.verdict !== "failed" && judgment.verdict !== "discarded";
+    const reason = isAccepted ? await this.#regressionOf(tested, judgment) : undefined;
+    return reason === undefined ? judgment : { ...judgment, verdict: "failed", reason };
+  }
+
+  /** Returns the way in which a statement got worse, if the older release ran it correctly. */
+  async #regressionOf(tested: Case, { verdict, expected, actual }: Judgment): Promise<string | undefined> {
+    const { walraft, release } = this.#servers;
+    if (release === undefined || "error" in expected.result) return undefined;
+    const wasCorrect = async (): Promise<boolean> =>
+      differenceOf(tested.statement, expected, await outcomeOf(release, tested)) === undefined;
+    if (verdict !== "equal") {
+      const change = "error" in actual.result ? `new error ${actual.result.error}` : "new result";
+      return await wasCorrect() ? `${change}, but correct in the older release` : undefined;
+    }
+    const planOf = async (server: Connection): Promise<Result> =>
+      (await outcomeOf(server, tested, (sql) => `EXPLAIN ${sql}`)).result;
+    const isSlower = hasNewScan(await planOf(release), await planOf(walraft));
+    return isSlower && await wasCorrect() ? "more table scans than in the older release" : undefined;
+  }
+
+  async #compareWithMysql(tested: Case): Promise<Judgment> {
+    const { walraft, mysql } = this.#servers;
     const { statement } = tested;
     const expected = await outcomeOf(mysql, tested);
     if (!isDefinite(statement, expected.result)) {
@@ -134,9 +158,6 @@ export class Tester {
       if (!isSame(actual.tables ?? tested.tables, tested.tables)) {
         return judged("failed", "an unsupported statement changed rows");
       }
-      const isRegression = release !== undefined &&
-        differenceOf(statement, expected, await outcomeOf(release, tested)) === undefined;
-      if (isRegression) return judged("failed", "unsupported, but correct in the older release");
       return judged("unsupported", actual.result.message);
     }
     // After a failed write to a table with triggers, MySQL can report a NULL that belongs to that earlier write.

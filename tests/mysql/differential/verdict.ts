@@ -52,6 +52,16 @@ export function differenceOf(shape: Shape, expected: Outcome, actual: Outcome): 
   return "rows" in got && isSame(normalize(wanted.rows), normalize(got.rows)) ? undefined : "wrong result";
 }
 
+/** Compares two results of EXPLAIN. Plans are used because release 0.4 does not count the rows that it scans. */
+export function hasNewScan(before: Result, after: Result): boolean {
+  // SQLite reports MIN or MAX without a usable index as a search that has no key.
+  const isScan = ([, , table, , type, , key]: Row): boolean =>
+    /^(?:main\.)?(?:[stu]|log|tickets)\b/.test(table ?? "") &&
+    (type === "ALL" || type === "index" || key === null);
+  return "rows" in before && "rows" in after &&
+    after.rows.filter(isScan).length > before.rows.filter(isScan).length;
+}
+
 export function describe({ result, tables = [] }: Outcome): string {
   const stored = tables.filter(({ rows }) => rows.length > 0)
     .map(({ name, rows }) => `; ${name} has ${JSON.stringify(rows)}`).join("");

@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { documentedRow } from "./documented.ts";
 import { clause } from "./statement.ts";
-import { differenceOf, type Outcome } from "./verdict.ts";
+import { differenceOf, hasNewScan, type Outcome } from "./verdict.ts";
 
 const selected = (...values: string[]): Outcome => ({
   result: { columns: [], rows: values.map((value) => [value]) },
@@ -49,4 +49,18 @@ Deno.test("the documented differences do not cover similar bugs", async () => {
   strictEqual(await rowFor(duplicate, stored("CHAR(8)", "émile", "Émile")), undefined);
   strictEqual(await rowFor(stored("DOUBLE", "-0"), stored("DOUBLE", "0")), "Trailing zeros");
   strictEqual(await rowFor(stored("TEXT", "-0"), stored("TEXT", "0")), undefined);
+});
+
+Deno.test("hasNewScan() counts only the scans of stored tables", () => {
+  const plan = (
+    ...steps: (readonly [table: string, type: string, key: string | null])[]
+  ): Outcome["result"] => ({
+    columns: [],
+    rows: steps.map(([table, type, key]) => ["1", "SIMPLE", table, null, type, key, key]),
+  });
+  const lookup = plan(["t", "ref", "at"]);
+  strictEqual(hasNewScan(lookup, plan(["t", "index", "at"])), true);
+  strictEqual(hasNewScan(lookup, plan(["t", "ref", "at"], ["main.u", "ALL", null])), true);
+  strictEqual(hasNewScan(lookup, plan(["t", "range", "at"], ["walraft_spellings", "ALL", null])), false);
+  strictEqual(hasNewScan(plan(["t", "ALL", null]), lookup), false);
 });

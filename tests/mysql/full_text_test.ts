@@ -61,3 +61,26 @@ Deno.test("a full-text search matches whole words and ranks the rows", async () 
     ]);
   });
 });
+
+Deno.test("a key without a recorded parser finds the rows of an ngram key", () =>
+  withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE p (id INT PRIMARY KEY, t VARCHAR(200), KEY (t))",
+      "INSERT INTO p VALUES (1, '新型XK200手机'), (2, 'ภาษาไทยง่าย'), (3, '4K TV'), (4, 'notebook cover')",
+    );
+    const cases = {
+      XK200: "1",
+      手机: "1",
+      ไทย: "2",
+      "+TV +4k": "3",
+      "boo*": "4",
+      '"book cov"': "4",
+      radio: "",
+    };
+    for (const [search, ids] of Object.entries(cases)) {
+      const rows = await client.rows(
+        `SELECT id FROM p WHERE MATCH (t) AGAINST ('${search}' IN BOOLEAN MODE)`,
+      );
+      strictEqual(rows.join(), ids, search);
+    }
+  }));

@@ -1,5 +1,6 @@
 import { deepStrictEqual } from "node:assert/strict";
 import type { Result } from "./packet_client.ts";
+import { runProgram } from "./upgrade_programs.ts";
 import { withClient } from "./with_server.ts";
 
 /** Each statement is followed by an indented line with the result that MySQL 8.4 returned. */
@@ -155,3 +156,37 @@ Deno.test("a write fails if its BEFORE trigger would not run as in MySQL", async
     deepStrictEqual(results.map(printed), ["error 1452", "error 1048", "error 1235"]);
   });
 });
+
+Deno.test("a string parameter remains a string if another parameter needs a wider type", () =>
+  withClient((client) =>
+    runProgram(client, [
+      ["CREATE TABLE t (id INT, n INT)"],
+      ["INSERT INTO t VALUES (1, NULL)"],
+      ["SET @s = 'none', @real = 2.5e0, @whole = 3"],
+      ["PREPARE q FROM 'SELECT COALESCE(n, ?), GREATEST(id, ?) FROM t'"],
+      ["EXECUTE q USING @s, @whole", "0|3"],
+      ["EXECUTE q USING @s, @real", "none|2.5"],
+      ["PREPARE q FROM 'SELECT id < ?, IFNULL(n, ?) FROM t'"],
+      ["EXECUTE q USING @real, @s", "1|none"],
+      ["SET walraft_release = '0.4'"],
+      ["EXECUTE q USING @whole, @s", "1|none"],
+    ])
+  ));
+
+Deno.test("EXTRACT drops the day from the same dates as MySQL", () =>
+  withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE t (at DATETIME, n INT)",
+      "INSERT INTO t VALUES ('2026-01-05 03:00:00', 1)",
+    );
+    const cases = {
+      "COALESCE(at, NOW())": "3",
+      "TIMESTAMP(at)": "3",
+      "at + INTERVAL 1 HOUR": "504",
+      "IF(n, at, NOW())": "503",
+      "CASE WHEN n THEN CAST(at AS DATETIME) ELSE at END": "3",
+    };
+    for (const [date, n] of Object.entries(cases)) {
+      await runProgram(client, [[`UPDATE t SET n = EXTRACT(DAY_HOUR FROM ${date})`], ["SELECT n FROM t", n]]);
+    }
+  }));

@@ -131,6 +131,53 @@ const AS_IN_MYSQL: Readonly<Record<string, Program>> = {
     ["SELECT b, COUNT(*) FROM g WHERE id = 1 ORDER BY a", "null|0"],
     ["SELECT (SELECT g.b + COUNT(*) FROM g h) FROM g", ""],
   ],
+  "time_zone in triggers and subqueries": [
+    ["CREATE TABLE o (id INT PRIMARY KEY, n INT, ts TIMESTAMP NULL, dt DATETIME, KEY (ts))"],
+    ["CREATE TABLE audit (at TIMESTAMP NULL, was TIMESTAMP NULL)"],
+    ["CREATE TRIGGER g AFTER UPDATE ON o FOR EACH ROW INSERT INTO audit VALUES (NOW(), OLD.ts)"],
+    ["SET time_zone = '+08:00'"],
+    ["INSERT INTO o VALUES (1, 1, '2026-01-02 03:00:00', '2026-01-02 03:00:00')"],
+    ["UPDATE o SET n = 2"],
+    ["SELECT TIMESTAMPDIFF(HOUR, at, NOW()), was FROM audit", "0|2026-01-02 03:00:00"],
+    [
+      "SELECT id FROM o WHERE ts IN (SELECT was FROM audit) AND ts IN (SELECT dt FROM o) AND dt IN (SELECT ts FROM o)",
+      "1",
+    ],
+    ["SELECT id FROM o WHERE ts = 20260102030000 AND ts = CONCAT(dt) AND (ts, n) = (dt, 2)", "1"],
+    [
+      "WITH c (a) AS (SELECT ts FROM o) SELECT HOUR(a), d.* FROM (SELECT * FROM c) d",
+      "3|2026-01-02 03:00:00",
+    ],
+  ],
+  "statements that a setting does not change": [
+    ["CREATE TABLE o (id INT AUTO_INCREMENT PRIMARY KEY, n INT, u INT, d DATE)"],
+    ["INSERT INTO o (n, u, d) VALUES (1, 1, '2026-01-02')"],
+    ["SET sql_mode = ONLY_FULL_GROUP_BY, lc_time_names = de_DE, character_set_results = latin1"],
+    ["SELECT id FROM o WHERE id IN (SELECT DISTINCT u FROM o ORDER BY n)", "1"],
+    ["SELECT id FROM o WHERE id IN (SELECT u FROM o GROUP BY u ORDER BY n)", "1"],
+    ["SELECT id FROM o WHERE EXISTS (SELECT * FROM o GROUP BY u)", "1"],
+    ["SELECT 1 UNION (SELECT DISTINCT u FROM o ORDER BY n)", "1"],
+    ["PREPARE q FROM 'SELECT DATE_FORMAT(d, ?), NULL FROM o'"],
+    ["SET @format = '%d.%m.%Y %%M', explicit_defaults_for_timestamp = 0"],
+    ["EXECUTE q USING @format", "02.01.2026 %M|null"],
+    ["CREATE TABLE s (a TIMESTAMP NULL DEFAULT NULL, b TIMESTAMP DEFAULT NOW())"],
+    [
+      "SELECT is_nullable FROM information_schema.columns WHERE table_name = 's' ORDER BY column_name",
+      "YES;NO",
+    ],
+  ],
+  sql_auto_is_null: [
+    ["CREATE TABLE o (id INT AUTO_INCREMENT PRIMARY KEY)"],
+    ["CREATE TABLE p (id INTEGER PRIMARY KEY)"],
+    ["SET sql_auto_is_null = 1"],
+    ["INSERT INTO p VALUES (1), (2)"],
+    ["INSERT INTO o VALUES ()"],
+    ["SELECT p.id FROM p LEFT JOIN o ON o.id = p.id WHERE o.id IS NULL", "2"],
+    ["SELECT p.id FROM o RIGHT JOIN p ON o.id = p.id WHERE o.id IS NULL", "2"],
+    ["SELECT id FROM p WHERE id IS NULL", ""],
+    ["SELECT id FROM o WHERE id IS NULL OR id = 5", ""],
+    ["SELECT id, id IS NULL FROM o WHERE id IS NULL", "1|0"],
+  ],
   "other variables": [
     ["SET div_precision_increment = 12, default_week_format = 3, group_concat_max_len = 4"],
     [
@@ -189,6 +236,22 @@ Deno.test("with a time zone, a write fails if its trigger would use a time in UT
     );
     const bodies: Program = [
       ["IF OLD.n > 0 THEN INSERT INTO utc (n) SELECT COUNT(*) FROM wall; UPDATE utc SET n = n * 2; END IF"],
+      ["INSERT INTO utc VALUES (UNIX_TIMESTAMP(OLD.ts), CURRENT_TIMESTAMP), (UNIX_TIMESTAMP(NOW()), NULL)"],
+      ["INSERT INTO utc SET at = COALESCE(OLD.ts, NOW(6) + INTERVAL 1 DAY) ON DUPLICATE KEY UPDATE at = NOW()"],
+      ["INSERT INTO utc SELECT n, NOW() FROM wall"],
+      ["INSERT INTO utc SELECT * FROM t"],
+      ["IF OLD.ts IS NULL OR OLD.ts < NOW() THEN UPDATE utc SET at = IF(n, NOW(), at) WHERE at <> OLD.ts; END IF"],
+      ["UPDATE utc SET at = (SELECT MAX(ts) FROM t), n = TIMESTAMPDIFF(SECOND, OLD.ts, NOW())"],
+      ["INSERT INTO wall VALUES (1, UTC_TIMESTAMP())"],
+      ["INSERT INTO wall VALUES (1, NOW())", 1235],
+      ["INSERT INTO utc SELECT 1, OLD.ts"],
+      ["INSERT INTO wall SELECT 1, OLD.ts", 1235],
+      ["INSERT INTO wall SELECT * FROM t", 1235],
+      ["INSERT INTO utc SELECT * FROM wall", 1235],
+      ["UPDATE utc SET at = UTC_TIMESTAMP()", 1235],
+      ["UPDATE utc SET at = CURDATE()", 1235],
+      ["UPDATE utc SET at = NOW() + INTERVAL 1 MONTH", 1235],
+      ["UPDATE utc SET n = 1 WHERE at > '2026-01-02'", 1235],
       ["UPDATE utc SET n = HOUR(OLD.ts)", 1235],
       ["INSERT INTO utc VALUES (1, '2026-01-02')", 1235],
       ["UPDATE IGNORE wall SET n = 1", 1235],
@@ -200,6 +263,13 @@ Deno.test("with a time zone, a write fails if its trigger would use a time in UT
       await client.run("SET walraft_release = '0.4'", "REPLACE INTO t (n) VALUES (1)");
       await client.run("SET walraft_release = DEFAULT", "DROP TRIGGER g");
     }
+    await runProgram(client, [
+      ["CREATE TRIGGER s BEFORE INSERT ON t FOR EACH ROW SET NEW.ts = NOW()"],
+      ["INSERT INTO t (n) VALUES (2)"],
+      ["CREATE TRIGGER g AFTER DELETE ON t FOR EACH ROW INSERT INTO wall (n) VALUES (1)"],
+      ["RENAME TABLE wall TO renamed"],
+      ["DELETE FROM t", 1235],
+    ]);
   });
 });
 
@@ -215,12 +285,11 @@ Deno.test("a setting that is not implemented fails only the statements that it a
     const cases = [
       ["auto_increment_increment", "10", "INSERT INTO t (c) VALUES ('a')"],
       ["character_set_connection", "latin1", "SELECT LENGTH('é')"],
-      ["character_set_results", "latin1", "SELECT c FROM t"],
+      ["character_set_results", "latin1", "SELECT id, c, 'é' AS e FROM t"],
       ["collation_server", "utf8mb4_bin", "CREATE DATABASE other"],
       ["completion_type", "2", "COMMIT"],
       ["explicit_defaults_for_timestamp", "OFF", "CREATE TABLE a (ts TIMESTAMP)"],
       ["lc_time_names", "de_DE", "SELECT DATE_FORMAT(at, '%W') FROM t"],
-      ["sql_auto_is_null", "1", "SELECT 1 FROM t WHERE id IS NULL"],
       ["sql_generate_invisible_primary_key", "ON", "CREATE TABLE b (n INT)"],
       ["sql_mode", "PAD_CHAR_TO_FULL_LENGTH", "SELECT * FROM t"],
       ["sql_mode", "REAL_AS_FLOAT", "CREATE TABLE c (n REAL)"],
@@ -243,3 +312,10 @@ Deno.test("a setting that is not implemented fails only the statements that it a
     ]);
   });
 });
+
+Deno.test("character_set_results rejects only non-ASCII text in a binary row", () =>
+  withClient(async (client) => {
+    await client.run("SET character_set_results = latin1");
+    const select = await client.prepare("SELECT -1, NULL, 0.1e0, NOW(), x'ff', REPEAT('a', 300), ?");
+    deepStrictEqual(["rows" in await select("e"), "rows" in await select("é")], [true, false]);
+  }));

@@ -62,10 +62,10 @@ UPDATE person p JOIN import i ON (p.team, p.name) IN ((i.team, i.name), (9, 'y')
 UPDATE person SET n = CONCAT_WS('', n, 5) WHERE (team, name) IN (SELECT team, name FROM import)
 UPDATE person SET n = CONCAT_WS('', n, 6) WHERE (team, name) IN ((1, 'ÉA'), (1, 'X'))
 UPDATE person SET n = CONCAT_WS('', n, 7) WHERE team = 1 AND name IN (SELECT name FROM import)
-UPDATE person p JOIN import i ON p.team = i.team AND p.name <=> i.name SET n = 0 -- 1235
+UPDATE person p JOIN import i ON p.team = i.team AND p.name <=> i.name SET n = CONCAT_WS('', n, 0)
 UPDATE person SET n = 8 WHERE name <=> (SELECT CONCAT(LOWER(LEFT(name, 1)), 'b') FROM import WHERE name LIKE '_a')
 UPDATE person JOIN import USING (team, name) SET n = CONCAT_WS('', n, 9)
-SELECT n FROM person ORDER BY id -- 12345679  8 12345679
+SELECT n FROM person ORDER BY id -- 123456709  8 123456709
 DELETE FROM person WHERE (team, name) <> (team, UPPER(name)) OR NULLIF(name, UPPER(name)) IS NOT NULL OR FIELD(name, UPPER(name)) = 0
 DELETE FROM person WHERE (team, name) NOT IN (SELECT team, name FROM import)
 DELETE FROM import WHERE NOT EXISTS (SELECT 1 FROM person p WHERE p.team = import.team AND p.name = import.name)
@@ -127,7 +127,6 @@ UPDATE t SET r = LOG2(r) -- 3020
 UPDATE t SET r = CAST(a AS SIGNED) -- 1292
 UPDATE IGNORE t SET r = LN(0)
 UPDATE t SET at = STR_TO_DATE('2026-01-02 x', '%Y-%m-%d') -- 1292
-UPDATE t SET r = EXTRACT(DAY_MINUTE FROM TIMESTAMP(at)) -- 1235
 CREATE TABLE z (d DATE DEFAULT '0000-00-00') -- 1067
 ALTER TABLE t ADD e DATE DEFAULT '2026-00-01' -- 1067
 CREATE TABLE z AS SELECT 1 / 0 AS x -- 1365

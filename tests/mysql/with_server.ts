@@ -11,7 +11,12 @@ import { PacketClient } from "./packet_client.ts";
 /** Runs a MySQL server on a single node, and fails if the server logs an event that `use` leaves in `events`. */
 export async function withServer(
   token: string | undefined,
-  use: (port: number, access: ReturnType<typeof openAccess>, events: unknown[]) => Promise<void>,
+  use: (
+    port: number,
+    access: ReturnType<typeof openAccess>,
+    events: unknown[],
+    node: WireNode["node"],
+  ) => Promise<void>,
   connectionCountMax = 100,
   engine: EngineName = "sqlite-wasm",
   { inline, ...options }: Pick<MysqlServerOptions, "mysqlSnapshotIsolation"> & { inline?: InlineOptions } =
@@ -31,7 +36,7 @@ export async function withServer(
     limits: { connectionCountMax },
     events: { event: (name, facts) => void events.push([name, facts]) },
   });
-  await use(server.port, access, events);
+  await use(server.port, access, events, wire.node);
   await server.stop(1_000);
   deepStrictEqual(events, []);
 }

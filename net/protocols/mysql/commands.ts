@@ -5,7 +5,10 @@ import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/service/client_memory.ts";
 import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
-import { toStatement } from "./sql/client_statement.ts";
+import type { SqlParameter } from "../../../core/sql/values.ts";
+import { hasOnlyAscii } from "./packets/result_text.ts";
+import { requireSameEncoding } from "./sql/setting_effects.ts";
+import { type ClientStatement, toStatement } from "./sql/client_statement.ts";
 import { typeOf } from "./packets/column_types.ts";
 import { MysqlFailure, syntaxFailure } from "./failure.ts";
 import { failureOf } from "./failure_codes.ts";
@@ -156,7 +159,7 @@ export class Commands {
     const session = this.#session;
     const { statement: prepared, values } = this.#prepared.execution(reader);
     const translated = session.knownTables.withTables(() => prepared.translate(values));
-    const response = andThen(translated, (each) => session.run(each, values, "mysql_prepared", signal));
+    const response = andThen(translated, (each) => this.#run(each, values, "mysql_prepared", signal));
     return andThen(response, (result) => this.#send(result, reply, true));
   }
 
@@ -164,7 +167,7 @@ export class Commands {
     const session = this.#session;
     return andThen(session.knownTables.withTables(() => session.pointReads.translate(text)), (read) => {
       if (read === undefined) return this.#queryScript(text, reply, signal);
-      const response = session.run(read.statement, read.values, "mysql", signal);
+      const response = this.#run(read.statement, read.values, "mysql", signal);
       return andThen(response, (result) => this.#send(result, reply, true));
     });
   }
@@ -202,11 +205,26 @@ export class Commands {
       }
       const scope = session.transactions.session.script;
       if (mayShareTables && !isLast) scope.begin();
-      const result = await session.run(toStatement(translated), [], "mysql", signal);
+      const result = await this.#run(toStatement(translated), [], "mysql", signal);
       // USE and LOCK TABLES switch to another session.
       if (mayShareTables && (isLast || scope !== session.transactions.session.script)) await scope.end();
       await this.#send(result, reply, isLast);
     }
+  }
+
+  #run(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): MaybePromise<Result> {
+    return andThen(this.#session.run(statement, values, format, signal), (result) => {
+      // A write has already taken effect, so it must not fail here.
+      if ("bytes" in result && (statement.kind === "read" || statement.command === "EXECUTE")) {
+        requireSameEncoding(this.#session, () => hasOnlyAscii(result.bytes, format === "mysql_prepared"));
+      }
+      return result;
+    });
   }
 
   #send(result: Result, reply: Reply, isLast: boolean): Promise<void> {

@@ -19,6 +19,12 @@ function searchOf(text: SqlValue | undefined, flags: SqlValue | undefined): Full
   return search;
 }
 
+function checkOf(shouldStop: () => boolean): () => void {
+  return () => {
+    if (shouldStop()) throw new Error("Query execution was interrupted");
+  };
+}
+
 /** The first argument is a JSON object with the number of rows that contain each term, or NULL for equal weights. */
 function score([counts, text, flags, ...columns]: readonly SqlValue[], shouldStop: () => boolean): number {
   let rows: Partial<Record<number, number>> | undefined;
@@ -27,9 +33,7 @@ function score([counts, text, flags, ...columns]: readonly SqlValue[], shouldSto
     rows ??= JSON.parse(textOf(counts));
     return Math.log10(Math.max((rows![ANY_ROW] ?? 1) / (rows![term] ?? 1), RATIO_MIN)) ** 2;
   };
-  const check = (): void => {
-    if (shouldStop()) throw new Error("Query execution was interrupted");
-  };
+  const check = checkOf(shouldStop);
   check();
   return searchOf(text, flags).score(columns.map(textOf), weightOf, check);
 }
@@ -38,13 +42,16 @@ export const FULL_TEXT_FUNCTIONS: Functions = {
   match_score: lenient([4, Infinity], score),
   match_terms: lenient(
     [3, Infinity],
-    ([text, flags, ...columns]) =>
-      JSON.stringify([ANY_ROW, ...searchOf(text, flags).termsIn(columns.map(textOf))]),
+    ([text, flags, ...columns], stop) =>
+      JSON.stringify([ANY_ROW, ...searchOf(text, flags).termsIn(columns.map(textOf), checkOf(stop))]),
   ),
   /** Used until every node runs release 0.5. */
   match_against: strict(
     3,
     ([column, text, isBoolean], stop) =>
-      score([null, text!, numberOf(isBoolean) | SearchFlag.unknownParser, column!], stop),
+      score(
+        [null, text!, numberOf(isBoolean) | SearchFlag.unknownParser | SearchFlag.substrings, column!],
+        stop,
+      ),
   ),
 };

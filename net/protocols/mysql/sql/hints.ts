@@ -4,7 +4,7 @@ import { warn, type Warning } from "../values/assignment.ts";
 import type { Statement } from "./grammar/statement.ts";
 import { appliesSettings } from "./setting_effects.ts";
 import { type Overrides, Variables } from "./settings.ts";
-import type { ServerFacts } from "./sql_writer.ts";
+import { type ServerFacts, withFacts } from "./sql_writer.ts";
 
 const SET_VAR = /\bSET_VAR\s*\(\s*`?(\w+)`?\s*=\s*(?:(['"`])([^'"`]+)\2|([\w.]+))\s*\)/gi;
 /** The variables that MySQL allows in a hint, and that can change a result. */
@@ -71,11 +71,5 @@ function valueOf(name: string, text: string, facts: ServerFacts): string | numbe
 
 /** Returns the same facts, except for the overridden variables. */
 export function withOverrides(facts: ServerFacts, overrides: Overrides): ServerFacts {
-  return new Proxy(facts, {
-    get: (_, key: keyof ServerFacts): unknown => {
-      if (key === "variable") return (name: string) => overrides.get(name) ?? facts.variable(name);
-      const member = facts[key];
-      return typeof member === "function" ? member.bind(facts) : member;
-    },
-  });
+  return withFacts(facts, { variable: (name) => overrides.get(name) ?? facts.variable(name) });
 }

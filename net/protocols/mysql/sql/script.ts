@@ -1,10 +1,13 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { type MysqlType, typeOfValue } from "../values/types.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
+import { KeptStringsNeeded } from "./expressions/parameter_typing.ts";
 import { preparedName } from "./forms/prepared.ts";
 import { toBinary } from "./literals.ts";
 import { readStatement, type Statement } from "./grammar/statement.ts";
 import { MysqlTokens } from "./mysql_tokens.ts";
+import { plainValue } from "./parameter_sources.ts";
+import { withFacts } from "./sql_writer.ts";
 import { type ServerFacts, translate, type Translated } from "./translate.ts";
 
 /**
@@ -17,7 +20,8 @@ export function preparedScript(name: string, facts: ServerFacts, values: readonl
     throw new MysqlFailure(1243, "HY000", `Unknown prepared statement handler (${name}) given to EXECUTE`);
   }
   if (/^\s*EXECUTE\b/i.test(text)) throw syntaxFailure("EXECUTE cannot run another EXECUTE");
-  return new Script(toBinary(text), facts, values.map(typeOfValue));
+  const own = withFacts(facts, { inspect: (index, classify) => classify(plainValue(values[index] ?? null)) });
+  return new Script(toBinary(text), own, values.map(typeOfValue));
 }
 
 /** Translates a client's statements one at a time, so that each sees the effects of earlier ones, such as USE. */
@@ -50,8 +54,22 @@ export class Script {
   next(): Translated | undefined {
     if (this.#statement === undefined && !this.hasNext) return undefined;
     this.#statement ??= readStatement(this.#tokens, this.#parameterTypes !== undefined);
-    const translated = translate(this.#statement, this.#facts, this.#parameterTypes ?? []);
+    const translated = this.#translate(this.#statement);
     this.#statement = undefined;
     return translated;
+  }
+
+  #translate(statement: Statement): Translated {
+    const types = this.#parameterTypes ?? [];
+    try {
+      return translate(statement, this.#facts, types);
+    } catch (error) {
+      if (!(error instanceof KeptStringsNeeded)) throw error;
+      return translate(
+        statement,
+        this.#facts,
+        types.map((type) => type.kind === "text" ? { ...type, isKept: true } : type),
+      );
+    }
   }
 }

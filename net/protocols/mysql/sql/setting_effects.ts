@@ -83,16 +83,12 @@ export function unsupportedMode(mode: EffectiveMode, feature: string): Error {
 
 /** Checks the settings that concern a translated statement as a whole. */
 export function requireSupportedSettings(
-  { facts, statement: { tokens, textOf }, namesTables }: SqlWriter,
+  { facts, statement: { tokens } }: SqlWriter,
 ): void {
   const [first, second] = tokens;
   if (first === undefined) return;
-  const hasUnicode = (): boolean => !isAscii(textOf(first.start, tokens.at(-1)!.end));
-  if (settingOf(facts, "character_set_connection") !== undefined && hasUnicode()) {
-    requireDefault(facts, "character_set_connection", "Non-ASCII text");
-  }
-  if (settingOf(facts, "character_set_results") !== undefined && /^(?:SELECT|WITH|)$/.test(first.word)) {
-    if (namesTables || hasUnicode()) requireDefault(facts, "character_set_results", "A query");
+  if (settingOf(facts, "character_set_connection") !== undefined && hasUnicodeString(tokens)) {
+    requireDefault(facts, "character_set_connection", "A non-ASCII string");
   }
   if (first.word !== "CREATE") return;
   if (
@@ -111,7 +107,19 @@ export function requireSupportedSettings(
   }
 }
 
-function hasWord(tokens: readonly Token[], words: RegExp): boolean {
+function hasUnicodeString(tokens: readonly Token[]): boolean {
+  return tokens.some(({ kind, text, inner }) => kind === "string" ? !isAscii(text) : hasUnicodeString(inner));
+}
+
+/** Rejects a query result that the client's character set would encode differently from UTF-8. */
+export function requireSameEncoding(facts: Facts, hasOnlyAscii: () => boolean): void {
+  const name = settingOf(facts, "character_set_results");
+  if (name === undefined) return;
+  if (/^(?:ucs2|utf16|utf32)/i.test(String(name))) requireDefault(facts, "character_set_results", "A query");
+  if (!hasOnlyAscii()) requireDefault(facts, "character_set_results", "A non-ASCII result");
+}
+
+export function hasWord(tokens: readonly Token[], words: RegExp): boolean {
   return tokens.some(({ word, inner }) => words.test(word) || hasWord(inner, words));
 }
 

@@ -10,8 +10,11 @@ import type { TableAlteration } from "./definition/table_change.ts";
 import { requireNoZoneInTriggers } from "./definition/zone_dependence.ts";
 import { columnName, compile } from "./expressions/compiler.ts";
 import { hexLiteral, inConnectionCollation, stringLiteral } from "./expressions/literal_values.ts";
+import { indexPart, maySearch, requiredValues } from "./expressions/key_prefixes.ts";
+import { ParameterTyping } from "./expressions/parameter_typing.ts";
 import { Scope, type Source } from "./expressions/scope.ts";
 import { zoneOf } from "./expressions/session_zone.ts";
+import { spellingsIn } from "./expressions/spellings.ts";
 import { type Context, Level, type Value } from "./expressions/value.ts";
 import { type Query, queryOf } from "./forms/query.ts";
 import { ExpressionParser } from "./grammar/expressions.ts";
@@ -59,6 +62,16 @@ export interface ServerFacts {
   isTemporary?(database: string, name: string): boolean;
   /** Whether the temporary table ended with its transaction, although the client has not dropped it. */
   isDiscarded?(database: string, name: string): boolean;
+}
+
+/** Returns the same facts, except for the given ones. */
+export function withFacts(facts: ServerFacts, changes: Partial<ServerFacts>): ServerFacts {
+  return new Proxy(facts, {
+    get: (_, key: keyof ServerFacts): unknown => {
+      const member = changes[key] ?? facts[key];
+      return typeof member === "function" ? member.bind(facts) : member;
+    },
+  });
 }
 
 /** A SQLite statement with the sources of its parameters `?1`, `?2` and so on. */
@@ -131,6 +144,8 @@ export class SqlWriter implements Context {
   isUpsert = false;
   /** Whether the statement is an INSERT with a single row of values. */
   insertsOneRow = false;
+  zoneTrial: Set<string> | undefined;
+  readonly parameterTyping: ParameterTyping = new ParameterTyping();
 
   /** @param parameterTypes the types of the client's parameters, which are unknown until a prepared statement runs */
   constructor(statement: Statement, facts: ServerFacts, parameterTypes: readonly MysqlType[]) {
@@ -341,9 +356,21 @@ export class SqlWriter implements Context {
     return compile(this, this.parser.whole(tokens));
   }
 
-  /** Translates a subquery. */
-  query(tokens: Tokens): Query {
-    return queryOf(this, tokens, "subquery");
+  /**
+   * Translates a subquery.
+   * @param isTested whether it belongs to IN or EXISTS
+   */
+  query(tokens: Tokens, isTested = false): Query {
+    this.scope.testsSubquery = isTested;
+    const query = queryOf(this, tokens, "subquery");
+    this.scope.testsSubquery = false;
+    return query;
+  }
+
+  storedSpellings(subject: Value, strings: string, isExact = false): string | undefined {
+    if (!maySearch(this, subject)) return undefined;
+    const part = indexPart(this, subject, requiredValues(this, subject.source, true));
+    return spellingsIn(subject.column!, strings, part, isExact);
   }
 
   placeholder(source: ParameterSource): string {

@@ -13,6 +13,7 @@ export interface Column {
   readonly type: MysqlType;
   /** Whether the column is an alias for the rowid, as an AUTO_INCREMENT column is. */
   readonly isId: boolean;
+  readonly isAutoIncrement?: boolean;
   readonly isGenerated: boolean;
   /** The MySQL expression of a generated column. */
   readonly expression?: string | undefined;
@@ -28,8 +29,8 @@ export interface Column {
   readonly readBefore?: readonly string[];
   /** Whether the column is part of any key. */
   readonly isIndexed: boolean;
-  /** Whether the column is the first in a NOCASE index on all rows. */
-  readonly leadsIndex?: boolean;
+  /** The names of the earlier columns in each NOCASE index on all rows. An expression has an empty name. */
+  readonly indexPrefixes?: readonly (readonly string[])[];
   /** The expressions in the functional keys of the column's table. */
   readonly tableKeys?: readonly KeyExpression[];
   /**

@@ -29,8 +29,10 @@ const SCHEMA =
 const TEMPORARY_SCHEMA = SCHEMA.replace("sqlite_schema", "sqlite_temp_schema");
 const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
     x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k),
-    x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_xinfo(i.name) k
-      WHERE k.seqno = 0 AND k.coll = 'NOCASE' AND NOT i.partial)
+    (SELECT json_group_array(json((SELECT json_group_array(coalesce(p.name, '')) FROM pragma_index_info(i.name) p
+        WHERE p.seqno < k.seqno)))
+      FROM pragma_index_list(?1) i JOIN pragma_index_xinfo(i.name) k
+      WHERE k.name = x.name AND k.key AND k.coll = 'NOCASE' AND NOT i.partial)
   FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x WHERE l.schema = ?2 AND x.hidden <> 1 ORDER BY x.cid`;
 
 /** @param before an earlier result, which is returned again if the table's definition is unchanged */
@@ -62,7 +64,7 @@ export async function factsOf(
   const parsers = parsersOf(schema);
   const early = beforeTriggersOf(schema);
   const columns = rows.map(
-    ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed, leadsIndex], at): Column => {
+    ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed, prefixes], at): Column => {
       const own = text?.columns[at];
       const declared = (own && mysqlTypeOf(own)) ?? String(sqliteType);
       return {
@@ -71,6 +73,7 @@ export async function factsOf(
         declared,
         type: columnType(declared, own, isMarked),
         isId: hasRowid && place === 1 && keyLength === 1 && sqliteType === "integer",
+        isAutoIncrement: place === 1 && first.sql.includes(" PRIMARY KEY AUTOINCREMENT"),
         isGenerated: hidden !== 0,
         ...own && expressionsOf(own),
         isNullable: isRequired === 0,
@@ -78,7 +81,7 @@ export async function factsOf(
         parser: parsers.get(String(name).toLowerCase()),
         comment: own?.comment,
         isIndexed: isIndexed === 1,
-        leadsIndex: leadsIndex === 1,
+        indexPrefixes: JSON.parse(String(prefixes)),
         readBefore: early.filter(({ words }) => words.has(`new.${name}`.toLowerCase())).map(({ event }) =>
           event
         ),
@@ -88,21 +91,19 @@ export async function factsOf(
       };
     },
   ).map((column) => inView(column, recorded.get(column.name.toLowerCase())));
-  const source = new Map(columns.map((column) => {
-    const name = toBinary(column.name);
-    return [name.toLowerCase(), {
-      name,
-      type: column.type,
-      column,
-      typedAs: column,
-      keepsName: first.type === "view",
-    }];
-  }));
+  const source = sourceOf(columns, first.type === "view");
   const keys = isTable ? await keysOf(node, database, columns, schema) : { keys: [] };
   const references = isTable && /REFERENCES/i.test(first.sql)
     ? await foreignKeysOf(node, database, columns)
     : [];
   return { columns, source, hasRowid, schema, ...keys, references };
+}
+
+function sourceOf(columns: readonly Column[], isView: boolean): TableFacts["source"] {
+  return new Map(columns.map((column) => {
+    const name = toBinary(column.name);
+    return [name.toLowerCase(), { name, type: column.type, column, typedAs: column, keepsName: isView }];
+  }));
 }
 
 /** Updates the restrictions, which depend on other tables. Returns the same object if they are unchanged. */

@@ -57,12 +57,24 @@ function comparison(first: string): AddedCollation["compare"] {
       /[!-`{-~]/g,
       (each) => String.fromCharCode(ranks[each.charCodeAt(0)]!),
     );
+  /** The first code unit of each character's key. It is 0 until it is needed, and for an accent. */
+  const firstUnits = new Uint16Array(0x10000);
+  const firstUnit = (code: number): number =>
+    code === 0 ? 0 : firstUnits[code] ||= keyOf(foldCase(String.fromCharCode(code))).charCodeAt(0) || 0;
   return (bytes, a, aLength, b, bLength) => {
     const length = Math.min(aLength, bLength);
     for (let at = 0; at < length; at += 1) {
       const left = bytes[a + at]!;
       const right = bytes[b + at]!;
+      if (left === right) continue;
       if ((left | right) >= 0x80) {
+        while (at > 0 && (bytes[a + at]! & 0xc0) === 0x80) at -= 1;
+        // The first characters that differ usually decide the order.
+        const [p, q] = [
+          firstUnit(codeAt(bytes, a + at, a + aLength)),
+          firstUnit(codeAt(bytes, b + at, b + bLength)),
+        ];
+        if (p !== q && p !== 0 && q !== 0) return p - q;
         const [x, y] = [foldedAt(bytes, a, aLength), foldedAt(bytes, b, bLength)];
         return x === y ? 0 : compareUnits(keyOf(x), keyOf(y)) || compareUnits(x, y);
       }
@@ -77,6 +89,20 @@ function comparison(first: string): AddedCollation["compare"] {
 export const compareWithoutCase: AddedCollation["compare"] = comparison("");
 /** Sorts punctuation like MySQL 8. */
 export const compareAsUnicode: AddedCollation["compare"] = comparison(`${PUNCTUATION}0123456789`);
+
+/** Decodes a UTF-8 character of up to three bytes. Returns 0 for anything else. */
+function codeAt(bytes: Uint8Array, at: number, end: number): number {
+  const first = bytes[at]!;
+  if (first < 0x80) return first;
+  const length = first >= 0xe0 ? 3 : 2;
+  if (first < 0xc2 || first >= 0xf0 || at + length > end) return 0;
+  let code = first & 0x1f;
+  for (let next = at + 1; next < at + length; next += 1) {
+    if ((bytes[next]! & 0xc0) !== 0x80) return 0;
+    code = (code << 6) | (bytes[next]! & 0x3f);
+  }
+  return code;
+}
 
 function foldedAt(bytes: Uint8Array, start: number, length: number): string {
   return foldCase(UTF8.decode(bytes.subarray(start, start + length)));

@@ -1,6 +1,7 @@
 /** Matches and ranks rows for MATCH … AGAINST, following InnoDB's default settings. */
 import { MysqlFailure } from "../failure.ts";
 import { foldCase, withoutAccents } from "./collation.ts";
+import { isAscii } from "./types.ts";
 
 /** Bit flags that modify a search. */
 export const SearchFlag = {
@@ -10,6 +11,8 @@ export const SearchFlag = {
   ngram: 4,
   /** The key's parser was not recorded. `ngram` is then assumed for Chinese, Japanese and Korean searches. */
   unknownParser: 8,
+  /** A word also matches inside longer words. This finds the rows of either parser, as releases before 0.5 did. */
+  substrings: 16,
 } as const;
 
 /** A word or phrase. */
@@ -25,13 +28,17 @@ interface Phrase {
 type Item = { readonly sign: string } & (Phrase | { readonly items: readonly Item[] });
 
 interface Row {
-  /** The words of each column. */
-  readonly columns: readonly (readonly string[])[];
+  /** Returns the words of each column. */
+  readonly columns: () => readonly (readonly string[])[];
+  readonly findsSubstrings: boolean;
   /** The number of occurrences of each term in the row. */
   readonly counts: ReadonlyMap<number, number>;
 }
 
 const WORD = /[\p{L}\p{N}\p{M}_]+/gu;
+const WHOLE_WORD = /(?<![\p{L}\p{N}\p{M}_])[\p{L}\p{N}\p{M}_]+/uy;
+/** With more terms than this, it is faster to split each row into words. */
+const SOUGHT_TERMS_MAX = 16;
 const BOOLEAN_TOKEN = /"([^"]*)"(?:\s*@(\d+))?|[-+<>~()]|([^\s+<>~()"*-]+)(\s*\*)?/g;
 const NATURAL_TOKEN = /"([^"]*)"|[^"]+/g;
 const EAST_ASIAN = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}]/u;
@@ -50,19 +57,27 @@ export class FullTextSearch {
   readonly #prefixLengths = new Set<number>();
   readonly #ignoresCase: boolean;
   readonly #isNgram: boolean;
+  readonly #findsSubstrings: boolean;
   readonly #items: Item[] = [];
 
   constructor(search: string, flags: number) {
     this.#ignoresCase = (flags & SearchFlag.caseSensitive) === 0;
     this.#isNgram = (flags & SearchFlag.ngram) !== 0 ||
       ((flags & SearchFlag.unknownParser) !== 0 && EAST_ASIAN.test(search));
+    this.#findsSubstrings = !this.#isNgram && (flags & SearchFlag.substrings) !== 0;
     if ((flags & SearchFlag.boolean) !== 0) this.#parseBoolean(search);
     else this.#parseNatural(search);
   }
 
+  /** Whether the order of the matching rows depends on how rare each term is. */
+  get needsWeights(): boolean {
+    const [first, ...others] = this.#items.filter(({ sign }) => sign !== "-");
+    return first !== undefined && (others.length > 0 || "items" in first || first.terms.length > 1);
+  }
+
   /** Returns the numbers of the terms that occur in a row. */
-  termsIn(texts: readonly string[]): readonly number[] {
-    return [...this.#rowOf(texts).counts.keys()];
+  termsIn(texts: readonly string[], check: () => void): readonly number[] {
+    return [...this.#rowOf(texts, check).counts.keys()];
   }
 
   /**
@@ -71,7 +86,7 @@ export class FullTextSearch {
    * @param check throws to interrupt a long search
    */
   score(texts: readonly string[], weightOf: (term: number) => number, check: () => void): number {
-    const row = this.#rowOf(texts);
+    const row = this.#rowOf(texts, check);
     const found = row.counts.size === 0 ? undefined : matchOf(this.#items, row, check);
     if (found === undefined) return 0;
     let score = Math.sign(found.change);
@@ -133,26 +148,46 @@ export class FullTextSearch {
   }
 
   #isTerm(word: string): boolean {
-    return this.#isNgram || word.endsWith("*") ||
+    return this.#isNgram || word.endsWith("*") || (this.#findsSubstrings && word.length > 1) ||
       (word.length >= WORD_LENGTH_MIN && word.length <= WORD_LENGTH_MAX && !STOPWORDS.has(word));
   }
 
+  #folded(text: string): string {
+    if (!this.#ignoresCase) return text;
+    return isAscii(text) ? text.toLowerCase() : withoutAccents(foldCase(text)).normalize();
+  }
+
   #wordsOf(text: string): string[] {
-    const words = (this.#ignoresCase ? withoutAccents(foldCase(text)).normalize() : text).match(WORD) ?? [];
+    return this.#split(this.#folded(text));
+  }
+
+  #split(folded: string): string[] {
+    const words = folded.match(WORD) ?? [];
     if (!this.#isNgram) return words;
     return words.flatMap(([...letters]) =>
       letters.length === 1 ? letters : letters.slice(1).map((letter, at) => letters[at] + letter)
     );
   }
 
-  #rowOf(texts: readonly string[]): Row {
-    const columns = texts.map((text) => this.#wordsOf(text));
+  #rowOf(texts: readonly string[], check: () => void): Row {
+    const folded = texts.map((text) => this.#folded(text));
     const counts = new Map<number, number>();
+    let split: string[][] | undefined;
+    const columns: Row["columns"] = () => split ??= folded.map((text) => this.#split(text));
+    const row = { columns, counts, findsSubstrings: this.#findsSubstrings };
+    if (this.#findsSubstrings || (!this.#isNgram && this.#terms.size <= SOUGHT_TERMS_MAX)) {
+      for (const [word, term] of this.#terms) {
+        check();
+        const found = folded.reduce((sum, text) => sum + this.#occurrences(word, text), 0);
+        if (found > 0) counts.set(term, found);
+      }
+      return row;
+    }
     const count = (key: string, word: string): void => {
       const term = this.#terms.get(key);
       if (term !== undefined && this.#isTerm(word)) counts.set(term, (counts.get(term) ?? 0) + 1);
     };
-    for (const words of columns) {
+    for (const words of columns()) {
       for (const word of words) {
         count(word, word);
         for (const length of this.#prefixLengths) {
@@ -160,7 +195,19 @@ export class FullTextSearch {
         }
       }
     }
-    return { columns, counts };
+    return row;
+  }
+
+  /** Counts a word or `prefix*` without splitting the text, which is faster for a few terms. */
+  #occurrences(term: string, text: string): number {
+    const sought = term.endsWith("*") ? term.slice(0, -1) : term;
+    let count = 0;
+    for (let at = text.indexOf(sought); at >= 0; at = text.indexOf(sought, at + sought.length)) {
+      WHOLE_WORD.lastIndex = at;
+      const word = this.#findsSubstrings ? term : WHOLE_WORD.exec(text)?.[0];
+      if (word === term || (word !== undefined && sought !== term && this.#isTerm(word))) count += 1;
+    }
+    return count;
   }
 }
 
@@ -188,11 +235,18 @@ function matchOf(
   return terms.size === 0 ? undefined : { terms, change };
 }
 
-function hasPhrase({ words, terms, distance }: Phrase, { columns, counts }: Row, check: () => void): boolean {
+function hasPhrase(
+  { words, terms, distance }: Phrase,
+  { columns, counts, findsSubstrings }: Row,
+  check: () => void,
+): boolean {
   if (terms.length === 0 || !terms.every((term) => counts.has(term))) return false;
   if (words.length === 1) return true;
+  if (findsSubstrings && distance === undefined) {
+    return columns().some((all) => all.join(" ").includes(words.join(" ")));
+  }
   const starts = new Set(distance === undefined ? words.slice(0, 1) : words);
-  return (distance === undefined ? columns : [columns.flat()]).some((all) =>
+  return (distance === undefined ? columns() : [columns().flat()]).some((all) =>
     all.some((first, start) => {
       if (!starts.has(first)) return false;
       check();

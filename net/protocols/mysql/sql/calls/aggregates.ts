@@ -26,6 +26,7 @@ import {
   unify,
 } from "../expressions/conversions.ts";
 import { collatedJson } from "../expressions/json_values.ts";
+import { toLocal } from "../expressions/session_zone.ts";
 import { added, addedFor, builtIn, type Context, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Call, Ordering } from "../grammar/expression_tree.ts";
@@ -124,7 +125,9 @@ function average(call: Aggregate): Value {
 /** Defines MAX or MIN. */
 function extreme(name: "max" | "min"): AggregateForm[2] {
   return ({ context, values: [value], over }) => {
-    const { type } = value!;
+    const { type, utc, typedAs } = value!;
+    // Compare a TIMESTAMP as stored, so that its index applies.
+    if (utc !== undefined) return toLocal(context, { ...over(type, name, utc), typedAs });
     if (type.kind === "text") {
       const { members: _, ...text } = type;
       return over(text, name, groupKey(context, value!));
@@ -140,7 +143,7 @@ function extreme(name: "max" | "min"): AggregateForm[2] {
         type,
       );
     }
-    return { ...over(type, name, groupKey(context, value!)), typedAs: value!.typedAs };
+    return { ...over(type, name, groupKey(context, value!)), typedAs };
   };
 }
 

@@ -5,7 +5,7 @@ import { BIGINT, UNKNOWN } from "../../values/types.ts";
 import { compile } from "../expressions/compiler.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { stringLiteral } from "../expressions/literal_values.ts";
-import { asRead } from "../expressions/session_zone.ts";
+import { asRead, onInstants } from "../expressions/session_zone.ts";
 import { builtIn, notInSchema, type Value } from "../expressions/value.ts";
 import type { Call, Expression } from "../grammar/expression_tree.ts";
 import { keyOf, toBinary, toText } from "../literals.ts";
@@ -16,6 +16,7 @@ import { type CallForm, wrongCount } from "./call_form.ts";
 import { CONTROL_CALLS } from "./control.ts";
 import { checkedArguments, checkedResult } from "./date_checks.ts";
 import { DATE_CALLS } from "./dates.ts";
+import { withoutDroppedDay } from "./extracted_days.ts";
 import { translateMatch } from "./full_text.ts";
 import { JSON_CALLS, withArrow } from "./json.ts";
 import { NUMBER_CALLS } from "./numbers.ts";
@@ -36,6 +37,8 @@ const ARGUMENTS_MAX = 32_767;
 export function translateCall(writer: SqlWriter, call: Call): Value {
   const { name } = call;
   if (call.values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${call.values.length} arguments`);
+  const replaced = withoutDroppedDay(writer, call);
+  if (replaced !== undefined) return compile(writer, replaced);
   const value = connectionCall(writer, call) ??
     (isAggregate(call) ? translateAggregate(writer, call) : scalarCall(writer, withArrow(call)));
   if (writer.isDefinition && value.sql.includes(PREFIX)) throw notInSchema(name);
@@ -58,7 +61,12 @@ function scalarCall(writer: SqlWriter, { name, values: nodes }: Call): Value {
     );
   }
   if (values.length < form.count[0] || values.length > form.count[1]) throw wrongCount(name);
-  return checkedResult(writer, name, values, form.translate(writer, checkedArguments(writer, name, values)));
+  return onInstants(
+    writer,
+    name,
+    values,
+    (own) => checkedResult(writer, name, own, form.translate(writer, checkedArguments(writer, name, own))),
+  );
 }
 
 /** Lowercases ASCII letters only, because the name is a binary string. */

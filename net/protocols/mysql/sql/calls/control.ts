@@ -116,7 +116,7 @@ export const CONTROL_CALLS: CallForms = {
   ISNULL: form(
     1,
     (_, [value]) => ({
-      sql: `${operand(value!, Level.bitwise)} IS NULL`,
+      sql: `${operand(value!.utc ?? value!, Level.bitwise)} IS NULL`,
       type: BOOLEAN,
       level: Level.comparison,
     }),

@@ -1,5 +1,7 @@
 /** Translates date and time functions. Common ones become built-in SQL, which is faster and works in a schema. */
-import { syntaxFailure, unsupported } from "../../failure.ts";
+import type { SqlValue } from "../../../../../core/sql/values.ts";
+import { textOf } from "../../functions/arguments.ts";
+import { syntaxFailure } from "../../failure.ts";
 import { UNIX_SECONDS_END } from "../../functions/date_functions.ts";
 import { kindOfFormat } from "../../functions/date_time_formats.ts";
 import { dateTimeOf } from "../../functions/date_times.ts";
@@ -30,9 +32,9 @@ import { toLocal, toUtc, withLocalClock } from "../expressions/session_zone.ts";
 import {
   added,
   builtIn,
+  classified,
   constant,
   type Context,
-  hasRules05,
   Level,
   type Value,
 } from "../expressions/value.ts";
@@ -236,11 +238,6 @@ function extracted(context: Context, value: Value, unit: string): Value {
   if (unit === "QUARTER") return quarter(context, value);
   if (/^(?:YEAR|MONTH|DAY)$/.test(unit)) return datePart(context, value, unit);
   if (hasDate(value.type) && Object.hasOwn(PARTS, unit)) return storedPart(value, unit);
-  // MySQL drops the day from the results of some functions, but not of others.
-  const isComputed = hasDate(value.type) && (value.utc ?? value).column === undefined;
-  if (unit.startsWith("DAY_") && isComputed && context.isWrite && hasRules05(context)) {
-    throw unsupported(`EXTRACT(${unit}) of a computed date in a write (use DATE_FORMAT)`);
-  }
   const convertValue = unit === "YEAR_MONTH" ? asDateTime : unit.startsWith("DAY") ? asString : asTime;
   return added(BIGINT, "extract", `'${unit}'`, convertValue(context, value));
 }
@@ -259,8 +256,14 @@ const SPECIFIERS: Readonly<Record<string, string>> = {
   "%T": "%H:%M:%S",
 };
 
+function hasNames(format: SqlValue): boolean {
+  return /%[abMW]/.test(textOf(format).replaceAll("%%", ""));
+}
+
 function formatted(context: Context, given: Value, format: Value): Value {
-  if (format.constant === undefined || /%[abMW]/.test(String(format.constant))) {
+  if (
+    settingOf(context.facts, "lc_time_names") !== undefined && (classified(context, format, hasNames) ?? true)
+  ) {
     requireDefault(context.facts, "lc_time_names", "A date format that may contain names");
   }
   const value = asDateTime(context, given);

@@ -1,14 +1,18 @@
 /** Translates MATCH … AGAINST. There is no full-text index, so a function examines each row. */
 import { unsupported } from "../../failure.ts";
-import { SearchFlag } from "../../values/full_text.ts";
+import { textOf } from "../../functions/arguments.ts";
+import { FullTextSearch, SearchFlag } from "../../values/full_text.ts";
 import { DOUBLE, TEXT } from "../../values/types.ts";
 import { matchesCase } from "../expressions/patterns.ts";
-import { added, builtIn, type Value } from "../expressions/value.ts";
+import { added, builtIn, classified, type Value } from "../expressions/value.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, toBinary } from "../literals.ts";
 import { schemaOf } from "../table_facts.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { wrongCount } from "./call_form.ts";
+
+/** A query that can use an index estimates how rare its words are from this many rows, instead of reading them all. */
+const SAMPLED_ROWS = 500;
 
 /** The arguments are the search, the last keywords of its mode, and the columns. */
 export function translateMatch(
@@ -25,23 +29,44 @@ export function translateMatch(
   if (writer.facts.hasVersion8 !== true) {
     return added(DOUBLE, "match_against", builtIn(TEXT, "concat_ws", "' '", ...texts), search, boolean);
   }
-  const { table, parser } = texts[0]!.column ?? {};
+  const table = texts[0]!.column?.table;
   const flags = boolean | (matchesCase(texts) ? SearchFlag.caseSensitive : 0) |
-    (parser === undefined ? SearchFlag.unknownParser : parser === "ngram" ? SearchFlag.ngram : 0);
+    parserFlags(writer, texts[0]!);
   const unweighted = added(DOUBLE, "match_score", "NULL", search, flags, ...texts);
   if (table === undefined || texts.some(({ column }) => column?.table !== table) || !isConstant(nodes[0]!)) {
     return unweighted;
   }
-  // Rare words weigh more. SQLite runs this subquery once, because it does not depend on the outer row.
-  const columns = texts.map(({ column }) => `t.${inBackticks(toBinary(column!.name))}`);
-  const terms = added(TEXT, "match_terms", search, flags, ...columns).sql;
-  const counts = "(SELECT json_group_object(term, n) FROM (SELECT j.value AS term, count(*) AS n " +
-    `FROM ${schemaOf(texts[0]!.column!)}.${
+  const weighted = (limit: string): Value => {
+    // Rare words weigh more. SQLite runs this subquery once, because it does not depend on the outer row.
+    const columns = texts.map(({ column }) => inBackticks(toBinary(column!.name)));
+    const terms = added(TEXT, "match_terms", search, flags, ...columns.map((name) => `t.${name}`)).sql;
+    const rows = `SELECT ${columns.join(", ")} FROM ${schemaOf(texts[0]!.column!)}.${
       inBackticks(toBinary(table))
-    } t, json_each(${terms}) j GROUP BY 1))`;
-  const score = added(DOUBLE, "match_score", counts, search, flags, ...texts);
-  writer.scope.relevance ??= score;
-  return { ...score, condition: unweighted };
+    }${limit}`;
+    const counts = "(SELECT json_group_object(term, n) FROM (SELECT j.value AS term, count(*) AS n " +
+      `FROM (${rows}) t, json_each(${terms}) j GROUP BY 1))`;
+    return added(DOUBLE, "match_score", counts, search, flags, ...texts);
+  };
+  const { scope } = writer;
+  scope.relevance ??= () => {
+    const needsWeights = classified(
+      writer,
+      search,
+      (text) => new FullTextSearch(textOf(text), flags).needsWeights,
+    );
+    if (needsWeights === false) return unweighted;
+    return weighted(scope.hasIndexedFilter ? ` LIMIT ${SAMPLED_ROWS}` : "");
+  };
+  const isNeverNegative = boolean === 0 ||
+    classified(writer, search, (text) => /[<~]/.test(textOf(text))) === false;
+  return { ...weighted(""), condition: unweighted, isNeverNegative };
+}
+
+function parserFlags(writer: SqlWriter, { column, source }: Value): number {
+  if (column?.parser !== undefined) return column.parser === "ngram" ? SearchFlag.ngram : 0;
+  // Releases before 0.5 stored a FULLTEXT key as an ordinary index.
+  const isOldKey = !writer.isAtLeast("0.5") || (column?.isIndexed === true && source?.keys !== undefined);
+  return SearchFlag.unknownParser | (isOldKey ? SearchFlag.substrings : 0);
 }
 
 function isConstant(node: Expression): boolean {

@@ -11,6 +11,7 @@ import type { Column, TableFacts } from "../table_facts.ts";
 import { isSame } from "./definition_tokens.ts";
 import { noteOf } from "./notes.ts";
 import { isTimestampTrigger } from "./trigger_guards.ts";
+import { ignoresZone } from "./zone_trial.ts";
 
 type Definition = TableFacts["schema"][number];
 
@@ -64,7 +65,8 @@ export function requireNoZoneInTriggers(writer: SqlWriter, { table, verb, isUpse
   const events = [verb, ...isUpsert ? ["UPDATE"] : replaces ? ["DELETE"] : []];
   const found = table.schema.find((each) =>
     each.type === "trigger" && events.includes(eventOf(each.sql)) && !isTimestampTrigger(each) &&
-    dependsOnZone(writer, tokenOf(writer.database ?? writer.facts.database), table, each)
+    dependsOnZone(writer, tokenOf(writer.database ?? writer.facts.database), table, each) &&
+    !ignoresZone(writer, table, each.sql)
   );
   if (found === undefined) return;
   requireDefault(writer.facts, "time_zone", `Using the trigger ${found.name}, which computes times in UTC,`);

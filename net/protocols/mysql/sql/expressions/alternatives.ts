@@ -63,7 +63,10 @@ export function withTypedParameters(
   const others = values.filter((value) => !isBare(value));
   const model = commonType(others.map(({ type }) => type));
   // A write must reject an invalid value instead of converting it, and an unmarked table may hold any string.
-  const keepsInvalid = context.isStrictWrite || others.some(({ column }) => column?.isMarked === false);
+  const keepsInvalid = context.isStrictWrite || !context.isAtLeast("0.5") ||
+    others.some(({ column }) => column?.isMarked === false) ||
+    values.some(({ type }) => type.kind === "text" && type.isKept === true);
+  context.parameterTyping.compare(context, values);
   return values.map((value) => {
     if (!isBare(value) || value.type.kind === "unknown" || context.isPortable) return value;
     const type = isTemporal(model)
@@ -97,6 +100,7 @@ function temporalType(
 ): MysqlType | undefined {
   const form = context.inspect<string>(value.parameter!, model.kind === "time" ? timeForm : dateForm);
   if (form === "invalid" && keepsInvalid) return undefined;
+  if (form === "invalid" && value.type.kind === "text") context.parameterTyping.loseString();
   if (hasAnyForm(model)) return value.type.kind === "text" ? model : undefined;
   if (model.kind === "date" && form !== "datetime") return DATE;
   return { kind: model.kind === "time" ? "time" : "datetime", scale: TEMPORAL_SCALE_MAX };
@@ -112,6 +116,7 @@ function numericType(
   if (isNumeric(value.type)) return undefined;
   const scale = context.inspect(value.parameter!, decimalPlaces);
   if (scale === undefined && (keepsInvalid || isBranch)) return undefined;
+  if (scale === undefined && value.type.kind === "text") context.parameterTyping.loseString();
   if (model.kind === "double") return model;
   if (model.kind === "integer" && !scale) {
     const range = context.inspect(value.parameter!, rangeOf);

@@ -48,7 +48,7 @@ import {
   precomputed,
   type Value,
 } from "./value.ts";
-import { onlySpelling, spellingsIn } from "./spellings.ts";
+import { leadsIndex, onlySpelling } from "./spellings.ts";
 
 /** The kind of values that MySQL compares after it has converted the operands. */
 type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
@@ -122,11 +122,13 @@ function foldedInWrite(context: Context, left: Value, sign: string, right: Value
   }
   const exact = condition(collate(left, COLLATION), sign === "<=>" ? "IS" : sign, right);
   if (sign === "<>" || UNREPEATABLE.test(`${left.sql} ${right.sql}`)) return exact;
-  const lookups = ([[left, right], [right, left]] as const).flatMap(([{ sql, column }, other]) => {
-    if (column?.isIndexed !== true) return [];
+  const lookups = ([[left, right], [right, left]] as const).flatMap(([subject, other]) => {
+    const { sql, column } = subject;
+    const strings = context.storedSpellings(subject, `SELECT ${other.sql}`, sign === "<=>");
+    if (strings === undefined) return [];
     // SQLite would not search a later column of an index for the two sides of an OR.
-    if (sign === "<=>" && !column.leadsIndex) return `${sql} IS ${onlySpelling(column, other.sql)}`;
-    const lookup = `${sql} IN (${spellingsIn(column, `SELECT ${other.sql}`)})`;
+    if (sign === "<=>" && !leadsIndex(column!)) return `${sql} IS ${onlySpelling(column!, strings)}`;
+    const lookup = `${sql} IN (${strings})`;
     return sign === "=" ? lookup : `(${lookup} OR ${sql} IS ${operand(other)})`;
   });
   return { sql: [exact.sql, ...lookups].join(" AND "), type: BOOLEAN, level: Level.and };
@@ -156,7 +158,8 @@ export function among(context: Context, value: Value, given: readonly Value[]): 
   if (value.column?.isIndexed !== true || domainOf([value, ...given]) !== "text") {
     return anyOf(given.map((item) => compare(context, value, "=", item)));
   }
-  const strings = spellingsIn(value.column, given.map(({ sql }) => `SELECT ${sql}`).join(" UNION ALL "));
+  const strings = context.storedSpellings(value, given.map(({ sql }) => `SELECT ${sql}`).join(" UNION ALL "));
+  if (strings === undefined) return inList(context, value, given);
   const lookup = { sql: `(${value.sql} IN (${strings}))`, type: BOOLEAN };
   return infix(BOOLEAN, inList(context, value, given), "AND", lookup, Level.and);
 }

@@ -17,7 +17,6 @@ import type { Case, Expression } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
 import { eitherPipes } from "../pipes.ts";
-import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { oneOf } from "./alternatives.ts";
 import {
@@ -33,11 +32,12 @@ import { among, between, comparable, compare, domainOf, needsSpellings, row } fr
 import { asNumber, asString, convert, forSqlite, stringTypeOf } from "./conversions.ts";
 import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
+import { indexPart, keyOfName, maySearch, type PrefixValues, requiredValues } from "./key_prefixes.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
-import { asRead, inCommonZone } from "./session_zone.ts";
+import { asRead, inCommonZone, onInstants, toUtc } from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
-import { rowSpellings } from "./spellings.ts";
+import { rowSpellings, spellingsIn } from "./spellings.ts";
 
 type Tokens = readonly Token[];
 
@@ -72,6 +72,8 @@ function compileNode(writer: SqlWriter, node: Expression): Value {
       return column(writer, node.path);
     case "operator": {
       const values = node.operands.map((each) => compile(writer, each));
+      writer.scope.hasIndexedFilter ||= writer.isFilter &&
+        values.some((each) => (each.utc ?? each).column?.isIndexed === true);
       return node.name === "EITHER" ? eitherPipes(writer, values) : operation(writer, node.name, values);
     }
     case "call":
@@ -89,9 +91,9 @@ function compileNode(writer: SqlWriter, node: Expression): Value {
     case "subquery":
       return subquery(writer, node.query);
     case "exists":
-      return { sql: `EXISTS (${writer.query(node.query).text()})`, type: BOOLEAN };
+      return { sql: `EXISTS (${writer.query(node.query, true).text()})`, type: BOOLEAN };
     case "in query":
-      return inQuery(writer, compile(writer, node.value), node.query);
+      return inQuery(writer, compile(writer, node.value), node.query, selectsRows(writer.scope.filter, node));
   }
 }
 
@@ -108,7 +110,13 @@ function column(writer: SqlWriter, path: Tokens): Value {
     (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   return found?.column === undefined
     ? { sql, type: found?.type ?? UNKNOWN, typedAs: found?.typedAs }
-    : asRead(writer, { sql, type: found.type, column: found.column, typedAs: found.typedAs });
+    : asRead(writer, {
+      sql,
+      type: found.type,
+      column: found.column,
+      source: scope.source(table, name),
+      typedAs: found.typedAs,
+    });
 }
 
 export function columnName({ text, word }: Token): string {
@@ -120,6 +128,10 @@ export function columnName({ text, word }: Token): string {
 export function operation(context: Context, name: string, given: readonly Value[]): Value {
   const values = /^(?:[<>]=?|=|<=?>|IN|BETWEEN)$/.test(name) ? inCommonZone(context, given) : given;
   const [a, b, c] = values as readonly [Value, Value, Value];
+  context.parameterTyping.compare(context, given);
+  if (name === ">" && a.isNeverNegative === true && Number(b.constant ?? NaN) === 0) {
+    return compare(context, a.condition!, name, b);
+  }
   switch (name) {
     case "AND":
     case "OR": {
@@ -166,10 +178,7 @@ export function operation(context: Context, name: string, given: readonly Value[
       return infix(UNKNOWN, a, name, b, Level.concatenation);
   }
   if (name.startsWith("IS ")) {
-    if (name === "IS NULL" && a.column?.isId) {
-      requireDefault(context.facts, "sql_auto_is_null", "IS NULL on an AUTO_INCREMENT column");
-    }
-    const tested = name.endsWith("NULL") ? a : asCondition(context, a);
+    const tested = name.endsWith("NULL") ? a.utc ?? a : asCondition(context, a);
     return { sql: `${operand(tested, Level.bitwise)} ${name}`, type: BOOLEAN, level: Level.comparison };
   }
   if ("+-*/%".includes(name)) return calculate(context, a, name, b);
@@ -190,6 +199,7 @@ export function asChoice(context: Context, value: Value): Value {
 }
 
 export function concatenate(context: Context, values: readonly Value[]): Value {
+  for (const value of values) context.parameterTyping.compare(context, [value]);
   const type = stringTypeOf(values.map((value) => value.type));
   const parts = values.map((value) => operand(asString(context, value), Level.concatenation));
   const text = {
@@ -243,11 +253,12 @@ function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Valu
   const [head, ...whens] = isRepeated
     ? [undefined, ...conditions.map((condition) => writer.counted(condition))]
     : comparable(writer, withoutJson(writer, [tested, ...given]), false);
-  return oneOf(writer, alternatives, true, (type, results) => {
+  const choose = (type: MysqlType, results: readonly Value[]): Value => {
     const body = whens.map((when, at) => ` WHEN ${when!.sql} THEN ${results[at]!.sql}`).join("");
     const end = otherwise === undefined ? " END" : ` ELSE ${results.at(-1)!.sql} END`;
     return { sql: `CASE${head === undefined ? "" : ` ${head.sql}`}${body}${end}`, type };
-  });
+  };
+  return onInstants(writer, "CASE", alternatives, (values) => oneOf(writer, values, true, choose));
 }
 
 function subquery(writer: SqlWriter, tokens: Tokens): Value {
@@ -255,6 +266,13 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
   const type = query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN;
   if (type.kind === "unknown") return { sql: `(${query.text((value) => forSqlite(writer, value))})`, type };
   const { typedAs } = query.columns![0]!;
+  if (writer.zoneTrial !== undefined && type.kind === "datetime") {
+    return {
+      sql: `(${query.text()})`,
+      type,
+      utc: { sql: `(${query.text((value) => toUtc(writer, value))})`, type },
+    };
+  }
   if (query.isSingleRow === true || writer.isPortable) {
     const value = { sql: `(${query.text()})`, type, typedAs };
     if (type.kind !== "decimal" || writer.isPortable) return value;
@@ -273,25 +291,47 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
   return { sql: `(SELECT ${checked} FROM (${rows}))`, type, typedAs };
 }
 
+/** Whether a condition contains an expression under AND and OR only, where an index can apply to it. */
+function selectsRows(condition: Expression | undefined, node: Expression): boolean {
+  return condition === node || (condition?.kind === "operator" && /^(?:AND|OR)$/.test(condition.name) &&
+    condition.operands.some((each) => selectsRows(each, node)));
+}
+
 /** Translates IN with a subquery. The subquery's columns are converted inside the subquery. */
-function inQuery(writer: SqlWriter, value: Value, tokens: Tokens): Value {
-  const query = writer.query(tokens);
+function inQuery(writer: SqlWriter, value: Value, tokens: Tokens, isLookup: boolean): Value {
+  const query = writer.query(tokens, true);
   const items = [...value.items ?? [value]];
   const original = [...items];
   const text = query.text((result, at) => {
     if (original[at] === undefined) return result;
     // Hide the column, so that the collation is always written out on the left.
-    const [left, right] = comparable(
-      writer,
-      [original[at], { sql: operand(result), type: result.type }],
-      false,
-    );
+    const own = { sql: operand(result), type: result.type, ...result.utc && { utc: result.utc } };
+    const [left, right] = comparable(writer, inCommonZone(writer, [original[at], own]), false);
     items[at] = left!;
     return right!.sql === operand(result) ? result : right!;
   });
+  const types = original.map((_, at) =>
+    query.columns?.length === items.length ? query.columns[at]!.type : UNKNOWN
+  );
   const searched = original.map((item, at) => {
-    const type = query.columns?.length === items.length ? query.columns[at]!.type : UNKNOWN;
-    return needsSpellings(writer, [item, { sql: text, type }]) ? item.column : undefined;
+    if (
+      !isLookup || !needsSpellings(writer, [item, { sql: text, type: types[at]! }]) ||
+      !maySearch(writer, item)
+    ) {
+      return undefined;
+    }
+    return (strings: string, names: readonly string[]): string => {
+      const valuesOf: PrefixValues = (name) => {
+        const place = original.findIndex(({ column, source }, other) =>
+          source === item.source && keyOfName(column?.name ?? "") === name &&
+          column?.type.kind === types[other]!.kind
+        );
+        // Another table's column would make SQLite run the subquery again for each row.
+        if (place < 0) return requiredValues(writer, item.source, false)(name);
+        return [{ sql: names[place]!, type: types[place]! }];
+      };
+      return spellingsIn(item.column!, strings, indexPart(writer, item, valuesOf));
+    };
   });
   const subject = row(items.map((item, at) => searched[at] === undefined ? item : original[at]!));
   const sql = `${operand(subject, Level.bitwise)} IN (${rowSpellings(searched, text)})`;

@@ -1,5 +1,7 @@
 /** Resolves column names, to find their types. SQLite resolves the names again, and reports any that are wrong. */
 import type { MysqlType } from "../../values/types.ts";
+import type { Expression } from "../grammar/expression_tree.ts";
+import type { Token } from "../grammar/statement.ts";
 import type { Column, UniqueKey } from "../table_facts.ts";
 import type { Value } from "./value.ts";
 
@@ -10,6 +12,8 @@ export interface SourceColumn {
   readonly type: MysqlType;
   /** Set if the source is a table. */
   readonly column?: Column;
+  /** The TIMESTAMP column that a subquery converts to local time, if its reader may do so instead. */
+  readonly timestamp?: Column | undefined;
   /** See `Value.typedAs`. */
   readonly typedAs?: Column | undefined;
   /**
@@ -51,19 +55,38 @@ export class Scope {
   hasLateral = false;
   /** Whether USING was translated to ON, so that SQLite does not merge the columns. */
   hasExpandedUsing = false;
-  /** The score of the first MATCH … AGAINST in WHERE. */
-  relevance: Value | undefined;
+  /** The sources for which an outer join can supply a row of NULLs. */
+  readonly optional = new Set<Source>();
+  hasNestedJoin = false;
+  /** Whether the subquery that is being translated belongs to IN or EXISTS. */
+  testsSubquery = false;
+  where: readonly Token[] | undefined;
+  readonly joinConditions: (readonly Token[])[] = [];
+  /** The condition that is being translated. */
+  filter: Expression | undefined;
+  /** Whether a condition compares an indexed column, so that the query may not have to read a whole table. */
+  hasIndexedFilter = false;
+  /** Returns the sort key for the first MATCH … AGAINST in WHERE. */
+  relevance: (() => Value) | undefined;
 
   constructor(readonly outer: Scope | undefined) {}
 
   /** Finds a column in the tables of this scope only. */
   ownColumn(table: string | undefined, name: string): SourceColumn | undefined {
-    for (const source of this.sources) {
-      const isSearched = table === undefined ? source.isQualified !== true : table === source.name;
-      const found = isSearched ? source.columns?.get(name) : undefined;
-      if (found !== undefined) return found;
-    }
-    return undefined;
+    return this.#ownSource(table, name)?.columns?.get(name);
+  }
+
+  #ownSource(table: string | undefined, name: string): Source | undefined {
+    return this.sources.find((source) =>
+      (table === undefined ? source.isQualified !== true : table === source.name) && source.columns?.has(name)
+    );
+  }
+
+  /** Finds the source of a column in this scope or an enclosing one. */
+  source(table: string | undefined, name: string): Source | undefined {
+    const isKnown = this.column(table, name) !== undefined &&
+      (table !== undefined || !this.results.has(name));
+    return this.#ownSource(table, name) ?? (isKnown ? this.outer?.source(table, name) : undefined);
   }
 
   /** Finds a column in this scope or an enclosing one. Returns undefined if its type cannot be determined. */

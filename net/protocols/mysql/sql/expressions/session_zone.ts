@@ -2,11 +2,13 @@
  * Implements `time_zone`. Expressions work with local times. A TIMESTAMP column of a marked table holds UTC, and is
  * converted when it is read or written. SQL that is stored in a schema always runs in UTC.
  */
+import { realDateTime } from "../../functions/date_times.ts";
 import { inZone, UTC } from "../../values/time_zones.ts";
 import { DATETIME, isNumeric } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
 import { settingOf, unsupportedMode } from "../setting_effects.ts";
 import type { Column } from "../table_facts.ts";
+import { row } from "./comparisons.ts";
 import { addedFor, type Context, isGiven, precomputed, type Value } from "./value.ts";
 
 /** Matches a string, or a keyword with which SQLite reads the clock. */
@@ -48,15 +50,60 @@ export function asRead(context: Context, stored: Value, column = stored.column):
 
 /** Puts the operands of a comparison in one zone. That is UTC for a TIMESTAMP column, so that its indexes apply. */
 export function inCommonZone(context: Context, values: readonly Value[]): readonly Value[] {
+  const width = values[0]!.items?.length;
+  if (
+    width !== undefined && values.every(({ items }) => items?.length === width) &&
+    zoneOf(context) !== undefined
+  ) {
+    const columns = Array.from(
+      { length: width },
+      (_, at) => inCommonZone(context, values.map(({ items }) => items![at]!)),
+    );
+    return values.map((_, at) => row(columns.map((column) => column[at]!)));
+  }
   const zone = values.some(({ type }) => type.kind === "datetime") ? zoneOf(context) : undefined;
   if (zone === undefined) return values;
   const isString = (value: Value): boolean => isGiven(value) && value.type.kind === "text";
-  const isUtc = values.some(({ utc }) => utc?.column !== undefined) &&
-    values.every((value) => isString(value) || (/^date/.test(value.type.kind) && value.column === undefined));
+  const isIndexed = values.some(({ utc }) => utc?.column?.isIndexed);
+  const isMovable = ({ type, column, constant }: Value): boolean =>
+    column === undefined
+      ? /^(?:date|text|null)/.test(type.kind) ||
+        (type.kind === "integer" && realDateTime(constant ?? 0) !== undefined)
+      : isIndexed && column.isMarked && !column.isIndexed && type.kind.startsWith("date");
+  const isUtc = values.some(({ utc }) => (context.zoneTrial ? utc : utc?.column) !== undefined) &&
+    values.every(isMovable);
   // A string may end with an offset of its own.
   return values.map((value) =>
     isUtc ? toUtc(context, value) : isString(value) ? moved(context, value, zone, zone) : value
   );
+}
+
+/** The functions that return one of their arguments, or compare them. */
+const CHOOSES = /^(?:CASE|IF|COALESCE|IFNULL|NULLIF|GREATEST|LEAST|ISNULL)$/;
+/** The units whose length is the same on every date, in a zone without daylight saving time. */
+const FIXED_UNIT = /SECOND|MINUTE|HOUR|DAY|WEEK/;
+
+/** Translates a call. In a zone trial, it runs in UTC if that gives the same instant. See `zone_trial.ts`. */
+export function onInstants(
+  context: Context,
+  name: string,
+  values: readonly Value[],
+  translate: (values: readonly Value[]) => Value,
+): Value {
+  if (context.zoneTrial === undefined) return translate(values);
+  const isFixed = (unit: Value | undefined): boolean =>
+    /^[+-]/.test(zoneOf(context)!) && FIXED_UNIT.test(String(unit?.constant));
+  let times: readonly Value[] = [];
+  if (CHOOSES.test(name)) times = values.slice(name === "IF" ? 1 : 0);
+  else if (/^(?:DATE_(?:ADD|SUB)|(?:ADD|SUB)DATE)$/.test(name) && isFixed(values[2])) {
+    times = values.slice(0, 1);
+  } else if (name === "TIMESTAMPADD" && isFixed(values[0])) times = values.slice(2);
+  else if (name === "TIMESTAMPDIFF" && isFixed(values[0])) times = values.slice(1);
+  if (times.length === 0 || !times.every(({ utc, type }) => utc !== undefined || type.kind === "null")) {
+    return translate(values);
+  }
+  const result = translate(values.map((value) => times.includes(value) ? value.utc ?? value : value));
+  return result.type.kind === "datetime" ? toLocal(context, result) : result;
 }
 
 /** Makes the SQL of a default or of ON UPDATE read the local time, unless the column holds UTC. */

@@ -23,13 +23,31 @@ export function spellings(strings: string, rows: string, stored: string): string
     `${stored} BETWEEN ${prefix} AND ${prefix} || char(0x10ffff))) SELECT walraft_text FROM walraft_spellings`;
 }
 
+export function leadsIndex({ indexPrefixes = [] }: Column): boolean {
+  return indexPrefixes.some(({ length }) => length === 0);
+}
+
 /**
- * Like `spellings`, for an indexed column. A later column of an index cannot be searched on its own, so the first
- * non-ASCII string makes SQLite scan the column and build an automatic index for the rest of the statement.
+ * Like `spellings`, for an indexed column.
+ * @param part the result of `indexPart`. A later column of an index cannot be searched without it, so the first
+ * non-ASCII string then makes SQLite scan the column and build an automatic index for the rest of the statement.
+ * @param isExact whether to omit the intermediate spellings that a search of `part` tries
  */
-export function spellingsIn({ table, name, leadsIndex }: Column, strings: string): string {
-  const [rows, stored] = [`FROM ${inBackticks(toBinary(table))} WHERE true`, inBackticks(toBinary(name))];
-  if (leadsIndex) return spellings(strings, rows, stored);
+export function spellingsIn(
+  column: Column,
+  strings: string,
+  part: string | undefined,
+  isExact = false,
+): string {
+  const [rows, stored] = [
+    `FROM ${inBackticks(toBinary(column.table))} WHERE true`,
+    inBackticks(toBinary(column.name)),
+  ];
+  if (leadsIndex(column)) return spellings(strings, rows, stored);
+  if (part !== undefined) {
+    const isStored = ` WHERE EXISTS (SELECT 1 ${part} AND walraft_0 = walraft_text) GROUP BY 1`;
+    return spellings(strings, part, "walraft_0") + (isExact ? isStored : "");
+  }
   const all = `SELECT DISTINCT ${stored} AS spelling, ${PREFIX}fold_case(${stored}) AS folded ${rows} AND ${
     hasUnicode(stored)
   }`;
@@ -41,26 +59,30 @@ export function spellingsIn({ table, name, leadsIndex }: Column, strings: string
     `FROM walraft_strings LEFT JOIN json_each(iif(${hasUnicode("walraft_text")}, (${found}), NULL))`;
 }
 
-/** Returns a string as a later column of an index spells it. The expression fails if there are several spellings. */
-export function onlySpelling(column: Column, sql: string): string {
+/** Returns the only row of a query from `spellingsIn`. The expression fails if there are several spellings. */
+export function onlySpelling(column: Column, query: string): string {
   const reject = `${PREFIX}reject_duplicate(walraft_text, ${
     quoted(toBinary(`${column.table}.${column.name}`))
   }, 0)`;
-  return `(SELECT iif(count(*) > 1, ${reject}, walraft_text) FROM (${spellingsIn(column, `SELECT ${sql}`)}))`;
+  return `(SELECT iif(count(*) > 1, ${reject}, walraft_text) FROM (${query}))`;
 }
 
 /**
  * Repeats each row of a query for the spellings of its strings.
- * @param columns for each result, the column to search, or undefined to keep the value
+ * @param searches for each result, a function that returns the spellings of some strings, or undefined to keep the
+ * value. The function also receives the names of the row's values.
  */
-export function rowSpellings(columns: readonly (Column | undefined)[], query: string): string {
-  if (columns.every((column) => column === undefined)) return query;
-  if (columns.length === 1) return spellingsIn(columns[0]!, query);
-  const names = columns.map((_, at) => `walraft_item${at}`);
-  const joins = columns.map((column, at) =>
-    column === undefined ? "" : `, json_each((SELECT json_group_array(walraft_text) ` +
-      `FROM (${spellingsIn(column, `SELECT ${names[at]}`)}))) AS ${names[at]}`
+export function rowSpellings(
+  searches: readonly (((strings: string, names: readonly string[]) => string) | undefined)[],
+  query: string,
+): string {
+  if (searches.every((search) => search === undefined)) return query;
+  if (searches.length === 1) return searches[0]!(query, []);
+  const names = searches.map((_, at) => `walraft_item${at}`);
+  const joins = searches.map((search, at) =>
+    search === undefined ? "" : `, json_each((SELECT json_group_array(walraft_text) ` +
+      `FROM (${search(`SELECT ${names[at]}`, names)}))) AS ${names[at]}`
   );
-  const results = names.map((name, at) => columns[at] === undefined ? name : `${name}.value`);
+  const results = names.map((name, at) => searches[at] === undefined ? name : `${name}.value`);
   return `WITH walraft_items (${names}) AS (${query}) SELECT ${results} FROM walraft_items${joins.join("")}`;
 }

@@ -9,6 +9,8 @@ import type { ClientValue, ParameterSource } from "../parameter_sources.ts";
 import type { EffectiveMode } from "../setting_effects.ts";
 import type { ServerFacts } from "../sql_writer.ts";
 import type { Column } from "../table_facts.ts";
+import type { ParameterTyping } from "./parameter_typing.ts";
+import type { Source } from "./scope.ts";
 
 /** SQLite's precedence levels, from loosest to tightest. */
 export const Level = {
@@ -38,6 +40,10 @@ export interface Value {
   readonly parameter?: ClientValue;
   /** Set if the expression is a column of a table. */
   readonly column?: Column;
+  /** The table reference that `column` is read from. */
+  readonly source?: Source | undefined;
+  /** Whether the value is never negative, so that `condition` can replace a test for `> 0`. */
+  readonly isNeverNegative?: boolean;
   /** The column whose declared type clients receive for this value, as for `a` or `MAX(a)`. */
   readonly typedAs?: Column | undefined;
   /** The items of a row such as `(a, b)`. */
@@ -88,7 +94,12 @@ export interface Context {
   readonly isFilter: boolean;
   /** The client's `sql_mode`. */
   readonly mode: string;
+  /** Set if the SQL only tests whether a trigger depends on the time zone. It holds the triggers tested so far. */
+  readonly zoneTrial: ReadonlySet<string> | undefined;
+  readonly parameterTyping: ParameterTyping;
   isAtLeast(release: Release): boolean;
+  /** See `spellingsIn`. Returns undefined if SQLite could not use an index to find them. */
+  storedSpellings(subject: Value, strings: string, isExact?: boolean): string | undefined;
   /** Adds a SQLite parameter and returns its placeholder. */
   placeholder(source: ParameterSource): string;
   /** See `ServerFacts.inspect`. Returns undefined if the value is not known. */
@@ -186,6 +197,20 @@ export function precomputed(
     convert: before === undefined ? compute : (given: SqlValue) => compute(before(given)),
   };
   return { sql: context.placeholder(parameter), type, parameter };
+}
+
+/** Classifies a literal, or a parameter's current value. Returns undefined for any other expression. */
+export function classified<T>(
+  context: Context,
+  { constant, parameter }: Value,
+  classify: (value: SqlValue) => T,
+): T | undefined {
+  if (constant !== undefined) return classify(constant);
+  if (parameter === undefined) return undefined;
+  return context.inspect(
+    parameter,
+    (value) => classify(parameter.convert === undefined ? value : parameter.convert(value)),
+  );
 }
 
 /** Whether the value is a literal or a parameter. */

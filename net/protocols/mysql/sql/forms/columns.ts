@@ -115,7 +115,16 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
   // SQLite replaces a NULL with a generated id.
   const isRowid = column.type?.tokens.length === 1 && column.type.name === "INTEGER" && key.length < 2;
   const isKey = has("PRIMARY KEY") || key.includes(name.toLowerCase());
-  if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
+  const isImplicit = column.type?.name === "TIMESTAMP" && !has("NULL") && !has("GENERATED") &&
+    settingOf(writer.facts, "explicit_defaults_for_timestamp") !== undefined;
+  if (isImplicit && !has("DEFAULT")) {
+    requireDefault(
+      writer.facts,
+      "explicit_defaults_for_timestamp",
+      "A TIMESTAMP column without NULL or DEFAULT",
+    );
+  }
+  if ((isKey || isImplicit) && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
   const type = column.type === undefined ? [] : typeText(writer, quoted, column.type, table.isMarked);
   if (!has("COLLATE") && !writer.isSqliteDialect && ignoresCase(column, table)) rest.push("COLLATE NOCASE");
   return { name, text: [head, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
@@ -319,9 +328,6 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType, isMarked:
   const { name, size, further, tokens } = type;
   if (name === "REAL" && writer.hasMode("REAL_AS_FLOAT")) {
     throw unsupportedMode("REAL_AS_FLOAT", "A REAL column");
-  }
-  if (name === "TIMESTAMP") {
-    requireDefault(writer.facts, "explicit_defaults_for_timestamp", "Defining a TIMESTAMP column");
   }
   const full = isMarked ? fullType(type) : undefined;
   if (full !== undefined) return [full];

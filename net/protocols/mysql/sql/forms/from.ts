@@ -7,15 +7,16 @@ import { compile } from "../expressions/compiler.ts";
 import type { Source } from "../expressions/scope.ts";
 import { holdsUtc } from "../expressions/session_zone.ts";
 import { hasRules05, operand, type Value } from "../expressions/value.ts";
-import { listOf } from "../grammar/clauses.ts";
+import { cutAt, listOf } from "../grammar/clauses.ts";
+import { type Expression, operator } from "../grammar/expression_tree.ts";
 import { isQuery } from "../grammar/operators.ts";
-import type { Token } from "../grammar/statement.ts";
+import { made, type Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { ignoresCase } from "./key_lookups.ts";
 import { checkMergedColumns, lateralTable } from "./lateral.ts";
-import { queryOf, sourceColumns } from "./query.ts";
+import { queryOf, sourceColumns, withStoredTimes } from "./query.ts";
 import { conditionOf } from "./select.ts";
 import { zonedView } from "./zoned_views.ts";
 
@@ -39,13 +40,25 @@ export function joinedText(
   isNested = false,
 ): string {
   // Add all tables to the scope first, because SQLite lets a join condition refer to a later table.
-  const { sources } = writer.scope;
+  const { sources, optional, joinConditions } = writer.scope;
   const starts = items.flatMap(({ join }, at) => at === 0 || join[0]?.word === "," ? [at] : []);
   const groups = starts.map((start, at) => {
     const [own, first] = [items.slice(start, starts[at + 1]), sources.length];
-    const tables = own.map((item) => tableText(writer, item, isResponse, first));
+    const tables = own.map((item) => {
+      const position = sources.length;
+      const text = tableText(writer, item, isResponse, first);
+      const has = (side: string): boolean => item.join.some(({ word }) => word === side || word === "FULL");
+      for (const [place, source] of sources.entries()) {
+        if (place >= first && has(place < position ? "RIGHT" : "LEFT")) optional.add(source);
+      }
+      return text;
+    });
     return { own, tables, isEnclosed: at > 0 && !writer.isSqliteDialect && reachesBack(own, sources, first) };
   });
+  for (const { rest } of items) {
+    const [, condition] = cutAt(rest, "ON");
+    if (condition !== undefined) joinConditions.push(condition);
+  }
   const conditions = isNested ? undefined : expandedUsing(writer, items);
   return groups.map(({ own, tables, isEnclosed }) => {
     const text = own.map((item, at) => {
@@ -66,11 +79,12 @@ function expandedUsing(writer: SqlWriter, items: readonly TableItem[]): Readonly
     sources.length === items.length && sources.every(({ alias, columns }) => alias && columns) &&
     !items.some(({ join }) => join.some(({ word }) => word === "RIGHT" || word === "FULL"));
   if (!isPossible) return conditions;
-  const valueOf = ({ alias, columns }: Source, key: string): Value[] => {
+  const valueOf = (source: Source, key: string): Value[] => {
+    const { alias, columns } = source;
     const { name = "", type, column } = columns!.get(key) ?? {};
     return type === undefined
       ? []
-      : [{ sql: `${alias}.${inBackticks(name)}`, type, ...column && { column } }];
+      : [{ sql: `${alias}.${inBackticks(name)}`, type, source, ...column && { column } }];
   };
   for (const [at, right] of sources.entries()) {
     const pairs = [...right.merged ?? []].map((key) => [
@@ -78,11 +92,20 @@ function expandedUsing(writer: SqlWriter, items: readonly TableItem[]): Readonly
       ...valueOf(right, key),
     ]);
     if (pairs.some(({ length }) => length < 2) || !pairs.flat().some(ignoresCase)) continue;
+    const equalities = [...right.merged!].map((key, at) =>
+      operator("=", ...pairs[at]!.map(({ source }) => columnOf(source!, key)))
+    );
+    writer.scope.filter = operator("AND", ...equalities);
     const tests = pairs.map(([a, b]) => operand(compare(writer, a!, "=", b!)));
+    writer.scope.filter = undefined;
     conditions.set(items[at]!, ` ON ${tests.join(" AND ")}`);
     writer.scope.hasExpandedUsing = true;
   }
   return conditions;
+}
+
+function columnOf({ alias, columns }: Source, key: string): Expression {
+  return { kind: "column", path: [made("word", alias!), made("word", inBackticks(columns!.get(key)!.name))] };
 }
 
 /**
@@ -118,7 +141,10 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
   if (item.isLateral === true) [text, columns] = lateralTable(writer, item);
   else if (isQuery(table)) {
     // A subquery in FROM cannot refer to the other tables there.
-    const query = writer.inScope(() => queryOf(writer, table.inner, "table"), writer.scope.outer ?? null);
+    const query = writer.inScope(
+      () => withStoredTimes(writer, queryOf(writer, table.inner, "table")),
+      writer.scope.outer ?? null,
+    );
     [text, columns] = [`(${query.text()})`, sourceColumns(query.columns)];
   } else if (table.kind === "group") {
     text = `(${nested(writer, table.inner)})`;
@@ -168,8 +194,9 @@ function namedTable(
   if (facts.schema[0]?.type !== "view") {
     return [text, facts.columns.length > 0 ? facts.source : undefined, facts.keys];
   }
-  const query = zonedView(writer, database, facts);
-  if (query === undefined) return [text, facts.source];
+  const local = zonedView(writer, database, facts);
+  if (local === undefined) return [text, facts.source];
+  const query = withStoredTimes(writer, local);
   return [
     `(${query.text()})${alias === undefined ? ` AS ${asName(table.text)}` : ""}`,
     sourceColumns(query.columns),
@@ -181,6 +208,7 @@ function nested(writer: SqlWriter, tokens: Tokens): string {
   const { scope } = writer;
   return writer.inScope(() => {
     writer.scope = scope;
+    scope.hasNestedJoin = true;
     return joinedText(writer, tablesOf(tokens), false, true);
   });
 }

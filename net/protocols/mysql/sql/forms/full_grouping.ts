@@ -14,7 +14,7 @@ import { keyOf, toBinary, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
-type Clauses = Readonly<Record<"from" | "where" | "group" | "order", Clause | undefined>>;
+export type Clauses = Readonly<Record<"from" | "where" | "group" | "order", Clause | undefined>>;
 
 /** An expression with the columns that it reads outside aggregates. A column is written as `table.name`. */
 interface Term {

@@ -91,11 +91,13 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
   const slots = slotsOf(writer, parsed, hasDefaults);
   if (rows === undefined) {
     const own = upsert === undefined ? parsed.query : withWhere(parsed.query);
+    // A zone trial needs the types of NEW and OLD.
+    const outer = writer.zoneTrial && writer.scope.outer;
     return insertQuery(
       writer,
       insertion,
       slots,
-      writer.inScope(() => queryOf(writer, own, "subquery"), null),
+      writer.inScope(() => queryOf(writer, own, "subquery"), outer ?? null),
     );
   }
   if (!hasDefaults) {

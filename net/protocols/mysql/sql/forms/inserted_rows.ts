@@ -151,7 +151,8 @@ export function insertQuery(
   const converters = given.map(({ column }) =>
     column && new ColumnValues(writer, column, "rows", insertion.replaces)
   );
-  const isOutside = !writer.isDefinition && given[0]?.column?.isMarked === true;
+  const isOutside = !writer.isDefinition && writer.zoneTrial === undefined &&
+    given[0]?.column?.isMarked === true;
   const types: MysqlType[] = [];
   const text = query.text((value, at) => {
     const own = converters[at]?.source(value) ?? value;

@@ -10,7 +10,7 @@ import type { Token } from "../grammar/statement.ts";
 import type { TableItem } from "../grammar/tables.ts";
 import { asName, inBackticks, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { conditionOf, limitText, orderingText } from "./select.ts";
+import { limitText, orderingText, whereOf } from "./select.ts";
 import { compile } from "../expressions/compiler.ts";
 import { warn } from "../../values/assignment.ts";
 import { rawText } from "./query.ts";
@@ -34,6 +34,7 @@ export function writeClauses(
   for (const { name, body } of clauses) {
     if (seen.has(name)) throw syntaxFailure(`The statement has two ${name} clauses; merge them`);
     seen.add(name);
+    if (name === "WHERE") writer.scope.where = body;
     if (name === "ORDER" && !writer.isSqliteDialect) writer.parser.orderings(body);
   }
   return clauses;
@@ -102,7 +103,7 @@ export function isUnfiltered(clauses: readonly Clause[]): boolean {
 
 function whereText(writer: SqlWriter, clauses: readonly Clause[]): string {
   const where = clauses.find(({ name }) => name === "WHERE");
-  return where === undefined ? "" : ` WHERE ${conditionOf(writer, where.body).sql}`;
+  return where === undefined ? "" : ` WHERE ${whereOf(writer, where.body).sql}`;
 }
 
 /** Adds conditions to a WHERE clause, which may be empty. */

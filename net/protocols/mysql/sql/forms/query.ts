@@ -5,12 +5,14 @@ import { unrounded } from "../expressions/arithmetic.ts";
 import { groupKey } from "../expressions/comparisons.ts";
 import { commonType, forSqlite, toCommonType } from "../expressions/conversions.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
+import { toUtc } from "../expressions/session_zone.ts";
 import type { Value } from "../expressions/value.ts";
 import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
 import { nameToken } from "../grammar/tables.ts";
 import { inBackticks, keyOf, ownVariable, plainName } from "../literals.ts";
+import { hasWord } from "../setting_effects.ts";
 import { FOUND_ROWS, type SqlWriter } from "../sql_writer.ts";
 import { sqliteStatement } from "../sqlite_dialect/text.ts";
 import { aliased } from "./results.ts";
@@ -249,6 +251,25 @@ export function sourceColumns(columns: Query["columns"], names?: Token): Source[
   return byName?.size === all?.length ? byName : undefined;
 }
 
+/** Makes a subquery in FROM return its TIMESTAMP columns in UTC, so that the outer conditions can use their indexes. */
+export function withStoredTimes(writer: SqlWriter, query: Query): Query {
+  const { columns } = query;
+  // USING compares columns without converting them.
+  if (
+    !columns?.some(({ timestamp }) => timestamp) || hasWord(writer.statement.tokens, /^(?:USING|NATURAL)$/)
+  ) {
+    return query;
+  }
+  if (sourceColumns(columns) === undefined) return query;
+  return {
+    columns: columns.map(({ timestamp, ...rest }) =>
+      timestamp === undefined ? rest : { ...rest, column: timestamp }
+    ),
+    text: () =>
+      query.text((value, at) => columns[at]!.timestamp === undefined ? value : toUtc(writer, value)),
+  };
+}
+
 /** Translates `WITH a AS (…), b (c) AS (…)`. */
 export function withText(writer: SqlWriter, tokens: Tokens): string {
   const isRecursive = tokens[1]?.word === "RECURSIVE";
@@ -265,12 +286,13 @@ export function withText(writer: SqlWriter, tokens: Tokens): string {
       writer.queries.set(keyOf(name.text), sourceColumns(columns, list!.kind === "group" ? list : undefined));
     };
     let first: Query | undefined;
-    const own = queryOf(
+    const local = queryOf(
       writer,
       body!.inner,
       "table",
       isRecursive ? (query) => register(first = query) : undefined,
     );
+    const own = isRecursive ? local : withStoredTimes(writer, local);
     // The first SELECT of a recursive query determines the column types, because the other SELECTs assume
     // those types.
     const types = first?.columns;

@@ -183,6 +183,7 @@ function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
     throw unexpected(extra ?? alias);
   }
   const compiled = compile(writer, expression);
+  writer.parameterTyping.compare(writer, [compiled]);
   // A conversion such as CAST(bits AS UNSIGNED) may need no SQL, but it still changes the reported type.
   const keepsType = compiled.typedAs === undefined || expression.kind === "column" ||
     expression.kind === "subquery" ||

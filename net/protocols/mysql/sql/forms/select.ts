@@ -6,15 +6,17 @@ import { groupKey, sortKey, sortsAsItIs } from "../expressions/comparisons.ts";
 import { hasAnyForm } from "../expressions/date_forms.ts";
 import { compile } from "../expressions/compiler.ts";
 import { indexedCondition } from "../expressions/functional_keys.ts";
+import type { Scope } from "../expressions/scope.ts";
 import { infix, Level, operand, type Value } from "../expressions/value.ts";
 import { type Clause, isNext, listOf } from "../grammar/clauses.ts";
-import type { Expression } from "../grammar/expression_tree.ts";
+import { call, type Expression, operator } from "../grammar/expression_tree.ts";
 import { unexpected } from "../grammar/expressions.ts";
 import type { Token } from "../grammar/statement.ts";
 import { inBackticks, keyOf } from "../literals.ts";
+import { settingOf } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { fromText } from "./from.ts";
-import { requireFullGrouping } from "./full_grouping.ts";
+import { type Clauses as GroupingClauses, requireFullGrouping } from "./full_grouping.ts";
 import type { Query, QueryUse } from "./query.ts";
 import { type Result, resultsOf } from "./results.ts";
 
@@ -39,6 +41,7 @@ export function selectOf(
   return writer.inScope(() => {
     const { scope } = writer;
     scope.hasGroupBy = group !== undefined;
+    scope.where = where?.body;
     const isDual = from === undefined || (from.body.length === 1 && from.body[0]!.word === "DUAL");
     const tables = isDual ? "" : ` FROM ${fromText(writer, from.body, use === "result")}`;
     const start = select!.body.findIndex(({ word }) =>
@@ -50,19 +53,19 @@ export function selectOf(
     scope.relevance = undefined;
     // In WHERE, a table column hides an alias. If some columns are unknown, only SQLite can choose.
     const hasUnknownColumns = scope.sources.some(({ columns }) => columns === undefined);
-    let filter = where && hasUnknownColumns ? conditionOf(writer, where.body) : undefined;
+    let filter = where && hasUnknownColumns ? whereOf(writer, where.body) : undefined;
     for (const { name, value } of results.named.toReversed()) {
       scope.results.set(keyOf(inBackticks(name)), value);
     }
-    filter ??= where && conditionOf(writer, where.body);
+    filter ??= where && whereOf(writer, where.body);
     const groups = group && groupingOf(writer, group.body, results.positioned);
     let kept = having && havingOf(writer, having.body, groups?.names ?? []);
     const windows = window === undefined ? "" : windowsText(writer, window.body);
     const ordering = orderingText(writer, order, results.positioned, results.named);
-    if (writer.hasMode("ONLY_FULL_GROUP_BY") && !writer.isDefinition) {
-      requireFullGrouping(writer, select!.body.slice(start), isDistinct, { from, where, group, order });
-    }
     const limit = limitText(writer, clauses);
+    if (writer.hasMode("ONLY_FULL_GROUP_BY") && !writer.isDefinition) {
+      requireFullGrouping(writer, select!.body.slice(start), isDistinct, checkedClauses(scope, clauses, use));
+    }
     if (kept !== undefined && group === undefined && !scope.hasAggregate) {
       // MySQL applies HAVING to the rows of a query without aggregates, but SQLite rejects it there.
       filter = filter === undefined ? kept : infix(BOOLEAN, filter, "AND", kept, Level.and);
@@ -75,13 +78,11 @@ export function selectOf(
           word !== "OR"
         ) === true &&
       !(order || group || scope.hasAggregate || isOperand) && (use === "result" || limit !== "");
-    const ranking = isRanked ? ` ORDER BY ${scope.relevance!.sql} DESC` : "";
+    const ranking = isRanked ? ` ORDER BY ${scope.relevance!().sql} DESC` : "";
     const isMerged = use === "table" &&
       !(isDual || isDistinct || scope.hasAggregate || group || having || limit);
     return {
-      columns: isMerged
-        ? results.columns?.map((column) => ({ ...column, keepsName: true }))
-        : results.columns,
+      columns: isMerged ? mergedColumns(results.columns, order ? [] : results.named) : results.columns,
       isSingleRow: isDual || (scope.hasAggregate && group === undefined) || limit === " LIMIT 1",
       text: (map) => {
         const converted = new Set<Value>();
@@ -100,6 +101,28 @@ export function selectOf(
   });
 }
 
+/** Returns the clauses that ONLY_FULL_GROUP_BY applies to. MySQL first removes those that have no effect. */
+function checkedClauses(scope: Scope, clauses: readonly Clause[], use: QueryUse): GroupingClauses {
+  const [, from, where, group, having, , order, limit] = inOrder(clauses);
+  const isTested = scope.outer?.testsSubquery === true;
+  const isOutermost = use !== "subquery" && scope.outer?.outer === undefined;
+  const isSorted = !isTested && (limit !== undefined || isOutermost);
+  const isGrouped = !isTested || scope.hasAggregate || having !== undefined;
+  return { from, where, group: isGrouped ? group : undefined, order: isSorted ? order : undefined };
+}
+
+/**
+ * Returns the columns of a subquery that MySQL merges into the outer query.
+ * @param convertible the results, unless converting them would keep ORDER BY from using an index
+ */
+function mergedColumns(columns: Query["columns"], convertible: readonly Result[]): Query["columns"] {
+  return columns?.map((column, at) => ({
+    ...column,
+    keepsName: true,
+    timestamp: convertible[at]?.value.utc?.column,
+  }));
+}
+
 /** DISTINCT and UNION give all of a column's decimals the same scale. */
 function padded(value: Value): Value {
   return value.unpadded === undefined ? value : { ...value, unpadded: undefined };
@@ -114,12 +137,36 @@ function inOrder(clauses: readonly Clause[]): readonly (Clause | undefined)[] {
 }
 
 export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {
-  if (writer.isSqliteDialect) return writer.value(tokens);
-  const { isFilter } = writer;
-  writer.isFilter = true;
-  const condition = indexedCondition(writer, writer.parser.whole(tokens));
-  writer.isFilter = isFilter;
+  return writer.isSqliteDialect ? writer.value(tokens) : filterOf(writer, writer.parser.whole(tokens));
+}
+
+function filterOf(writer: SqlWriter, node: Expression): Value {
+  const { isFilter, scope } = writer;
+  [writer.isFilter, scope.filter] = [true, node];
+  const condition = indexedCondition(writer, node);
+  [writer.isFilter, scope.filter] = [isFilter, undefined];
   return condition;
+}
+
+/** Like `conditionOf`. With `sql_auto_is_null`, a WHERE clause that is only `id IS NULL` finds the last inserted row. */
+export function whereOf(writer: SqlWriter, tokens: Tokens): Value {
+  if (writer.isDefinition || settingOf(writer.facts, "sql_auto_is_null") === undefined) {
+    return conditionOf(writer, tokens);
+  }
+  const node = writer.parser.whole(tokens);
+  const [tested] = node.kind === "operator" && node.name === "IS NULL"
+    ? node.operands
+    : node.kind === "call" && node.name === "ISNULL"
+    ? node.values
+    : [];
+  if (tested?.kind !== "column") return filterOf(writer, node);
+  const { column, source } = compile(writer, tested);
+  const { sources, optional } = writer.scope;
+  const isId = column?.isAutoIncrement === true && source?.keys !== undefined && sources.includes(source);
+  return filterOf(
+    writer,
+    isId && !optional.has(source) ? operator("=", tested, call("LAST_INSERT_ID")) : node,
+  );
 }
 
 /** Returns the GROUP BY clause, and the lookup keys of the column names that it lists. */
@@ -138,7 +185,8 @@ function groupingOf(
       const type = value?.type ?? UNKNOWN;
       return groupKey(writer, hasAnyForm(type) ? writer.counted(value!) : { sql: expression.text, type });
     }
-    return withoutPosition(groupKey(writer, compile(writer, expression)));
+    const key = compile(writer, expression);
+    return withoutPosition(groupKey(writer, key.utc?.column?.isIndexed ? key.utc : key));
   });
   const names = expressions.flatMap((each) => each.kind === "column" ? [keyOf(each.path.at(-1)!.text)] : []);
   return { text: ` GROUP BY ${keys.map(({ sql }) => sql).join(", ")}`, names };
@@ -197,9 +245,12 @@ export function orderingText(
     ) => [each.name.toLowerCase(), each]),
   );
   const keyText = (expression: Expression, result: Result | undefined): string => {
-    // Sort a TIMESTAMP as stored, so that its index applies, unless its name could refer to another result.
+    // Sort a TIMESTAMP as stored, so that its index applies. Its bare name could refer to a result.
     const stored = result?.position === undefined ? result?.value.utc : undefined;
     if (stored?.column !== undefined && !byName.has(keyOf(stored.sql))) return stored.sql;
+    if (
+      stored?.source?.alias !== undefined && writer.scope.sources.every(({ merged }) => merged === undefined)
+    ) return `${stored.source.alias}.${stored.sql}`;
     if (result !== undefined && sortsAsItIs(result.value.type) && result.value.type.kind !== "binary") {
       // Refer to the result instead of repeating its expression, which may be a call such as RAND().
       const own = result.isAliased === true ? inBackticks(result.name) : operand(result.value);

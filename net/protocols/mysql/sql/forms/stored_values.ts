@@ -176,7 +176,8 @@ export class ColumnValues {
     const column = this.#column;
     const utc = holdsUtc(column) ? given.utc : undefined;
     const [value, zone] = utc === undefined ? [given, this.#destination.zone] : [utc, undefined];
-    if (writer.isSqliteDialect) return value;
+    // Only a TIMESTAMP column converts a time without an offset.
+    if (writer.isSqliteDialect || (writer.zoneTrial !== undefined && !holdsUtc(column))) return value;
     if (!column.isMarked || writer.isPortable) return storedIn(writer, value, column);
     if (this.#conversion.assign === undefined) return forSqlite(writer, value);
     if (zone === undefined && alwaysFits(value, column)) return { ...value, type: column.type };

@@ -107,7 +107,7 @@ function sqliteTrigger(writer: SqlWriter, tokens: Tokens, translate: Translate):
 }
 
 /** Parses `SET NEW.a = 1, NEW.b = 2`. */
-function assignmentsOf(tokens: Tokens): readonly (readonly [column: string, value: Tokens])[] {
+export function assignmentsOf(tokens: Tokens): readonly (readonly [column: string, value: Tokens])[] {
   return listOf(tokens.slice(1)).map(([row, dot, column, sign, ...value]) => {
     const name = dot?.word === "." ? keyOf(row!.text) : "";
     if (name === "old") {

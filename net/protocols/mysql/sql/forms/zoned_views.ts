@@ -40,7 +40,7 @@ export function zonedView(
     const translated = writer.counted({ sql: query.text(), type: UNKNOWN }).sql;
     return {
       columns: query.columns?.map((column) => ({ ...column, keepsName: true })),
-      text: () => translated,
+      text: (map) => map === undefined ? translated : query.text(map),
     };
   });
 }

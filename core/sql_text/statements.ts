@@ -382,7 +382,7 @@ const MAIN_WORDS: ReadonlySet<string> = new Set([
   "DELETE",
 ]);
 /** The number of leading words needed to classify a statement. */
-export const WORDS_KEPT = 8;
+const WORDS_KEPT = 8;
 
 /** Collects information about a statement as its tokens are scanned. */
 class Draft {
@@ -469,23 +469,6 @@ class Draft {
 }
 
 const TRIGGER_HEAD = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP(ORARY)? )?TRIGGER$/;
-
-const CONTROL_WORD = /^(?:BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)$/;
-/** Matches a final transaction or savepoint name, which may be a keyword. */
-const CONTROL_NAME = /(?:(?: TRANSACTION|^SAVEPOINT|^RELEASE(?: SAVEPOINT)?) \S*| TO\b.*)$/;
-const LATER_STATEMENT = new RegExp(
-  ` (?:${[...MAIN_WORDS].join("|")}|CREATE|ALTER|DROP|TRUNCATE|CALL|PRAGMA|SET|VACUUM|ANALYZE|REINDEX|` +
-    "BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|WITH(?! CONSISTENT))(?: |$)",
-);
-
-/**
- * Whether transaction control runs into another statement, as in `BEGIN DELETE FROM t`. Transaction control is
- * often handled without SQLite, so the other statement would otherwise be skipped without an error.
- * @param words the statement's leading words, in uppercase
- */
-export function lacksSemicolon(words: readonly string[]): boolean {
-  return CONTROL_WORD.test(words[0] ?? "") && LATER_STATEMENT.test(words.join(" ").replace(CONTROL_NAME, ""));
-}
 
 /** Returns undefined for invalid transaction control, which SQLite must receive and reject. */
 function kindOf({ firstWord, mainWord }: Draft, text: string): StatementKind | undefined {

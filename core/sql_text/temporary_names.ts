@@ -167,10 +167,10 @@ export class TemporaryNames {
     while (this.#undo.length > count) {
       const [key, previous] = this.#undo.pop()!;
       const current = this.#objects.get(key);
-      this.#store(
-        key,
-        this.#undo.length < this.#keptCount ? current && { ...current, scope: undefined } : previous,
-      );
+      // MySQL has no temporary views, and no temporary triggers on permanent tables.
+      const { type, table } = (current ?? previous) ?? {};
+      const isKept = this.#undo.length < this.#keptCount && (type === "table" || table?.startsWith("temp."));
+      this.#store(key, isKept ? current && { ...current, scope: undefined } : previous);
     }
     if (!this.#savepoints.isOpen) this.#undo.length = 0;
     this.#keptCount = Math.min(this.#keptCount, this.#undo.length);

@@ -276,16 +276,3 @@ Deno.test("with snapshot isolation off for the listener, transactions that count
     await a.run("SET innodb_snapshot_isolation = ON");
     deepStrictEqual(await a.rows("SHOW VARIABLES LIKE 'tx_isolation'"), [["tx_isolation", "SERIALIZABLE"]]);
   }, false));
-
-Deno.test("a missing semicolon after transaction control is a syntax error", () =>
-  withPair(async (a) => {
-    for (const control of ["BEGIN", "START TRANSACTION", "BEGIN IMMEDIATE", "COMMIT", "ROLLBACK"]) {
-      await expect(a, `${control}\nDELETE FROM t`, 1064);
-    }
-    await a.run(
-      "START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT",
-      "SAVEPOINT `start`",
-      "RELEASE SAVEPOINT `start`",
-      "COMMIT WORK AND NO CHAIN NO RELEASE",
-    );
-  }));

@@ -67,13 +67,13 @@ export class Commands {
         return false;
       case Command.query:
         await this.#query(textOf(reader), reply, signal);
-        return true;
+        return !this.#session.isReleased;
       case Command.prepare:
         await this.#prepare(textOf(reader), reply);
         return true;
       case Command.execute:
         await this.#execute(reader, reply, signal);
-        return true;
+        return !this.#session.isReleased;
       // The protocol defines no response for these two commands.
       case Command.sendLongData:
         this.#prepared.take(reader);
@@ -195,7 +195,7 @@ export class Commands {
     signal: CancelSignal,
   ): Promise<void> {
     const session = this.#session;
-    while (script.hasNext) {
+    while (script.hasNext && !session.isReleased) {
       const translated = (await session.knownTables.withTables(() => script.next()))!;
       const isLast = !script.hasNext;
       if (!isLast && !this.#allowsMultiStatements) {

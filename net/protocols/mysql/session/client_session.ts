@@ -90,6 +90,8 @@ export class ClientSession implements ServerFacts {
   /** The last automatically generated row id. */
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
+  /** Whether COMMIT RELEASE or ROLLBACK RELEASE has asked to close the connection. */
+  isReleased = false;
   readonly temporary: TemporaryTables;
   readonly pointReads: PointReads = new PointReads(this);
 
@@ -267,7 +269,10 @@ export class ClientSession implements ServerFacts {
       case "begin":
         return this.transactions.start(action).then(() => DONE);
       case "end":
-        return this.transactions.finish(action.commits, action.chains).then(() => DONE);
+        return this.transactions.finish(action.commits, action.chains).then(() => {
+          this.isReleased = action.disconnects;
+          return DONE;
+        });
       case "nothing":
         return DONE;
       case "query": {

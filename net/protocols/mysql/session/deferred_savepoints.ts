@@ -1,10 +1,7 @@
+import { parseControl } from "../../../../core/sql_text/control.ts";
 import { MysqlFailure } from "../failure.ts";
-import { inBackticks, NAME, plainName } from "../sql/literals.ts";
+import { inBackticks } from "../sql/literals.ts";
 
-const SAVEPOINT_STATEMENT = new RegExp(
-  `^(?:(SAVEPOINT)|(RELEASE)\\s+SAVEPOINT|ROLLBACK\\s+TO(?:\\s+SAVEPOINT)?)\\s+(${NAME})$`,
-  "i",
-);
 /** These limits bound a connection's memory use. If either is exceeded, the savepoints are created in SQLite. */
 const SAVEPOINTS_MAX = 100;
 const TEXT_LENGTH_MAX = 256;
@@ -23,16 +20,16 @@ export class DeferredSavepoints {
    */
   run(text: string): boolean {
     if (text.length > TEXT_LENGTH_MAX || this.#names.length >= SAVEPOINTS_MAX) return false;
-    const [, creates, releases, given] = SAVEPOINT_STATEMENT.exec(text) ?? [];
-    if (given === undefined) return false;
-    const name = plainName(given);
-    if (creates !== undefined) {
+    const control = parseControl(text);
+    if (control?.kind !== "savepoint") return false;
+    const { action, name } = control;
+    if (action === "open") {
       this.#names.push(name);
       return true;
     }
     const at = this.#names.findLastIndex((each) => each.toLowerCase() === name.toLowerCase());
     if (at < 0) throw new MysqlFailure(1305, "42000", `SAVEPOINT ${name} does not exist`);
-    this.#names.length = releases === undefined ? at + 1 : at;
+    this.#names.length = action === "rollback" ? at + 1 : at;
     return true;
   }
 

@@ -1,8 +1,8 @@
 /** Parses the statements that the session runs itself, without SQLite. */
-import { lacksSemicolon, WORDS_KEPT } from "../../../../core/sql_text/statements.ts";
 import { syntaxFailure } from "../failure.ts";
 import type { AccountStatement } from "./forms/accounts.ts";
 import { listOf } from "./grammar/clauses.ts";
+import { requireWholeStatement } from "./grammar/statement_shapes.ts";
 import type { Token } from "./grammar/statement.ts";
 import { ownVariable, plainName, toText } from "./literals.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
@@ -28,7 +28,12 @@ export type Action =
   | { readonly kind: "kill"; readonly id: string | undefined; readonly isQueryOnly: boolean }
   | { readonly kind: "warnings"; readonly isCount: boolean }
   | Begin
-  | { readonly kind: "end"; readonly commits: boolean; readonly chains: boolean };
+  | {
+    readonly kind: "end";
+    readonly commits: boolean;
+    readonly chains: boolean;
+    readonly disconnects: boolean;
+  };
 
 export interface Begin {
   readonly kind: "begin";
@@ -45,9 +50,7 @@ export function sessionAction(writer: SqlWriter, tokens: Tokens): Action | undef
   const [first, second, third] = tokens;
   const has = (word: string, next?: string): boolean =>
     tokens.some((token, at) => token.word === word && (next === undefined || tokens[at + 1]?.word === next));
-  if (lacksSemicolon(tokens.slice(0, WORDS_KEPT).map(({ word }) => word))) {
-    throw syntaxFailure(`a semicolon is missing between ${first?.word} and the next statement`);
-  }
+  requireWholeStatement(tokens);
   switch (first?.word) {
     case "USE":
       return { kind: "use", database: nameOf(writer, tokens.slice(1)) };
@@ -91,7 +94,12 @@ export function sessionAction(writer: SqlWriter, tokens: Tokens): Action | undef
         requireDefault(writer.facts, "completion_type", first.word);
       }
       const chains = has("AND", "CHAIN") || (completion === "CHAIN" && !has("NO", "CHAIN"));
-      return { kind: "end", commits: first.word !== "ROLLBACK", chains };
+      return {
+        kind: "end",
+        commits: first.word !== "ROLLBACK",
+        chains,
+        disconnects: has("RELEASE") && !has("NO", "RELEASE"),
+      };
     }
   }
   return undefined;

@@ -2,6 +2,7 @@
 import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { isNext, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { keyColumnsOf } from "../grammar/key_definition.ts";
+import { requireIndexOptions } from "../grammar/statement_shapes.ts";
 import type { Token } from "../grammar/statement.ts";
 import { isName, tableNameAt } from "../grammar/tables.ts";
 import { inBackticks, plainName, quoted, toText } from "../literals.ts";
@@ -106,6 +107,7 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   writer.table(database ?? name.database, table);
   enterTable(writer, { database: database ?? name.database, table, end }, []);
   const where = tokens.findIndex(({ word }, at) => at > end && word === "WHERE");
+  requireIndexOptions(tokens.slice(end + 1, where < 0 ? undefined : where));
   const condition = where < 0 ? "" : ` WHERE ${conditionOf(writer, tokens.slice(where + 1)).sql}`;
   const { word } = tokens[start]!;
   const kind = word === "UNIQUE" || word === "FULLTEXT" ? word : "INDEX";

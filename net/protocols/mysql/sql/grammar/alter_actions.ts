@@ -3,6 +3,7 @@ import { syntaxFailure } from "../../failure.ts";
 import { definitionsOf, isNext } from "./clauses.ts";
 import { type ColumnDefinition, columnOf } from "./column_definition.ts";
 import { type KeyDefinition, keyOf } from "./key_definition.ts";
+import { requireIndexOptions, shapeOf, SIMPLE_ACTION } from "./statement_shapes.ts";
 import type { Token } from "./statement.ts";
 import { nameToken, type TableName, tableNameAt } from "./tables.ts";
 import { type TableOption, tableOptionsOf } from "./table_definition.ts";
@@ -57,6 +58,10 @@ function actionsOf(all: Tokens): readonly AlterAction[] {
   const [first, second] = part;
   if (first === undefined) throw syntaxFailure("ALTER TABLE is missing an action between commas");
   const word = second?.word ?? "";
+  const isSimple = NEEDLESS.test(first.word) || /^(?:DROP|RENAME|ALTER)$/.test(first.word);
+  if (isSimple && !SIMPLE_ACTION.test(shapeOf(part))) {
+    throw syntaxFailure(`Cannot parse ${first.word} in ALTER TABLE; check for a missing comma or semicolon`);
+  }
   switch (first.word) {
     case "ADD":
       return add(part.slice(1), isConditional);
@@ -103,6 +108,7 @@ function add(part: Tokens, isConditional: boolean): readonly AlterAction[] {
     return definitionsOf(own[0].inner).flatMap((each) => add(each, isConditional));
   }
   const key = isColumn ? undefined : keyOf(own);
+  if (key?.options !== undefined && key.kind !== "FOREIGN") requireIndexOptions(key.options);
   if (key !== undefined) return [{ kind: "add key", key, isConditional }];
   return [{ kind: "add column", column: columnOf(own), isConditional }];
 }

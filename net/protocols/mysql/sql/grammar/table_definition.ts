@@ -49,6 +49,8 @@ export function tableOf(tokens: Tokens, start: number, isTemporary: boolean): Ta
     ? tokens.slice(at)
     : undefined;
   const like = likes === undefined ? undefined : tableNameAt(likes, 1);
+  const extra = like && (likes![like.end] ?? (likes === inner ? tokens[at + 1] : undefined));
+  if (extra !== undefined) throw syntaxFailure(`Unexpected ${extra.text} after CREATE TABLE … LIKE`);
   const isQuery = inner[0]?.word === "SELECT" || inner[0]?.word === "WITH";
   const columns: ColumnDefinition[] = [];
   const keys: KeyDefinition[] = [];

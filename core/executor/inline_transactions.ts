@@ -1,4 +1,4 @@
-import { withoutBlank } from "../sql_text/blank_text.ts";
+import { keywordOf } from "../sql_text/statements.ts";
 import type { Database } from "../pages/database.ts";
 import { statementSize } from "../sql/statement_size.ts";
 import type { SqlParameter, SqlParameters } from "../sql/values.ts";
@@ -142,7 +142,7 @@ export class InlineTransactions {
 /** Returns a step's size in the journal. It is 0 for a query or a failed commit, which need no replay. */
 function bytesOf(step: TransactionStep): number {
   if (step.kind !== "run") return step.kind === "begin" ? STEP_BYTES : 0;
-  if (step.begin === undefined && /^SELECT\b/i.test(withoutBlank(step.statement.sql))) return 0;
+  if (step.begin === undefined && keywordOf(step.statement.sql) === "SELECT") return 0;
   return STEP_BYTES + statementSize(step.statement);
 }
 

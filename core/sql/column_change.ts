@@ -1,5 +1,7 @@
 /** Parses libSQL's `ALTER TABLE t ALTER COLUMN a TO a TYPE …`, which `writer/alter_column.ts` implements. */
-import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_text/sql_tokens.ts";
+import { foldCase, nameOf, type SqlToken } from "../sql_text/sql_tokens.ts";
+import { keywordOf } from "../sql_text/statements.ts";
+import { TokenReader } from "../sql_text/token_reader.ts";
 import { rejected } from "./sql_errors.ts";
 
 export interface ColumnChange {
@@ -14,31 +16,19 @@ export interface ColumnChange {
   readonly standIn: string;
 }
 
-/** Rules out most statements by their first characters. */
-const MAY_ALTER = /^\s*(?:alter\b|--|\/\*|;)/i;
-/** The tokens before the definition. `null` matches any token. */
-const HEAD = ["alter", "table", null, "alter", "column", null, "to"];
-
 /**
  * @returns undefined for any other statement, including SQLite's own forms of ALTER COLUMN
  * @throws NodeError statement_refused
  */
 export function parseColumnChange(sql: string): ColumnChange | undefined {
-  if (!MAY_ALTER.test(sql)) return undefined;
-  const tokens = tokensOf(sql);
-  const head: SqlToken[] = [];
-  let schema = "";
-  while (head.length < HEAD.length) {
-    const token = tokens.next().value;
-    if (token === undefined) return undefined;
-    const expected = HEAD[head.length];
-    if (token.text === ";" && head.length === 0) continue;
-    if (token.text === "." && head.length === 3 && schema === "") schema = `${head.pop()!.text}.`;
-    else if (expected === null || foldCase(token.text) === expected) head.push(token);
-    else return undefined;
-  }
-  const [table, column] = [head[2]!, head[5]!];
-  const { first, last, rest } = readDefinition(sql, tokens);
+  if (keywordOf(sql) !== "ALTER") return undefined;
+  const reader = new TokenReader(sql);
+  if (!reader.take("alter table")) return undefined;
+  const schema = reader.peek(1)?.text === "." ? reader.next()!.text + reader.take(".") : "";
+  const table = reader.next();
+  const column = reader.take("alter column") && reader.next();
+  if (table === undefined || column === undefined || !reader.take("to")) return undefined;
+  const { first, last, rest } = readDefinition(sql, reader);
   if (foldCase(nameOf(first)) !== foldCase(nameOf(column))) {
     throw rejected(
       `ALTER COLUMN cannot rename ${column.text} to ${first.text}; repeat the column's name after TO, or use RENAME COLUMN`,
@@ -58,12 +48,12 @@ export function parseColumnChange(sql: string): ColumnChange | undefined {
  */
 function readDefinition(
   sql: string,
-  tokens: Iterable<SqlToken>,
+  reader: TokenReader,
 ): { readonly first: SqlToken; readonly last: SqlToken; readonly rest: string } {
   let first: SqlToken | undefined;
   let last: SqlToken | undefined;
   let rest = "";
-  for (const token of tokens) {
+  for (let token = reader.next(); token !== undefined; token = reader.next()) {
     const { text, depth, start } = token;
     if (text === ";") {
       rest = sql.slice(start);

@@ -1,4 +1,4 @@
-import { withoutBlank } from "./blank_text.ts";
+import { startOfStatement } from "./sql_tokens.ts";
 
 /**
  * A parsed `CALL module.procedure(argument)` statement, which is walraft's extension to SQLite. It runs a
@@ -28,10 +28,14 @@ export function isCall(sql: string): boolean {
 }
 
 function withoutComment(sql: string): string {
-  return BEGINS_WITH_COMMENT.test(sql) ? withoutBlank(sql) : sql;
+  return BEGINS_WITH_COMMENT.test(sql) ? sql.slice(startOfStatement(sql)) : sql;
 }
 
-/** @returns undefined unless the text is a complete CALL statement */
+/**
+ * Never widen this grammar without a new peer protocol version. An older node forwards a CALL that it cannot parse
+ * without checking the permission for its module.
+ * @returns undefined unless the text is a complete CALL statement
+ */
 export function parseCall(text: string): ProcedureCall | undefined {
   const sql = withoutComment(text);
   const [head, module, procedure] = HEAD.exec(sql) ?? [];

@@ -2,7 +2,6 @@
  * The grammar of transaction control, which walraft runs without SQLite. It is SQLite's grammar, plus the forms
  * of libSQL and other databases whose meaning walraft honors.
  */
-import { foldCase } from "./sql_tokens.ts";
 import { TokenReader } from "./token_reader.ts";
 
 export type Control =
@@ -13,14 +12,6 @@ export type Control =
     /** Unquoted and in lowercase. */
     readonly name: string;
   };
-
-/** The keywords that SQLite accepts as names only in quotes. */
-const RESERVED: ReadonlySet<string> = new Set(
-  `add all alter and as autoincrement between case check collate commit constraint create default deferrable
-  delete distinct drop else escape except exists foreign from group having in index insert intersect into is
-  isnull join limit not nothing notnull null on or order primary references returning select set table then to
-  transaction union unique update using values when where`.split(/\s+/),
-);
 
 /** Transactions are serializable, which satisfies every level. */
 const MODES: readonly string[] = [
@@ -48,7 +39,7 @@ function readControl(reader: TokenReader): Control | undefined {
   if (verb === "savepoint") return readSavepoint(reader, "open");
   if (verb === "release") return readSavepoint(reader, "release");
   if (!reader.take("work", "tran")) {
-    if (reader.take("transaction")) readName(reader);
+    if (reader.take("transaction")) reader.takeIdentifier();
     if (verb === "rollback" && reader.take("to")) return readSavepoint(reader, "rollback");
   }
   reader.take("and no chain");
@@ -62,7 +53,7 @@ function readBegin(reader: TokenReader): Control | undefined {
   const noun = reader.take("transaction", "work", "tran");
   let isReadOnly = type === "readonly";
   let mode = reader.take(...MODES);
-  if (mode === undefined && noun === "transaction") readName(reader);
+  if (mode === undefined && noun === "transaction") reader.takeIdentifier();
   while (mode !== undefined) {
     isReadOnly ||= mode === "read only";
     const hasComma = reader.take(",");
@@ -75,10 +66,6 @@ function readBegin(reader: TokenReader): Control | undefined {
 
 function readSavepoint(reader: TokenReader, action: "open" | "release" | "rollback"): Control | undefined {
   if (action !== "open") reader.take("savepoint");
-  const name = readName(reader);
+  const name = reader.takeIdentifier();
   return name === undefined ? undefined : { kind: "savepoint", action, name };
-}
-
-function readName(reader: TokenReader): string | undefined {
-  return RESERVED.has(foldCase(reader.peek()?.text ?? "")) ? undefined : reader.takeName();
 }

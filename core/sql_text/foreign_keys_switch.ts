@@ -1,18 +1,4 @@
-import { withoutBlank } from "./blank_text.ts";
-import { QUOTED, unquote } from "./sql_tokens.ts";
-
-const COMMENTS = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/g;
-/** A word, a number, a string or a quoted name. */
-const VALUE = String.raw`(?:[-+]\s*)?(?:[\w\x80-\uffff]+|\d+(?:\.\d*)?(?:e[-+]?\d+)?)|${QUOTED}`;
-const named = (name: string): string => `(?:\\b${name}|["'\`[]${name}["'\`\\]])`;
-const assignment = (name: string): RegExp =>
-  new RegExp(
-    String.raw`^\s*PRAGMA\s*(?:${named("main")}\s*\.\s*)?${named(name)}` +
-      String.raw`\s*(?:==?|\()\s*(${VALUE})(?:\s*\))?[\s;]*$`,
-    "i",
-  );
-const FOREIGN_KEYS = assignment("foreign_keys");
-const DEFERRAL = assignment("defer_foreign_keys");
+import { parsePragma } from "./pragma.ts";
 
 export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 
@@ -42,7 +28,7 @@ export function isSwitchedOn(value: string): boolean {
  * function, so they always agree.
  */
 export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
-  return switchOf(FOREIGN_KEYS, sql);
+  return switchOf("foreign_keys", sql);
 }
 
 /**
@@ -54,16 +40,14 @@ export function defersAfter(
   before: boolean,
 ): boolean {
   if (kind !== "read") return before && kind !== "write" && kind !== "call";
-  const setting = switchOf(DEFERRAL, text);
+  const setting = switchOf("defer_foreign_keys", text);
   return setting === undefined ? before && !/\bFROM\b/i.test(text) : setting === "on";
 }
 
-function switchOf(pattern: RegExp, sql: string): "on" | "off" | undefined {
-  // Other statements can be long, so do not search them for comments.
-  if (!/^PRAGMA/i.test(withoutBlank(sql))) return undefined;
-  const [, value] = pattern.exec(sql.replace(COMMENTS, " ")) ?? [];
-  if (value === undefined) return undefined;
-  return isSwitchedOn(unquote(value.replace(/^\+\s*/, ""))) ? "on" : "off";
+function switchOf(wanted: string, sql: string): "on" | "off" | undefined {
+  const { name, value } = parsePragma(sql) ?? {};
+  if (name !== wanted || value === undefined) return undefined;
+  return isSwitchedOn(value) ? "on" : "off";
 }
 
 /** Returns the mode that a `ClientState` specifies. */

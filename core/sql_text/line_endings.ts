@@ -1,4 +1,4 @@
-import { CLOSINGS } from "./statements.ts";
+import { CLOSINGS } from "./sql_tokens.ts";
 
 const DELIMITER = /\r*\n|\r+|--|\/(?=\*)|\*\/|['"`[\]]/g;
 /** The characters that can start a delimiter of several characters. */

@@ -1,4 +1,5 @@
 import { unquote } from "./sql_tokens.ts";
+import { keywordOf } from "./statements.ts";
 import { TokenReader } from "./token_reader.ts";
 
 export interface Pragma {
@@ -8,15 +9,26 @@ export interface Pragma {
   readonly value: string | undefined;
 }
 
+const NUMBER = /^(?:0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?)$/i;
+
 /** Returns undefined unless every token of `sql` belongs to one PRAGMA on the main schema. */
 export function parsePragma(sql: string): Pragma | undefined {
+  if (keywordOf(sql) !== "PRAGMA") return undefined;
   const reader = new TokenReader(sql);
   const { schema = "main", name } = (reader.take("pragma") && reader.takeQualifiedName()) ?? {};
   if (schema !== "main" || name === undefined) return undefined;
   const opening = reader.take("= =", "=", "(");
   if (opening === undefined) return reader.takeEnd() ? { name, value: undefined } : undefined;
+  const value = readValue(reader);
+  const isWhole = value !== undefined && (opening !== "(" || reader.take(")")) && reader.takeEnd();
+  return isWhole ? { name, value } : undefined;
+}
+
+function readValue(reader: TokenReader): string | undefined {
+  const { text = "" } = reader.peek() ?? {};
+  if (reader.take("on", "delete", "default") || reader.takeIdentifier() !== undefined) return unquote(text);
   const sign = reader.take("-", "+") === "-" ? "-" : "";
-  const token = reader.next();
-  if (token === undefined || (opening === "(" && !reader.take(")")) || !reader.takeEnd()) return undefined;
-  return { name, value: sign + unquote(token.text) };
+  let number = (reader.take(".") ?? "") + reader.next()?.text;
+  if (/^[\d.]+e$/i.test(number)) number += `${reader.take("-", "+")}${reader.next()?.text}`;
+  return NUMBER.test(number) ? sign + number : undefined;
 }

@@ -1,5 +1,6 @@
 import { LIMITS } from "../base/limits.ts";
 import { parseControl } from "./control.ts";
+import { CLOSINGS, startOfStatement, tokenAt, type TokenKind, tokensOf, unquote } from "./sql_tokens.ts";
 
 /**
  * Splits SQL text into statements. The scanner determines only where each statement ends, its type and its
@@ -53,58 +54,10 @@ export class StatementTooLongError extends Error {
   override readonly name = "StatementTooLongError";
 }
 
-type TokenKind = "gap" | "word" | "variable" | "semicolon" | "parenthesis" | "opening" | "other";
-
 /** Token kinds that the next chunk could extend. For example, "-" could become the start of a comment. */
 const GROWING: ReadonlySet<TokenKind> = new Set(["word", "variable", "other"]);
 
-interface TokenStart {
-  readonly kind: TokenKind;
-  /** Whether the character with this code continues the token. */
-  readonly takes?: (code: number) => boolean;
-}
-
-const charactersOf = (pattern: RegExp): readonly boolean[] =>
-  Array.from({ length: 0x80 }, (_, code) => pattern.test(String.fromCharCode(code)));
-const WORD_PARTS = charactersOf(/[\w$]/);
-const NUMBER_PARTS = charactersOf(/[\w.]/);
-const SPACES = charactersOf(/\s/);
-const isSpace = (code: number): boolean => SPACES[code] ?? /[\s\uFEFF]/.test(String.fromCharCode(code));
-const isWordPart = (code: number): boolean => code >= 0x80 || WORD_PARTS[code] === true;
-
-const GAP: TokenStart = { kind: "gap", takes: isSpace };
-const WORD: TokenStart = { kind: "word", takes: isWordPart };
-/** Token types, indexed by the ASCII code of the first character. */
-const STARTS: readonly TokenStart[] = Array.from({ length: 0x80 }, (_, code) => {
-  const character = String.fromCharCode(code);
-  if (isSpace(code)) return GAP;
-  if (/[A-Za-z_]/.test(character)) return WORD;
-  if (/\d/.test(character)) return { kind: "other", takes: (next) => NUMBER_PARTS[next] === true };
-  if (/['"`[]/.test(character)) return { kind: "opening" };
-  if (character === "?") return { kind: "variable", takes: (next) => next >= 0x30 && next <= 0x39 };
-  if (/[:@$#]/.test(character)) return { kind: "variable", takes: isWordPart };
-  if (character === ";") return { kind: "semicolon" };
-  return { kind: /[()]/.test(character) ? "parenthesis" : "other" };
-});
-
-/**
- * Maps each opening delimiter to its closing delimiter. A doubled quote needs no special handling: it scans
- * as two adjacent strings, and the statement still ends in the same place.
- */
-export const CLOSINGS: Readonly<Record<string, string>> = {
-  "'": "'",
-  '"': '"',
-  "`": "`",
-  "[": "]",
-  "--": "\n",
-  "/*": "*/",
-};
-
 const NEWLINE = 0x0a;
-const ASTERISK = 0x2a;
-const MINUS = 0x2d;
-const SLASH = 0x2f;
-const QUESTION_MARK = 0x3f;
 
 /** The maximum length of an unterminated statement, in UTF-16 code units. */
 const CHARACTERS_MAX = 64 * 1024 * 1024;
@@ -300,16 +253,8 @@ export function* statementsOf(sql: string): Generator<StatementText, undefined> 
 
 /** Returns the first token in uppercase, or "" if there is no statement. The rest of the text is not scanned. */
 export function keywordOf(sql: string): string {
-  for (let position = 0; position < sql.length;) {
-    const [kind, end] = tokenAt(sql, position);
-    const token = sql.slice(position, end);
-    if (token === "--" || token === "/*") {
-      const found = sql.indexOf(CLOSINGS[token]!, end);
-      position = found < 0 ? sql.length : found + CLOSINGS[token]!.length;
-    } else if (kind === "gap" || kind === "semicolon") position = end;
-    else return token.toUpperCase();
-  }
-  return "";
+  const start = startOfStatement(sql);
+  return start < sql.length ? sql.slice(start, tokenAt(sql, start)[1]).toUpperCase() : "";
 }
 
 /**
@@ -320,57 +265,12 @@ export function callsOneOf(...functions: readonly string[]): (sql: string) => bo
   const mention = new RegExp(functions.join("|"), "i");
   return (sql) => {
     let name = "";
-    return mention.test(sql) && someToken(sql, (token, kind) => {
-      if (token === "(" && functions.includes(name.toLowerCase())) return true;
-      name = kind === "word" || kind === "name" ? token : "";
+    return mention.test(sql) && tokensOf(sql).some(({ text }) => {
+      if (text === "(" && functions.includes(unquote(name).toLowerCase())) return true;
+      name = text.startsWith("'") ? "" : text;
       return false;
     });
   };
-}
-
-/**
- * Whether any token satisfies `isWanted`, stopping at the first match. Whitespace and comments are skipped.
- * Quoted names and strings are passed without their quotes, as kinds `name` and `text`.
- */
-export function someToken(
-  sql: string,
-  isWanted: (token: string, kind: TokenKind | "name" | "text") => boolean,
-): boolean {
-  for (let position = 0; position < sql.length;) {
-    const [kind, end] = tokenAt(sql, position);
-    const token = sql.slice(position, end);
-    position = end;
-    if (kind === "gap") continue;
-    if (kind !== "opening") {
-      if (isWanted(token, kind)) return true;
-      continue;
-    }
-    const closing = CLOSINGS[token]!;
-    const found = sql.indexOf(closing, end);
-    position = found < 0 ? sql.length : found + closing.length;
-    const isComment = token.length > 1;
-    if (!isComment && isWanted(sql.slice(end, found), token === "'" ? "text" : "name")) return true;
-  }
-  return false;
-}
-
-/**
- * Returns a token's kind and end offset. Each character is read only once. The scan runs on the thread that
- * sends heartbeats, so it must be fast even for several MiB of input.
- */
-function tokenAt(text: string, start: number): readonly [TokenKind, number] {
-  const code = text.charCodeAt(start);
-  const { kind, takes } = STARTS[code] ?? (isSpace(code) ? GAP : WORD);
-  let end = start + 1;
-  if (takes === undefined) {
-    const isComment = code === MINUS && text.charCodeAt(end) === MINUS ||
-      code === SLASH && text.charCodeAt(end) === ASTERISK;
-    return isComment ? ["opening", end + 1] : [kind, end];
-  }
-  while (end < text.length && takes(text.charCodeAt(end))) end += 1;
-  // A prefix such as "$" with no name after it is not a variable.
-  const isAlone = kind === "variable" && end === start + 1 && code !== QUESTION_MARK;
-  return [isAlone ? "other" : kind, end];
 }
 
 const MAIN_WORDS: ReadonlySet<string> = new Set([

@@ -1,6 +1,7 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { textWithoutValues } from "../../core/sql/text_without_values.ts";
-import { someToken } from "../../core/sql_text/statements.ts";
+import { tokensOf } from "../../core/sql_text/sql_tokens.ts";
+import { keywordOf } from "../../core/sql_text/statements.ts";
 
 /**
  * The keywords that can start the main statement after a WITH clause. The first match determines the
@@ -8,27 +9,18 @@ import { someToken } from "../../core/sql_text/statements.ts";
  */
 const MAIN_WORD = /^(?:SELECT|VALUES|INSERT|UPDATE|DELETE)$/i;
 const CHANGES = /^(?:UPDATE|DELETE)$/i;
+const WHERE = /^WHERE$/i;
 
 /**
  * Whether the statement is an UPDATE or DELETE with no top-level WHERE clause. A WHERE in parentheses does
  * not count.
  */
 export function meansEveryRow(sql: string): boolean {
-  let depth = 0;
-  let isFirst = true;
-  let mainWord: string | undefined;
-  const hasEnd = someToken(sql, (token, kind) => {
-    if (kind === "parenthesis") depth += token === "(" ? 1 : -1;
-    const isOwnWord = kind === "word" && depth === 0;
-    if (isFirst && !(isOwnWord && /^(?:WITH|UPDATE|DELETE)$/i.test(token))) return true;
-    isFirst = false;
-    if (!isOwnWord) return false;
-    if (mainWord !== undefined) return /^WHERE$/i.test(token);
-    if (!MAIN_WORD.test(token)) return false;
-    mainWord = token;
-    return !CHANGES.test(token);
-  });
-  return !hasEnd && mainWord !== undefined;
+  if (!/^(?:WITH|UPDATE|DELETE)$/.test(keywordOf(sql))) return false;
+  const [main = "", next = ""] = tokensOf(sql).filter(({ text, depth }) =>
+    depth === 0 && (MAIN_WORD.test(text) || WHERE.test(text))
+  ).map(({ text }) => text);
+  return CHANGES.test(main) && !WHERE.test(next);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { keywordOf } from "../../sql_text/statements.ts";
 import { assert } from "../../base/assert.ts";
 import { fromErrorRecord, isDiskFull, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
@@ -254,7 +255,7 @@ export class Batch implements WriteLockHolder {
 }
 
 function onlyDeletes({ request }: PendingWrite): boolean {
-  return request.statements.every(({ sql }) => /^\s*(DELETE|DROP)\b/i.test(sql));
+  return request.statements.every(({ sql }) => /^(?:DELETE|DROP)$/.test(keywordOf(sql)));
 }
 
 /** Converts a write to the form that is sent to an executor. */

@@ -12,6 +12,7 @@
  * The check cannot detect depth that accumulates across statements, as when views are built on views. Such an
  * expression still kills the instance, but affects nothing else.
  */
+import { endOfQuoted, skipBlank, tokenAt } from "../../sql_text/sql_tokens.ts";
 
 /** The precedence of keyword operators. Higher values bind more tightly (https://sqlite.org/lang_expr.html). */
 const WORD_STRENGTH: ReadonlyMap<string, number> = new Map([
@@ -52,12 +53,6 @@ const STRENGTHS = 10;
 const SYMBOL_PAIRS: ReadonlySet<string> = new Set(["||", "->", "<<", ">>", "<=", ">=", "<>", "==", "!="]);
 /** The length of the longest relevant keyword. */
 const WORD_LENGTH_MAX = 8;
-const SPACE = 0x20;
-const PARENTHESIS_OPEN = 0x28;
-const PARENTHESIS_CLOSE = 0x29;
-const COMMA = 0x2c;
-const SEMICOLON = 0x3b;
-const QUOTES: ReadonlyMap<number, string> = new Map([[0x27, "'"], [0x22, '"'], [0x60, "`"], [0x5b, "]"]]);
 
 /** Keywords that end the current expression. They are reserved words, so they cannot be identifiers. */
 const SEPARATORS: ReadonlySet<string> = new Set([
@@ -167,29 +162,25 @@ class Levels {
 export function expressionDepth(sql: string, depthMax: number): number {
   const levels = new Levels();
   let previousWord = "";
-  let position = 0;
-  while (position < sql.length) {
+  // `tokensOf` would allocate an object for each value of a large INSERT.
+  for (let start = skipBlank(sql, 0); start < sql.length;) {
     if (levels.outerCount > depthMax) return levels.outerCount;
-    const start = position;
-    const code = sql.charCodeAt(position);
-    position = endOfToken(sql, position, code);
-    if (position < 0) {
-      position = -position;
-      continue;
+    let [kind, end] = tokenAt(sql, start);
+    const first = sql[start]!;
+    const isKeyword = kind === "word" && end - start <= WORD_LENGTH_MAX && sql[start - 1] !== ".";
+    const word = isKeyword ? sql.slice(start, end).toUpperCase() : "";
+    if (isKeyword) noteWord(levels, word, previousWord);
+    else if (kind === "opening") end = endOfQuoted(sql, start) ?? sql.length;
+    else if (first === "(") levels.open(false);
+    else if (first === ")") levels.closeParenthesis();
+    else if (first === "," || first === ";") levels.current.endExpression();
+    else if (SYMBOL_STRENGTH.has(first)) {
+      const pair = sql.slice(start, start + 2);
+      if (SYMBOL_PAIRS.has(pair)) end += 1;
+      levels.current.operator(SYMBOL_STRENGTH.get(pair) ?? SYMBOL_STRENGTH.get(first)!);
     }
-    if (code === PARENTHESIS_OPEN) levels.open(false);
-    else if (code === PARENTHESIS_CLOSE) levels.closeParenthesis();
-    else if (code === COMMA || code === SEMICOLON) levels.current.endExpression();
-    else if (isLetter(code)) {
-      const word = position - start > WORD_LENGTH_MAX ? "" : sql.slice(start, position).toUpperCase();
-      noteWord(levels, word, previousWord);
-      previousWord = word;
-      continue;
-    } else {
-      const strength = SYMBOL_STRENGTH.get(sql.slice(start, position)) ?? SYMBOL_STRENGTH.get(sql[start]!);
-      if (strength !== undefined) levels.current.operator(strength);
-    }
-    previousWord = "";
+    previousWord = word;
+    start = skipBlank(sql, end);
   }
   return levels.closeAll();
 }
@@ -205,49 +196,7 @@ function noteWord(levels: Levels, word: string, previousWord: string): void {
   }
 }
 
-/**
- * Returns the end position of the token at `position`. The position is returned as a negative number for
- * whitespace, comments, literals and quoted names.
- */
-function endOfToken(sql: string, position: number, code: number): number {
-  if (isLetter(code) || isDigit(code)) {
-    let end = position + 1;
-    while (end < sql.length && isWordPart(sql.charCodeAt(end))) end += 1;
-    return isDigit(code) ? -end : end;
-  }
-  if (code <= SPACE) return -(position + 1);
-  if (code === COMMA || code === PARENTHESIS_OPEN || code === PARENTHESIS_CLOSE) return position + 1;
-  // An escaped quote scans as two adjacent literals, which does not affect the operator count.
-  const closing = QUOTES.get(code);
-  if (closing !== undefined) return -endAfter(sql, closing, position + 1);
-  const pair = sql.slice(position, position + 2);
-  if (pair === "--") return -endAfter(sql, "\n", position + 2);
-  if (pair === "/*") return -endAfter(sql, "*/", position + 2);
-  return SYMBOL_PAIRS.has(pair) ? position + 2 : position + 1;
-}
-
-function endAfter(sql: string, text: string, from: number): number {
-  const found = sql.indexOf(text, from);
-  return found < 0 ? sql.length : found + text.length;
-}
-
 /** Whether SQL of this length could exceed `depth`. Each level needs at least an operator and an operand. */
 export function canBeDeeperThan(depth: number, sqlLength: number): boolean {
   return sqlLength >= 2 * depth;
-}
-
-function isLetter(code: number): boolean {
-  return (code >= 0x41 && code <= 0x5a) || (code >= 0x61 && code <= 0x7a) || code === 0x5f || code > 0x7f;
-}
-
-function isDigit(code: number): boolean {
-  return code >= 0x30 && code <= 0x39;
-}
-
-/**
- * Whether the character can be part of a word. Dots are included, so that a decimal number scans as one
- * token, just as hexadecimal numbers and exponents do.
- */
-function isWordPart(code: number): boolean {
-  return isLetter(code) || isDigit(code) || code === 0x24 || code === 0x2e;
 }

@@ -16,13 +16,13 @@ const SELECT_END = /^(?:;|union|intersect|except|returning)$/;
 /** An alias cannot follow these tokens. LIKE and similar operators are omitted, because they can also be names. */
 const OPERATOR = /^(?:[-+*/%<>=|&~]|->|and|collate|escape|from|in|is|not|or)$/;
 
-/** Like `tokensOf`, but each parameter, blob literal and JSON arrow is a single token. */
+/** Like `tokensOf`, but each blob literal and JSON arrow is a single token. */
 export function wholeTokensOf(sql: string): Tokens {
   const tokens: SqlToken[] = [];
   for (const token of tokensOf(sql)) {
     const last = tokens.at(-1);
     const text = last?.end === token.start && last.text.length === 1 ? last.text + token.text : "";
-    if (/^(?:\?\d|[:@#]|x'|->)/i.test(text)) tokens[tokens.length - 1] = { ...last!, text, end: token.end };
+    if (/^(?:x'|->)/i.test(text)) tokens[tokens.length - 1] = { ...last!, text, end: token.end };
     else tokens.push(token);
   }
   return tokens;

@@ -1,4 +1,4 @@
-import { withoutBlank } from "../../sql_text/blank_text.ts";
+import { keywordOf } from "../../sql_text/statements.ts";
 import { type EngineStatement, type PreparedText, ResultCode, SqliteError } from "../engine.ts";
 import type { IndexSearches } from "./index_searches.ts";
 import { type Inspect, withCandidates } from "./nearest_rewrite.ts";
@@ -21,7 +21,7 @@ export function prepareWithVectors(
   const mayRewrite = searches.hasCandidates && DISTANCE_CALL.test(sql) && searches.indexes().length > 0;
   const compile = (text: string, isCacheable: boolean) => {
     let { statement, rest } = prepare(text, isCacheable);
-    if (mayRewrite && statement?.isReadOnly && withoutBlank(rest) === "") {
+    if (mayRewrite && statement?.isReadOnly && keywordOf(rest) === "") {
       statement.finalize();
       ({ statement, rest } = prepare(
         withCandidates(text, searches.indexes(), inspector(prepare)),

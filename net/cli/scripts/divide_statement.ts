@@ -1,7 +1,7 @@
 /** Splits a statement that is too large for one request. */
 import { requestBytesOf } from "../../client/scripts/script_statement.ts";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
-import { CLOSINGS } from "../../../core/sql_text/statements.ts";
+import { CLOSINGS } from "../../../core/sql_text/sql_tokens.ts";
 
 /** Literals of at least this length are sent as parameters instead of as SQL text. */
 const LITERAL_CHARACTERS_MIN = 1024;

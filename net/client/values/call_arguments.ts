@@ -1,5 +1,6 @@
 /** Validates and converts the arguments of database methods. */
-import { COMMENT } from "../../../core/sql_text/sql_tokens.ts";
+import { parseControl } from "../../../core/sql_text/control.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import type { AsOf, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
@@ -44,38 +45,20 @@ export function toPointInTime(asOf: AsOf): number | string {
   return asOf instanceof Date ? asOf.toISOString() : asOf;
 }
 
-const BLANK = new RegExp(String.raw`\s+|${COMMENT}`, "y");
-const READS = /(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)\b/iy;
-
-/** Excludes `ROLLBACK TO`, which does not end the transaction. */
-const CONTROLS = /(?:BEGIN|COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b/iy;
-
-/**
- * Matches VACUUM, which is sent without an idempotency key. A key must be stored in the statement's
- * transaction, but VACUUM cannot run in a transaction. Running VACUUM twice is harmless.
- */
-const VACUUMS = /VACUUM\b/iy;
-
-/**
- * Whether the statement begins with `pattern`, ignoring leading whitespace and comments. Comments are skipped
- * one at a time, because matching them all with one regular expression could overflow the stack.
- */
-function beginsWith(pattern: RegExp, sql: string): boolean {
-  pattern.lastIndex = BLANK.lastIndex = 0;
-  while (BLANK.test(sql)) pattern.lastIndex = BLANK.lastIndex;
-  return pattern.test(sql);
-}
-
 /** Whether a statement could be read-only. False means that it certainly writes. */
 export function mayRead(sql: string): boolean {
-  return beginsWith(READS, sql);
+  return /^(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)$/.test(keywordOf(sql));
 }
 
 /** Whether a statement begins or ends a transaction. */
 export function isTransactionControl(sql: string): boolean {
-  return beginsWith(CONTROLS, sql);
+  return /^(?:BEGIN|COMMIT|END|ROLLBACK)$/.test(keywordOf(sql)) && parseControl(sql)?.kind !== "savepoint";
 }
 
+/**
+ * Detects VACUUM, which is sent without an idempotency key. A key must be stored in the statement's
+ * transaction, but VACUUM cannot run in a transaction. Running VACUUM twice is harmless.
+ */
 export function vacuums(sql: string): boolean {
-  return beginsWith(VACUUMS, sql);
+  return keywordOf(sql) === "VACUUM";
 }

@@ -2,10 +2,8 @@
  * Finds arrays in a `sql` template that appear where SQL expects a single value. An array becomes `(?, …)`,
  * and SQLite reads `(?)` as a scalar, so `SET labels = ${["bug"]}` would silently store `bug`.
  */
-import { COMMENT, QUOTED, WORD } from "../../../core/sql_text/sql_tokens.ts";
+import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 
-const TOKEN = new RegExp(String.raw`${COMMENT}|${QUOTED}|${WORD}|[<>=!]+|\S`, "g");
-const IS_COMMENT = /^(?:--|\/\*)/;
 const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
@@ -51,14 +49,15 @@ interface Group {
 export function misplacedLists(text: string, lists: readonly ListPosition[]): MisplacedList[] {
   const misplaced: MisplacedList[] = [];
   const byOffset = new Map(lists.map((list) => [list.offset, list]));
-  const found = [...text.matchAll(TOKEN)].filter(([token]) => !IS_COMMENT.test(token));
-  const tokens = found.map(([token]) => token.toUpperCase());
+  const found = [...tokensOf(text)];
+  const tokens = found.map((token) => token.text.toUpperCase());
   const groups: Group[] = [{ tokens: [], hasRows: true, isStored: false }];
   for (const [i, token] of tokens.entries()) {
     const group = groups.at(-1)!;
     const last = group.tokens.at(-1);
-    if (token === "(") {
-      const list = byOffset.get(found[i]!.index);
+    if (token === "=" && /^[<>=!]$/.test(last ?? "")) group.tokens.push(group.tokens.pop() + token);
+    else if (token === "(") {
+      const list = byOffset.get(found[i]!.start);
       if (list !== undefined && isMisplaced(list, group, tokens.slice(i + 3, i + 8))) {
         misplaced.push({ ...list, isStored: group.isStored && /^(?:[=,]|SELECT)?$/.test(last ?? "") });
       }

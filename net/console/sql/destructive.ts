@@ -1,6 +1,6 @@
 /** Asks for confirmation before running statements that destroy data. */
 import { isWalraftError, type TableChanges, type WriteOptions } from "../../client/mod.ts";
-import { someToken } from "../../../core/sql_text/statements.ts";
+import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { meansEveryRow } from "../../common/change_guard.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import type { ScriptStatement } from "./script.ts";
@@ -52,7 +52,7 @@ export async function sendConfirmed<Result extends DryRunResult>(
 /** Detects DROP and ALTER TABLE … DROP. */
 export function isDrop({ keyword, text }: ScriptStatement): boolean {
   if (keyword !== "ALTER") return keyword === "DROP";
-  return someToken(text, (token, kind) => kind === "word" && /^drop$/i.test(token));
+  return tokensOf(text).some((token) => /^drop$/i.test(token.text));
 }
 
 const VERBS = [["removed", "removes", "from"], ["changed", "changes", "in"], [

@@ -3,7 +3,8 @@
  * SQL themselves and reject CALL. The translation precedes routing and authorization, so both forms behave
  * identically. Any other use of `call()` reaches SQLite, which rejects it as an unknown function.
  */
-import { someToken, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { keywordOf, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 
 /** Matches the statement up to the input, or up to the closing parenthesis if there is no input. */
 const HEAD = /^SELECT\s+call\s*\(\s*'([A-Za-z_]\w*\.[A-Za-z_]\w*)'\s*(?:,\s*(?=[^\s)])|(?=\)))/i;
@@ -17,12 +18,7 @@ function asCall(statement: StatementText): StatementText | undefined {
   const [head, name] = HEAD.exec(statement.text) ?? [];
   if (head === undefined) return undefined;
   const rest = statement.text.slice(head.length);
-  let depth = 1;
-  const continuesAfterCall = someToken(rest, (token, kind) => {
-    if (depth === 0) return true;
-    if (kind === "parenthesis") depth += token === "(" ? 1 : -1;
-    return false;
-  });
-  if (continuesAfterCall || depth > 0) return undefined;
+  const close = tokensOf(rest).find(({ depth }) => depth < 0);
+  if (close === undefined || keywordOf(rest.slice(close.end)) !== "") return undefined;
   return { ...statement, kind: "call", keyword: "CALL", text: `CALL ${name}(${rest}` };
 }

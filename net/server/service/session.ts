@@ -23,6 +23,7 @@ import { type StatementDescription, toDescription } from "./statement_descriptio
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
+import { parsePragma } from "../../../core/sql_text/pragma.ts";
 import { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import { callsOneOf, COUNTS_CHANGES, type StatementText } from "../../../core/sql_text/statements.ts";
 import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
@@ -61,7 +62,6 @@ export interface SessionOptions {
 const ACCESS = { begin: "deferred", begin_immediate: "write", begin_read_only: "read" } as const;
 /** Bounds the memory of a client that never releases its savepoints. It allows about 200,000. */
 const SAVEPOINT_BYTES_MAX = 16 * 1024 * 1024;
-const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\W+(?:main\W+)?foreign_keys\b/i;
 /**
  * Nondeterministic functions. A query that calls them needs the writer, because a deferred transaction could
  * not revalidate the query's result.
@@ -350,7 +350,7 @@ export class Session {
 
   /** Whether the statement reads connection state that this session has changed. */
   #asksForState(text: string): boolean {
-    return (this.foreignKeys.mode === "off" && ASKS_FOR_FOREIGN_KEYS.test(text)) ||
+    return (this.foreignKeys.mode === "off" && parsePragma(text)?.name === "foreign_keys") ||
       this.counters.needWriter(text);
   }
 

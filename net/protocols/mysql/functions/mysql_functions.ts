@@ -12,7 +12,7 @@ import { FULL_TEXT_FUNCTIONS } from "./full_text_functions.ts";
 import { AGGREGATES, GROUP_FUNCTIONS } from "./group_functions.ts";
 import { JSON_FUNCTIONS } from "./json_functions.ts";
 import { NUMBER_FUNCTIONS } from "./number_functions.ts";
-import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
+import { PATTERN_FUNCTIONS, REGEXP_OPERATOR } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 import { VALUE_FUNCTIONS } from "./value_functions.ts";
@@ -69,18 +69,12 @@ const ALL: Functions = {
   ...VALUE_FUNCTIONS,
 };
 
-const MATCHES = PATTERN_FUNCTIONS["regexp_like"]!;
-
 export const MYSQL_FUNCTIONS: AddedFunctions = new Map<
   string,
   AddedFunction | AddedAggregate | AddedCollation
 >([
   ...Object.entries({ ...ALL, ...AGGREGATES }).map(([name, added]) => [PREFIX + name, added] as const),
-  // SQLite calls this function for `text REGEXP pattern`.
-  ["regexp", {
-    ...MATCHES,
-    run: ([pattern = null, text = null], stop) => MATCHES.run([text, pattern], stop),
-  }],
+  ["regexp", REGEXP_OPERATOR],
   [COLLATION, { compare: compareWithoutCase }],
   [UNICODE_COLLATION, { compare: compareAsUnicode }],
   [JSON_COLLATION, {

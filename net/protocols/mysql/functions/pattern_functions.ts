@@ -1,5 +1,6 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { RecentMap } from "../../../../core/base/recent_map.ts";
+import type { AddedFunction } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";
 import { foldCase } from "../values/collation.ts";
@@ -79,6 +80,20 @@ export const PATTERN_FUNCTIONS: Functions = {
     }
     return written + whole.slice(last);
   }),
+};
+
+/**
+ * SQLite calls this function for `text REGEXP pattern`, on every protocol. It respects case, except in MySQL's
+ * `sqlite` dialect. Older nodes mark that dialect's statements in the same way when they forward them.
+ */
+export const REGEXP_OPERATOR: AddedFunction = {
+  isDeterministic: true,
+  run: ([pattern = null, text = null], stop) => {
+    if (pattern === null || text === null) return null;
+    return flag(expression(pattern, text, "c").find(textOf(text), 0, stop) !== undefined);
+  },
+  runUntyped: ([pattern = null, text = null], stop) =>
+    PATTERN_FUNCTIONS["regexp_like"]!.run([text, pattern], stop),
 };
 
 /**

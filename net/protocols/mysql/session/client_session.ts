@@ -419,7 +419,8 @@ export class ClientSession implements ServerFacts {
   ): Promise<readonly (readonly JsonValue[])[]> {
     const { format } = session;
     session.format = AS_ROWS.format;
-    const fields = await Promise.resolve(session.run(query, parameters, signal))
+    const sent = query.isSqliteDialect ? toSqlite(query, query.text) : query;
+    const fields = await Promise.resolve(session.run(sent, parameters, signal))
       .finally(() => session.format = format);
     return toRows(fields!.bytes);
   }

@@ -35,9 +35,11 @@ export function withTypes({ text, tables }: ClientStatement): string {
   return typed;
 }
 
-/** Requests result columns whose types depend only on their values. Older nodes ignore the comment. */
+/** Requests result columns whose types depend only on their values, and a REGEXP that ignores case. */
 function withoutTypes(text: string): string {
-  return /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)\b/i.test(text) ? `/*untyped*/${text}` : text;
+  return /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|CREATE\b[^]*\bREGEXP)\b/i.test(text)
+    ? `/*untyped*/${text}`
+    : text;
 }
 
 /** Requests MySQL's trigger rules for the SQL of a write. */

@@ -246,6 +246,8 @@ export const TEXT_CALLS: CallForms = {
   ORD: scalar("a", BIGINT, { own: "ord" }),
   QUOTE: scalar("s", "first", { own: "quote", sql: "quote($1)" }),
   RANDOM_BYTES: scalar("i", BINARY, { sql: "randomblob($1)" }),
+  // This is SQLite's function form of the operator.
+  REGEXP: form(2, (_, [pattern, text]) => added(UNKNOWN, "regexp_like", text!, pattern!)),
   REGEXP_INSTR: matching("regexp_instr", INT, 2, [1, 1, 0]),
   REGEXP_LIKE: matching("regexp_like", INT, 2, []),
   REGEXP_REPLACE: matching("regexp_replace", "first", 3, [1, 0]),

@@ -69,6 +69,7 @@ export const EngineOption = {
   defensive: 1010,
   /** Allows writing to sqlite_schema and using reserved names. Has no effect while `defensive` is on. */
   writableSchema: 1011,
+  legacyAlterTable: 1012,
   /**
    * In queries, triggers and views, treats a double-quoted name as a string literal if no column has that
    * name.

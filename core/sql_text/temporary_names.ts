@@ -22,9 +22,9 @@ interface SchemaStatement {
   readonly isWhole: boolean;
 }
 
-/** A quick test that is false for most SQL without temporary objects. */
+/** A quick test that is false for most SQL without temporary objects, or a setting that also needs a script. */
 export function mentionsTemporary(sql: string): boolean {
-  return /\btemp(?:orary)?\b/i.test(sql);
+  return /\b(?:temp|temporary|legacy_alter_table)\b/i.test(sql);
 }
 
 /** Whether the SQL has several statements, which may share temporary objects. */

@@ -84,6 +84,7 @@ const REASONS: ReadonlyMap<string, string> = new Map([
     "foreign keys are always enforced for single statements; to rebuild a referenced table, send this PRAGMA and the " +
     "other statements as one batch",
   ],
+  ["legacy_alter_table", "send it in the same batch, script or transaction as the ALTER TABLE that needs it"],
   ["page_size", "a database's page size is fixed when it is created"],
   [
     "statement_timeout",

@@ -11,6 +11,7 @@ import { alterColumn } from "./alter_column.ts";
 import { DryRun } from "./dry_run.ts";
 import { ForeignKeys } from "./foreign_keys.ts";
 import type { IdempotencyStore } from "./idempotency.ts";
+import { LegacyAlterTable } from "./legacy_alter_table.ts";
 import { bindParameters } from "../parameters.ts";
 import { SystemTableChanges } from "../procedures/system_table_changes.ts";
 import { PROCEDURE_RESPONSE, type ProcedureContext, type Procedures } from "../procedures/procedures.ts";
@@ -55,6 +56,7 @@ export class WriteRunner {
   readonly #clock: Clock;
   readonly #writers: ResultWriters;
   readonly #temporary: TemporarySchema;
+  readonly #legacyAlter: LegacyAlterTable;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
   readonly systemTables: SystemTableChanges;
@@ -84,6 +86,7 @@ export class WriteRunner {
     this.#session = session;
     this.foreignKeys = new ForeignKeys(session);
     this.#temporary = new TemporarySchema(session, this.foreignKeys, temporarySpace, limits.cacheKib);
+    this.#legacyAlter = new LegacyAlterTable(session);
     this.procedures = procedures;
     this.systemTables = new SystemTableChanges(session);
     this.#wal = wal;
@@ -164,6 +167,7 @@ export class WriteRunner {
     const { connection } = this.#session;
     this.procedures.beginTransaction();
     this.foreignKeys.load(client);
+    this.#legacyAlter.reset();
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
     connection.setChanges(client?.changes ?? 0);
     this.#keepsCounters = client?.lastInsertRowid !== undefined;
@@ -212,7 +216,7 @@ export class WriteRunner {
       if (change !== undefined) return this.#changeSchema(change, target);
       if (job.isDescribed) return describeStatement(this.#session, sql, target);
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(job.statement, target));
-      return this.#use(this.foreignKeys.obeyMode(sql), (compiled) => {
+      return this.#use(this.foreignKeys.obeyMode(this.#legacyAlter.obey(sql)), (compiled) => {
         this.foreignKeys.beforeChange(compiled.facts);
         return this.#inside(compiled, parameters, target);
       });
@@ -284,7 +288,9 @@ export class WriteRunner {
       );
     },
     runBatch: (statements, target) =>
-      this.#temporary.scoped(() => this.foreignKeys.inside(() => this.#batch({ statements }, target))),
+      this.#temporary.scoped(() =>
+        this.foreignKeys.inside(() => this.#legacyAlter.inside(() => this.#batch({ statements }, target)))
+      ),
     reading: {
       run: (statement, target) => {
         const { sql, parameters } = statement;
@@ -436,7 +442,7 @@ export class WriteRunner {
   #batchStatement(statement: Statement, target: ResponseTarget): StatementOutcome {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#writeCall(statement, target);
-    return this.#use(this.foreignKeys.obey(sql), (compiled) => {
+    return this.#use(this.foreignKeys.obey(this.#legacyAlter.obey(sql)), (compiled) => {
       this.#note(compiled);
       this.foreignKeys.beforeChange(compiled.facts);
       if (compiled.isVacuum) {
@@ -482,7 +488,7 @@ export class WriteRunner {
     const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
     let hasRow = false;
-    if (compiled.columnChange === undefined) hasRow = engine.step();
+    if (compiled.columnChange === undefined) hasRow = this.#legacyAlter.step(compiled);
     else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
     let rowCount = 0;
     if (compiled.returnsRows) {

@@ -24,6 +24,7 @@ import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
 import { parsePragma } from "../../../core/sql_text/pragma.ts";
+import { legacyAlterPragma } from "../../../core/sql_text/legacy_alter_table.ts";
 import { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import { callsOneOf, COUNTS_CHANGES, type StatementText } from "../../../core/sql_text/statements.ts";
 import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
@@ -95,6 +96,8 @@ export class Session {
    * statement then counts as a separate request.
    */
   #observedIndex: LogIndex | undefined;
+  /** The value of `PRAGMA legacy_alter_table`, or undefined if the client never turned it on. */
+  #altersAsLegacy: boolean | undefined;
   /** The log index of the last transaction committed with COMMIT. */
   committedIndex: LogIndex | undefined;
 
@@ -147,7 +150,7 @@ export class Session {
   /** Whether the session's only state is the values of `last_insert_rowid()` and `changes()`. */
   get hasOnlyCounters(): boolean {
     return !this.hasTransaction && this.foreignKeys.isInitial && this.timeout.isDefault &&
-      !this.temporary.hasDiscarded;
+      !this.temporary.hasDiscarded && this.#altersAsLegacy !== true;
   }
 
   /**
@@ -189,6 +192,14 @@ export class Session {
     }
     const pragma = keyword === "PRAGMA" ? timeoutPragma(text) : undefined;
     if (pragma !== undefined) return this.#runTimeoutPragma(pragma.ms, signal);
+    const legacy = keyword === "PRAGMA" ? legacyAlterPragma(text) : undefined;
+    // A lone ON is rejected, because a libSQL client sends its next statement in a new session.
+    if (legacy !== undefined && (legacy !== true || hasTransaction || this.script.isRunning)) {
+      return this.#runLegacyPragma(statement, legacy, signal);
+    }
+    if (keyword === "ALTER" && this.#altersAsLegacy !== undefined) {
+      return this.#alter(statement, parameters, signal);
+    }
     switch (kind) {
       case "begin":
       case "begin_immediate":
@@ -229,7 +240,8 @@ export class Session {
   ): Promise<StatementDescription> {
     // The session handles these statements itself, and the executors' connections reject them.
     if (
-      !/^(?:read|call|write)$/.test(kind) || (foreignKeysSwitch(text) ?? timeoutPragma(text)) !== undefined
+      !/^(?:read|call|write)$/.test(kind) || (foreignKeysSwitch(text) ?? timeoutPragma(text)) !== undefined ||
+      legacyAlterPragma(text) === true
     ) {
       return { isReadOnly: kind !== "begin_immediate", isExplain: false, parameters: [], columns: [] };
     }
@@ -346,6 +358,39 @@ export class Session {
       return await this.#query(`SELECT ${this.timeout.ms} AS statement_timeout`, [], signal);
     }
     this.timeout.set(ms);
+  }
+
+  #runLegacyPragma(
+    statement: StatementText,
+    value: boolean | "read",
+    signal?: CancelSignal,
+  ): MaybePromise<EncodedFields | undefined> {
+    if (value !== "read" && (value || this.#altersAsLegacy)) this.#altersAsLegacy = value;
+    if (value === true) return undefined;
+    const text = `SELECT ${this.#altersAsLegacy === true} AS legacy_alter_table WHERE ${value === "read"}`;
+    return this.run({ ...statement, kind: "read", keyword: "SELECT", text }, [], signal);
+  }
+
+  /** The writer keeps `legacy_alter_table` for only one transaction, so each ALTER TABLE repeats the setting. */
+  async #alter(
+    statement: StatementText,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): Promise<EncodedFields> {
+    const isAlone = !this.hasTransaction;
+    if (isAlone) {
+      await this.#begin("write", signal);
+      this.transaction.note({ kind: "begin_immediate" });
+    }
+    try {
+      const text = `PRAGMA legacy_alter_table = ${this.#altersAsLegacy}`;
+      await this.#runInTransaction({ ...statement, text }, [], signal);
+      const fields = await this.#change(statement, parameters, signal);
+      if (isAlone) this.#onCommit(await this.transaction.commit());
+      return fields;
+    } finally {
+      if (isAlone && this.hasTransaction) await this.transaction.rollback();
+    }
   }
 
   /** Whether the statement reads connection state that this session has changed. */

@@ -11,6 +11,7 @@ import { openSource, type Source } from "./source.ts";
 import { isSqliteFile } from "./sqlite_file.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { checkSource, checkStillEmpty, findContent, upload, type Uploaded } from "./upload.ts";
+import { warnOfUnusableObjects } from "./unusable_objects.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { isTableFile, loadTable, type RowWriter } from "../tables/load_table.ts";
 
@@ -44,6 +45,7 @@ export async function runLoad(options: LoadOptions, context: ClientContext): Pro
     : await sendScript(client, options, source, context);
   const replaced = isNew && old !== undefined ? `; it replaced ${formatBytes(old)}` : "";
   report(`${summary}, ${secondsSince(startMs)}${replaced}`, options, source, context);
+  if (isNew) await warnOfUnusableObjects(client.database(database), context);
   return EXIT.ok;
 }
 

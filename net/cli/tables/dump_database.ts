@@ -1,5 +1,6 @@
 /** Dumps a database in sqlite3's `.dump` format, which sqlite3, `walraft load` and the shell can read. */
 import { Buffer } from "node:buffer";
+import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
@@ -43,7 +44,16 @@ export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = 
   yield* dumpSequences(db, tables, patterns.length === 0);
   for (const { type, sql } of entries) if (type !== "table") yield `${sql};\n`;
   if (hasVirtual) yield "PRAGMA writable_schema=OFF;\n";
+  if (patterns.length === 0) yield* dumpHeaderFields(db);
   yield "COMMIT;\n";
+}
+
+/** Dumps the header fields that sqlite3 omits. Applications keep their schema version there. */
+function* dumpHeaderFields(db: CopiedDatabase): Generator<string> {
+  for (const name of ["user_version", "application_id"]) {
+    const value = db.all(`SELECT * FROM pragma_${name}`)[0]![0];
+    if (value !== 0n) yield `PRAGMA ${name}=${value};\n`;
+  }
 }
 
 function readSchema(db: CopiedDatabase, patterns: readonly string[]): SchemaEntry[] {
@@ -115,7 +125,12 @@ function* dumpSequences(
   tables: readonly SchemaEntry[],
   isWhole: boolean,
 ): Generator<string> {
-  if (db.all("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").length === 0) return;
+  // The job queue or a dropped table may have created sqlite_sequence, which the target then lacks.
+  if (
+    !tables.some(({ sql }) =>
+      !isVirtual(sql) && tokensOf(sql).some(({ text }) => /^AUTOINCREMENT$/i.test(text))
+    )
+  ) return;
   const names = new Set(tables.map(({ name }) => name));
   const rows = db.all("SELECT name, seq FROM sqlite_sequence").filter(([name]) => names.has(String(name)));
   if (isWhole) yield "DELETE FROM sqlite_sequence;\n";

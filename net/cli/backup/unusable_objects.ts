@@ -1,0 +1,70 @@
+/** Finds the tables and views of a loaded database that depend on another program's functions or collations. */
+import { messageOf } from "../../../core/base/thrown.ts";
+import { type Database, isWalraftError } from "../../client/mod.ts";
+import { quoteName } from "../../common/value_text.ts";
+import type { CommandContext } from "../command.ts";
+import { IS_USER_OBJECT } from "../schema/user_objects.ts";
+
+/** Each object takes a few requests, so this limit keeps the check to several seconds. */
+const OBJECTS_MAX = 1_000;
+const WITH_EXPRESSIONS = `SELECT DISTINCT tbl_name AS name FROM sqlite_schema WHERE ${IS_USER_OBJECT} AND (
+  type IN ('view', 'trigger') OR sql LIKE '%CHECK%(%' OR sql LIKE '%DEFAULT%(%(%' OR sql LIKE '%(%AS%(%'
+    OR sql LIKE '%COLLATE%')
+  LIMIT ${OBJECTS_MAX + 1}`;
+const UNAVAILABLE = /(?:(?:unknown|no such) (?:function|collation sequence):|unsafe use of) [^\s;]+/;
+
+/** Prints a warning for each such object. It never throws, because the load has already succeeded. */
+export async function warnOfUnusableObjects(db: Database, { output, signal }: CommandContext): Promise<void> {
+  const warn = (text: string): void => output.stderr(`Warning: ${text}\n`);
+  try {
+    const { rows } = await db.query<{ name: string }>(WITH_EXPRESSIONS, [], { signal });
+    for (const { name } of rows.slice(0, OBJECTS_MAX)) {
+      const problem = await problemOf(db, name, signal);
+      if (problem === undefined) continue;
+      warn(
+        `some statements on ${name} will fail with "${problem}"; ` +
+          "change its definition or triggers to use only SQLite's own functions and collations",
+      );
+    }
+    if (rows.length > OBJECTS_MAX) {
+      warn(`only ${OBJECTS_MAX} tables and views were checked for unknown functions`);
+    }
+  } catch (error) {
+    warn(`the schema was not checked for unknown functions: ${messageOf(error)}`);
+  }
+}
+
+/** Makes the node compile each kind of statement. EXPLAIN would accept unknown functions in a table's definition. */
+async function problemOf(db: Database, name: string, signal: AbortSignal): Promise<string | undefined> {
+  const table = quoteName(name);
+  const update = async (): Promise<unknown> => {
+    const { rows } = await db.query<{ name: string }>("SELECT name FROM pragma_table_info(?)", [name], {
+      signal,
+    });
+    const assignments = rows.map((column) => `${quoteName(column.name)} = NULL`);
+    // Only the writer compiles CHECK constraints.
+    return await db.execute(`UPDATE ${table} SET ${assignments.join()} WHERE 0`, [], {
+      signal,
+      dryRun: true,
+    });
+  };
+  // A query that would write is compiled, and then rejected.
+  const queries = [
+    `SELECT DISTINCT * FROM ${table} LIMIT 0`,
+    `INSERT INTO ${table} DEFAULT VALUES`,
+    `DELETE FROM ${table} WHERE 0`,
+  ];
+  for (
+    const result of await Promise.allSettled([
+      update(),
+      ...queries.map((sql) => db.query(sql, [], { signal })),
+    ])
+  ) {
+    if (result.status === "fulfilled") continue;
+    const { reason } = result;
+    if (!isWalraftError(reason) || reason.retry !== "never") throw reason;
+    const problem = UNAVAILABLE.exec(reason.message);
+    if (problem !== null) return problem[0];
+  }
+  return undefined;
+}

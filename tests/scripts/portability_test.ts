@@ -1,0 +1,40 @@
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { WireNode } from "../dqlite/wire_node.ts";
+import { runCommand } from "../support/run_command.ts";
+import { ScriptNode } from "./script_node.ts";
+
+Deno.test("load warns about each table and view that needs an unknown function", async () => {
+  await using node = new ScriptNode(await WireNode.start());
+  const path = `${node.directory}/a.db`;
+  const file = new DatabaseSync(path);
+  file.function("regexp", { deterministic: true }, (_pattern, _text) => 1);
+  file.exec(`CREATE TABLE checked (a CHECK (a REGEXP 'x')); CREATE TABLE filled (a DEFAULT (uuid()));
+    CREATE TABLE watched (a, b); CREATE TRIGGER g AFTER UPDATE OF b ON watched BEGIN SELECT notify(); END;
+    CREATE TABLE plain (a CHECK (length(a) > 1) COLLATE NOCASE); CREATE VIEW fine AS SELECT * FROM plain;
+    CREATE VIEW matched AS SELECT a REGEXP 'x' FROM plain`);
+  file.close();
+  const { code, err } = await runCommand("load", node.url, "main", path);
+  strictEqual(code, 0);
+  deepStrictEqual(err.match(/\w+(?= will fail)/g), ["checked", "filled", "watched", "matched"], err);
+  await node.db.batch([
+    "SELECT 'a' REGEXP 'a'",
+    "ALTER TABLE plain ADD b",
+    "INSERT INTO plain (a) VALUES ('ab')",
+  ]);
+});
+
+Deno.test("a dump keeps the header fields, and SQLite can load it although the database had jobs", async () => {
+  await using node = new ScriptNode(await WireNode.start());
+  await node.db.batch(["CREATE TABLE t (a)", "PRAGMA user_version = 7", "PRAGMA application_id = -8"]);
+  await node.db.jobs.add("mail", {});
+  const path = `${node.directory}/a.sql`;
+  await runCommand("export", node.url, "main", path);
+  await runCommand("load", node.url, "copy", path);
+  using file = new DatabaseSync(":memory:");
+  file.exec(Deno.readTextFileSync(path));
+  const sql = "SELECT * FROM pragma_user_version, pragma_application_id";
+  for (const row of [file.prepare(sql).get(), await node.client.database("copy").first(sql)]) {
+    deepStrictEqual({ ...row }, { user_version: 7, application_id: -8 });
+  }
+});

@@ -90,7 +90,7 @@ Deno.test("an oversized executor finishes its transaction and is then replaced, 
   ok(old.isTerminated);
   bench.reader(1).answer({ kind: "ready" });
   bench.reader(1).finish();
-  deepStrictEqual([await waiting, bench.lost, bench.pool.replacedExecutorCount], ["waiting", [], 0]);
+  deepStrictEqual([await waiting, bench.lost, bench.pool.supervisor.replacedCount], ["waiting", [], 0]);
 });
 
 Deno.test("the only executor is replaced too when it is oversized", async () => {

@@ -1,68 +1,51 @@
-import type { CrcState } from "../archive/ltx/crc64.ts";
 import type { LtxHeader } from "../archive/ltx/header.ts";
-import type { PackedPages } from "../archive/ltx/packed_pages.ts";
 import { fromErrorRecord, NodeError } from "../base/errors.ts";
-import type { GroupId, Milliseconds, PageNumber } from "../base/ids.ts";
-import { LIMITS } from "../base/limits.ts";
-import { fromBytes } from "../codec/frames.ts";
+import type { GroupId } from "../base/ids.ts";
 import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { Database, View } from "../pages/database.ts";
-import { fileShapeOf } from "../pages/file_shape.ts";
 import type {
   InlineSql,
   MessageFromExecutor,
-  PageAtIndex,
-  PagesJob,
   TransactionResults,
   UnpackMessage,
   WriteResults,
 } from "./messages.ts";
 import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { CodeDelivery } from "./code_delivery.ts";
-import { FEW_PAGES, QueryCosts, WHOLE_PAGES } from "./costs.ts";
-import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
-import { FilePool } from "./file_pool.ts";
+import { QueryCosts } from "./costs.ts";
+import type { FilePool } from "./file_pool.ts";
 import { Isolation } from "./isolation.ts";
 import {
   type FileSize,
   type InlineQuery,
-  type LossCause,
   type PoolQuery,
   type Running,
   type TransactionWork,
   workOf,
-  worksOf,
   type WriteWork,
 } from "./job.ts";
-import type { Difference } from "./pages_job.ts";
-import { type PagesWithCode, withoutMissing } from "./pages_with_code.ts";
 import type { PoolOptions } from "./pool_options.ts";
-import {
-  CHECK_MS,
-  FAILED_STARTS_MAX,
-  IDLE_FILES_MS_MAX,
-  IDLE_MS_MAX,
-  IDLE_SLOW_MS_MAX,
-  RETRY_MS,
-} from "./pool_timing.ts";
+import { CHECK_MS } from "./pool_timing.ts";
 import { ReaderPool } from "./reader_pool.ts";
 import type { ActiveStatement } from "./active_statement.ts";
 import { LocalExecutor } from "./local_executor.ts";
-import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import { openBytesPerProcess } from "./executor_memory.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { ExecutorShares } from "./executor_shares.ts";
-import { ShortSlice } from "./short_slice.ts";
-import { ExecutorSlot, ExecutorSlots } from "./slots.ts";
+import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
 import { onSpilled } from "./spilled_bytes.ts";
+import { ExecutorSupervisor } from "./executor_supervisor.ts";
+import { ViewPages } from "./view_pages.ts";
 
 /**
- * The main thread's interface to the executors that run queries, writes and file jobs. It replaces executors
- * that hang or crash, and runs inline statements on the main thread.
+ * The main thread's interface to the executors that run queries, writes and file jobs. It dispatches jobs
+ * and their results, and runs inline statements on the main thread.
  */
 export class SqlPool {
+  readonly supervisor: ExecutorSupervisor;
+  readonly pages: ViewPages;
   readonly #options: PoolOptions;
   readonly #executors: ExecutorSlots;
   readonly #shares: ExecutorShares;
@@ -76,27 +59,25 @@ export class SqlPool {
   readonly #local: LocalExecutor | undefined;
   #cancelCheck: (() => void) | undefined;
   #nextJobId = 1;
-  #cancelRetry: (() => void) | undefined;
-  /** The number of consecutive failed starts. */
-  #failedStarts = 0;
-  #wasAnyReady = false;
-  #rejectsQueries = false;
-  #stopped = false;
-  replacedExecutorCount = 0;
   /** The main thread and the serving processes, which read databases but get no jobs. */
   readonly otherReaders = new Set<ExecutorSlot>();
 
   constructor(options: PoolOptions) {
     this.#options = options;
-    const makeSlot = (name: string, mayWrite: boolean): ExecutorSlot => this.#makeSlot(name, mayWrite);
     const { executorCount, memory } = options;
-    this.#executors = new ExecutorSlots(
-      executorCount,
-      (name) => makeSlot(name, false),
-      memory?.executorCount,
-      memory && new ShortSlice(options.clock),
-    );
-    this.#files = new FilePool({ clock: options.clock, makeSlot });
+    this.supervisor = new ExecutorSupervisor(options, {
+      onMessage: (slot, message) => this.#onMessage(slot, message),
+      onEnded: (slot) => this.#writers.onExecutorLost(slot),
+      onLost: (slot, reason, cause) => {
+        this.#readers.onExecutorLost(slot, reason, cause);
+        this.#writers.onExecutorLost(slot, cause);
+        this.#dispatch();
+      },
+      onStartsResumed: () => this.#dispatch(),
+    });
+    this.#executors = this.supervisor.executors;
+    this.#files = this.supervisor.files;
+    this.pages = new ViewPages((view, query) => this.read(view, query), options.clock);
     // One executor is reserved for writes.
     this.#shares = new ExecutorShares(executorCount - 1);
     if (options.inlineWork !== undefined) {
@@ -168,7 +149,7 @@ export class SqlPool {
   #localFor(database: Database, query: InlineQuery): LocalExecutor | undefined {
     const { quarantine } = this.#options;
     const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
-    return this.#rejectsQueries || isOnProbation ? undefined : this.#local;
+    return this.supervisor.isStopping || isOnProbation ? undefined : this.#local;
   }
 
   /** Runs a query against an open view. The caller closes the view afterwards. */
@@ -198,97 +179,7 @@ export class SqlPool {
   }
 
   #requireRunning(): void {
-    if (this.#rejectsQueries) throw stopping();
-  }
-
-  /**
-   * Reads consecutive pages from an open view.
-   *
-   * @throws NodeError `view_expired`, `data_damaged`
-   */
-  readPages(view: View, first: PageNumber, count: number): Promise<Uint8Array> {
-    return this.#runPagesJob(view, { kind: "read", first, count });
-  }
-
-  /** Like `readPages`, but reads each page at its own index, which must not be older than the view. */
-  readVersions(view: View, versions: readonly PageAtIndex[]): Promise<Uint8Array> {
-    return this.#runPagesJob(view, { kind: "versions", versions });
-  }
-
-  /**
-   * Packs pages from an open view for an archive file, as they would appear in a plain `.db` file.
-   *
-   * @param pageNumbers in ascending order, at most `pagesPerChunk`; pages that do not belong in an archive
-   * file are skipped
-   * @param crc the file's checksum so far (`LtxWriter.crc`)
-   * @throws NodeError `view_expired`, `data_damaged`
-   */
-  async packPages(view: View, pageNumbers: Uint32Array, crc: CrcState): Promise<PackedPages> {
-    const job = { kind: "pack", shape: fileShapeOf(view), pageNumbers, crc } as const;
-    const text = pageNumbers.length <= FEW_PAGES ? "few packed pages" : WHOLE_PAGES.pack;
-    return fromBytes(await this.#runPagesJob(view, job, text)) as PackedPages;
-  }
-
-  /**
-   * Compares pages from an open view with a `.db` file in the data directory.
-   * @returns the first page that differs, or that exists only in the view or only in the file
-   * @throws NodeError `view_expired`, `data_damaged`
-   */
-  async comparePages(
-    view: View,
-    file: string,
-    first: PageNumber,
-    count: number,
-  ): Promise<PageNumber | undefined> {
-    const job = { kind: "compare", shape: fileShapeOf(view), file, first, count } as const;
-    return (fromBytes(await this.#runPagesJob(view, job)) as Difference).pageNumber ?? undefined;
-  }
-
-  /**
-   * Returns the pages that must change to embed shared module code in a view's database. An export needs them
-   * so that the database works outside the cluster.
-   * @param file if set, this file is read instead, and the view only identifies the group
-   * @throws NodeError like `readPages`
-   */
-  async pagesWithCode(view: View, file?: DatabaseFile): Promise<PagesWithCode> {
-    const read = (missing: readonly string[]) => this.#runPagesJob(view, { kind: "code", missing, file });
-    return fromBytes(await withoutMissing(read)) as PagesWithCode;
-  }
-
-  /**
-   * Compares two databases. The job counts as a long query on `owner`'s database, so it appears in `activity`
-   * and is subject to the quota.
-   *
-   * @throws NodeError like `read`
-   */
-  async diff(
-    owner: View,
-    [from, to]: readonly [from: View | DatabaseFile, to: View | DatabaseFile],
-    task: DiffTask,
-    options: Pick<PoolQuery, "format" | "deadlineMs" | "signal" | "tokenId">,
-  ): Promise<EncodedDiff> {
-    const toSide = (side: View | DatabaseFile): DiffJobSide =>
-      "file" in side ? side : { databaseId: side.database.id, viewIndex: side.index };
-    const diff = { sides: [toSide(from), toSide(to)], task } as const;
-    const otherViews = [from, to].flatMap((side) => "file" in side ? [] : [side]);
-    const query = { sql: "diff", parameters: [], rowShape: "arrays", otherViews, ...options } as const;
-    return fromBytes((await this.read(owner, { ...query, kind: "diff", diff })).bytes) as EncodedDiff;
-  }
-
-  async #runPagesJob(view: View, pages: PagesJob, sql = WHOLE_PAGES[pages.kind]): Promise<Uint8Array> {
-    const deadlineMs = this.#options.clock.nowMs() + LIMITS.statementMsMax;
-    const response = { parameters: [], format: "pages", rowShape: "arrays", deadlineMs } as const;
-    return (await this.read(view, { kind: "pages", pages, sql, ...response })).bytes;
-  }
-
-  get #slots(): ExecutorSlot[] {
-    return [...this.#executors.all, ...this.#files.all];
-  }
-
-  /** Starts the minimum set of executors before the first job arrives. */
-  warm(): void {
-    if (this.#stopped) return;
-    for (const slot of this.#executors.all) void slot.executor;
+    if (this.supervisor.isStopping) throw stopping();
   }
 
   /** Runs a batch of writes. A database has at most one batch or transaction step in progress. */
@@ -344,25 +235,25 @@ export class SqlPool {
 
   /** Copies page versions into a `.db` file. */
   checkpoint(order: CheckpointOrder): Promise<FileSize> {
-    if (this.#stopped) return Promise.reject(stopping());
+    if (this.supervisor.isStopped) return Promise.reject(stopping());
     this.#readers.holders.beforeCheckpoint(order);
     return this.#files.run({ kind: "checkpoint", ...order, jobId: this.#newJobId() });
   }
 
   /** Creates a branch's initial files. */
   copyBranch(order: BranchOrder): Promise<FileSize> {
-    if (this.#rejectsQueries) return Promise.reject(stopping());
+    if (this.supervisor.isStopping) return Promise.reject(stopping());
     return this.#files.run({ kind: "branch", ...order, jobId: this.#newJobId() });
   }
 
   /** Aborts the running branch copy, which then fails. */
   giveUpBranch(): void {
     const slot = this.#files.slotOf("branch");
-    if (slot?.isBusy === true) this.#retire(slot);
+    if (slot?.isBusy === true) this.supervisor.retire(slot);
   }
 
   checkFile(groupId: GroupId, file: string, runMsMax: number): Promise<FileSize> {
-    if (this.#rejectsQueries) return Promise.reject(stopping());
+    if (this.supervisor.isStopping) return Promise.reject(stopping());
     return this.#files.run({ kind: "check_file", groupId, file, runMsMax, jobId: this.#newJobId() });
   }
 
@@ -372,7 +263,7 @@ export class SqlPool {
    * the state in `into`. After an error, `into` is invalid.
    */
   unpack(groupId: GroupId, { ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
-    if (this.#rejectsQueries) return Promise.reject(stopping());
+    if (this.supervisor.isStopping) return Promise.reject(stopping());
     return this.#files.run({ kind: "unpack", groupId, ltx, into, jobId: this.#newJobId() });
   }
 
@@ -383,45 +274,26 @@ export class SqlPool {
     this.#readers.holders.expire(now);
     this.#shares.rejectLate(now);
     this.#writers.recallBlocked(now);
-    for (const slot of this.#slots) {
-      if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", "hung");
-      else if (slot.idleMs(now) > this.#idleMsMax(slot) && slot.copies.size === 0) this.#retire(slot);
-    }
+    this.supervisor.endHungAndIdle(now);
     const surplus = this.#isolation?.resize();
-    if (surplus !== undefined) this.#retire(surplus);
+    if (surplus !== undefined) this.supervisor.retire(surplus);
     const preempted = this.#isolation?.preempt(() => [...this.#readers.claims, ...this.#writers.claims]);
-    if (preempted?.mustKill) this.#lose(preempted.slot, "was needed for another database", "preempted");
-    else if (preempted) { for (const pool of [this.#readers, this.#writers]) pool.preempt(preempted.slot); }
+    if (preempted?.mustKill) {
+      this.supervisor.lose(preempted.slot, "was needed for another database", "preempted");
+    } else if (preempted) { for (const pool of [this.#readers, this.#writers]) pool.preempt(preempted.slot); }
     this.#dispatch();
   }
 
-  #idleMsMax(slot: ExecutorSlot): Milliseconds {
-    const isOutsideBudget = this.#options.memory !== undefined && this.#files.isOccasional(slot);
-    return isOutsideBudget ? IDLE_FILES_MS_MAX : slot.mayBeLarge ? IDLE_SLOW_MS_MAX : IDLE_MS_MAX;
-  }
-
-  /** Ends the executors that exceed their budget and have finished their work. Others start on demand. */
-  #replaceOversized(): void {
-    for (const slot of this.#slots) {
-      if (!slot.isOversized || slot.isBusy || slot.isInTransaction) continue;
-      this.#retire(slot);
-      if (slot.isLost) continue;
-      // The pool keeps its last slot for short statements.
-      this.#executors.replace(slot);
-      this.#end(slot);
-    }
-  }
-
   #dispatch(): void {
-    if (this.#stopped) return;
-    if (this.#options.memory !== undefined) this.#replaceOversized();
+    if (this.supervisor.isStopped) return;
+    if (this.#options.memory !== undefined) this.supervisor.replaceOversized();
     this.#writers.dispatch();
     this.#readers.dispatch();
   }
 
   /** Schedules periodic checks while any executor is busy, because a slow job may be blocking others. */
   #scheduleCheck(): void {
-    if (this.#stopped) return;
+    if (this.supervisor.isStopped) return;
     this.#cancelCheck ??= this.#options.clock.after(CHECK_MS, () => {
       this.#cancelCheck = undefined;
       this.#executors.look();
@@ -432,17 +304,14 @@ export class SqlPool {
 
   /** Aborts the work that could delay shutdown for a long time: queries and file jobs. Checkpoints continue. */
   stopQueries(): void {
-    this.#rejectsQueries = true;
+    this.supervisor.isStopping = true;
     const busy = [...this.#readers.failAll(stopping()), ...this.#files.giveUp(stopping())];
-    for (const slot of busy) this.#lose(slot, "was busy when the node stopped", "killed");
+    for (const slot of busy) this.supervisor.lose(slot, "was busy when the node stopped", "killed");
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#rejectsQueries = true;
     this.#cancelCheck?.();
-    this.#cancelRetry?.();
-    for (const slot of this.#slots) slot.terminate();
+    this.supervisor.stop();
     this.#local?.terminate();
     this.#readers.stop();
     this.#readers.failAll(stopping());
@@ -458,33 +327,13 @@ export class SqlPool {
     return this.#nextJobId;
   }
 
-  #makeSlot(name: string, mayWrite: boolean): ExecutorSlot {
-    const slot: ExecutorSlot = new ExecutorSlot(name, this.#options.segments, () =>
-      this.#options.start({
-        name,
-        mayWrite,
-        onMessage: (message) => this.#onMessage(slot, message),
-        onDied: (reason, isCulprit) => {
-          const hasCrashedAtStart = isCulprit && !this.#wasAnyReady && !this.#stopped && !slot.isLost;
-          if (hasCrashedAtStart && this.#failedStarts + 1 >= FAILED_STARTS_MAX) {
-            return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} executors failed to start`);
-          }
-          this.#lose(slot, reason, isCulprit ? "crashed" : "killed");
-          if (isCulprit && slot.lostWork !== undefined) this.#options.quarantine.recordCrash(slot.lostWork);
-        },
-      }));
-    return slot;
-  }
-
   #onMessage(slot: ExecutorSlot, message: MessageFromExecutor): void {
-    if (this.#stopped || slot.isLost) return;
+    if (this.supervisor.isStopped || slot.isLost) return;
     if (message.calls !== undefined) this.calls.addAll(message.calls);
     if (message.kind === "read_results" || message.kind === "write_results") this.#executors.onResults(slot);
     switch (message.kind) {
       case "ready":
-        slot.ready(this.#options.clock.nowMs());
-        this.#failedStarts = 0;
-        this.#wasAnyReady = true;
+        this.supervisor.onReady(slot);
         return this.#dispatch();
       case "read_results":
         this.#local?.addInlineSql(message.inlineSql);
@@ -537,59 +386,6 @@ export class SqlPool {
       case "fatal":
         this.#options.onFatal(message.message);
     }
-  }
-
-  /** Terminates an unneeded executor, unless the pool must keep it. */
-  #retire(slot: ExecutorSlot): void {
-    if (!this.#files.leave(slot, "was no longer needed") && !this.#executors.remove(slot)) return;
-    this.#end(slot);
-  }
-
-  #end(slot: ExecutorSlot): void {
-    slot.isLost = true;
-    slot.terminate();
-    this.#writers.onExecutorLost(slot);
-  }
-
-  /** Terminates and replaces an executor. Its jobs fail or are rerun, and its sessions are reopened on demand. */
-  #lose(slot: ExecutorSlot, reason: string, cause: LossCause): void {
-    if (this.#stopped || slot.isLost) return;
-    slot.isLost = true;
-    const works = slot.isReady && cause !== "preempted" ? slot.runningJobs.flatMap(worksOf) : [];
-    this.#options.quarantine.lost(works);
-    if (works.length === 1) slot.lostWork = works[0];
-    // The kill may be delayed only if the executor is hung and was running a single statement. An executor
-    // that copies files must exit before another copy starts.
-    slot.terminate(cause === "hung" && slot.lostWork !== undefined);
-    this.replacedExecutorCount++;
-    this.#options.events.event("executor_replaced", { executor: slot.name, reason });
-    if (this.#files.leave(slot, reason)) return;
-    // Retry immediately after the first failed start, because the process may simply have been killed.
-    if (!slot.isReady && ++this.#failedStarts > 1) this.#pauseStarts();
-    const { isStartPaused } = this.#executors;
-    if (!isStartPaused || !this.#executors.remove(slot)) {
-      const next = this.#executors.replace(slot);
-      if (!this.#rejectsQueries && !isStartPaused) void next.executor;
-    }
-    this.#readers.onExecutorLost(slot, reason, cause);
-    this.#writers.onExecutorLost(slot, cause);
-    this.#dispatch();
-  }
-
-  /**
-   * Suspends attempts to start executors, because the machine may be out of memory, processes or file
-   * descriptors. Work waits until an executor is free or a later start succeeds.
-   */
-  #pauseStarts(): void {
-    const delayMs = Math.min(RETRY_MS.first * 2 ** (this.#failedStarts - 2), RETRY_MS.max);
-    this.#executors.isStartPaused = true;
-    this.#cancelRetry?.();
-    this.#cancelRetry = this.#options.clock.after(delayMs, () => {
-      this.#executors.isStartPaused = false;
-      // Retry even if no work is waiting, so that a broken installation is detected at startup.
-      if (!this.#wasAnyReady) this.warm();
-      this.#dispatch();
-    });
   }
 }
 

@@ -89,7 +89,7 @@ Deno.test("SqlPool retries queries one at a time after a crash, and blames only 
   deepStrictEqual(sqlOf(0), ["guilty"]);
   bench.reader(0).die("failed: out of memory", true);
   await rejects(guilty, { code: "engine_failed" });
-  strictEqual(bench.pool.replacedExecutorCount, 2);
+  strictEqual(bench.pool.supervisor.replacedCount, 2);
 });
 
 Deno.test("SqlPool replaces an executor that overruns its job's time limit, but not one that is merely busy", async () => {
@@ -98,11 +98,11 @@ Deno.test("SqlPool replaces an executor that overruns its job's time limit, but 
   const slow = bench.read("slow", { deadlineMs: 1_000 });
   bench.clock.advance(1_900);
   bench.pool.tick();
-  strictEqual(bench.pool.replacedExecutorCount, 0);
+  strictEqual(bench.pool.supervisor.replacedCount, 0);
   bench.clock.advance(200);
   bench.pool.tick();
   await rejects(slow, { code: "timeout" });
-  strictEqual(bench.pool.replacedExecutorCount, 1);
+  strictEqual(bench.pool.supervisor.replacedCount, 1);
 });
 
 Deno.test("SqlPool does not resend expired queries to a replacement executor", async () => {
@@ -117,7 +117,11 @@ Deno.test("SqlPool does not resend expired queries to a replacement executor", a
   bench.clock.advance(8_000);
   for (let tick = 0; tick < 5; tick++) bench.pool.tick();
   for (const query of [endless!, ...late]) await rejects(query, { code: "timeout" });
-  deepStrictEqual([bench.reader(0).reads.length, bench.pool.replacedExecutorCount, bench.fatal], [0, 1, []]);
+  deepStrictEqual([bench.reader(0).reads.length, bench.pool.supervisor.replacedCount, bench.fatal], [
+    0,
+    1,
+    [],
+  ]);
 });
 
 Deno.test("SqlPool dequeues a cancelled query that is waiting, and signals one that is running", async () => {
@@ -186,7 +190,7 @@ Deno.test("SqlPool terminates all but one executor after a long idle period", as
   const last = bench.executors.find(({ isTerminated }) => !isTerminated)!;
   const again = bench.read("a");
   last.finish();
-  deepStrictEqual([await again, bench.pool.replacedExecutorCount], ["a", 0]);
+  deepStrictEqual([await again, bench.pool.supervisor.replacedCount], ["a", 0]);
 });
 
 Deno.test("SqlPool fails a checkpoint whose executor is lost, and starts a new executor for the next one", async () => {
@@ -244,7 +248,7 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   }
   bench.pool.tick();
   strictEqual(nextChecker.isTerminated, true, "the idle executor still holds memory");
-  strictEqual(bench.pool.replacedExecutorCount, 1);
+  strictEqual(bench.pool.supervisor.replacedCount, 1);
 });
 
 Deno.test("SqlPool.stop() terminates all executors and rejects waiting queries", async () => {
@@ -429,7 +433,7 @@ Deno.test("SqlPool does not start an executor for each archive round, even if pa
     }
   };
   const pack = async (milliseconds: number): Promise<void> => {
-    const packed = bench.pool.packPages(bench.view(), new Uint32Array(100), CRC_START).catch(() => {});
+    const packed = bench.pool.pages.packPages(bench.view(), new Uint32Array(100), CRC_START).catch(() => {});
     wait(milliseconds);
     executor.finish();
     await packed;

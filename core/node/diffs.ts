@@ -13,7 +13,7 @@ import type { Past, PastState } from "./past.ts";
 interface DiffDeps extends Pick<GroupOptions, "clock"> {
   readonly reads: ReadPath;
   readonly past: Past;
-  readonly pool: Pick<SqlPool, "diff">;
+  readonly pool: Pick<SqlPool, "pages">;
 }
 
 /** See `Databases.diff`. */
@@ -41,7 +41,7 @@ export async function diffDatabases(
     const owner = reads.openView(name, undefined, true);
     held.push(owner);
     const run = (task: DiffTask, deadlineMs: Milliseconds): Promise<EncodedDiff> =>
-      pool.diff(owner, [from.source, to.source], task, { format, deadlineMs, signal, tokenId });
+      pool.pages.diff(owner, [from.source, to.source], task, { format, deadlineMs, signal, tokenId });
     const { fields, unlisted } = await run({ kind: "count", table, rowsMax }, firstDeadlineMs);
     const list = (start: DiffPlace) => run({ kind: "list", start }, clock.nowMs() + timeoutMs);
     return { from: from.shows, to: to.shows, fields, rest: closing(listAll(unlisted, list), { close }) };

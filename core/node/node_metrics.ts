@@ -318,7 +318,7 @@ function poolMetrics(pool: SqlPool): Metric[] {
     counter(
       "executors_replaced_total",
       "Executors replaced after they crashed or hung",
-      pool.replacedExecutorCount,
+      pool.supervisor.replacedCount,
     ),
   ];
 }

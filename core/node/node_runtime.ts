@@ -159,7 +159,7 @@ export class NodeRuntime implements TransportHandler {
     this.#tick();
     // Start the executors at the end of this event loop turn. Pending messages are then handled first, and
     // the executors start during the first sync.
-    this.options.endOfTurn(() => this.pool.warm());
+    this.options.endOfTurn(() => this.pool.supervisor.warm());
   }
 
   /** Transfers leadership if possible, stops serving requests, and checkpoints the `.db` files. */

@@ -33,7 +33,7 @@ interface PastDeps
   readonly clusterId: string;
   readonly duty: Pick<ArchiveService, "status" | "foreignFiles">;
   readonly reads: ReadPath;
-  readonly pool: Pick<SqlPool, "unpack" | "pagesWithCode">;
+  readonly pool: Pick<SqlPool, "unpack" | "pages">;
   readonly uploads: Uploads;
 }
 
@@ -99,10 +99,12 @@ export class Past {
     const { disk, pool, store } = this.#deps;
     const settings = store.find(SETTINGS_DATABASE)?.openView();
     if (settings === undefined) return pageCount;
-    const changes = await pool.pagesWithCode(settings, { file: path, pageSize, pageCount }).catch((error) => {
-      // An SQL error means that the file has no modules or that SQLite cannot read it.
-      if (!(error instanceof NodeError) || error.code !== "sql_error") throw error;
-    }).finally(() => settings.close());
+    const changes = await pool.pages.pagesWithCode(settings, { file: path, pageSize, pageCount }).catch(
+      (error) => {
+        // An SQL error means that the file has no modules or that SQLite cannot read it.
+        if (!(error instanceof NodeError) || error.code !== "sql_error") throw error;
+      },
+    ).finally(() => settings.close());
     if (changes === undefined || changes.pages.length === 0) return pageCount;
     const file = disk.openFile(path, "write");
     try {

@@ -161,10 +161,10 @@ Deno.test("the archive streams the merged files of a large transaction", async (
   await archiving.settle();
   const { store } = archiving;
   const { pool } = groupOf(cluster).options;
-  const [packPages, put] = [pool.packPages.bind(pool), store.put.bind(store)];
+  const [packPages, put] = [pool.pages.packPages.bind(pool.pages), store.put.bind(store)];
   const held = new Set<Uint8Array>();
   let heldBytesMax = 0;
-  pool.packPages = async (...job) => {
+  pool.pages.packPages = async (...job) => {
     const packed = await packPages(...job);
     held.add(packed.frames);
     heldBytesMax = Math.max(heldBytesMax, held.values().reduce((sum, { length }) => sum + length, 0));

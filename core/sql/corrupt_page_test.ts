@@ -198,7 +198,7 @@ Deno.test("SqlPool forwards corrupt page reports", () => {
   });
   const corruption = { place: "file", path: "db/main.db", pageNumber: 3, at: 9, expected: 1 } as const;
   const report = { kind: "page_damaged", groupId: 0, databaseId: 2, corruption } as const;
-  pool.warm();
+  pool.supervisor.warm();
   for (const respond of executors) respond(report);
   deepStrictEqual(reports, [report]);
   pool.stop();

@@ -160,7 +160,7 @@ export class PoolFixture {
       segments: () => ({ version: 1, list: [] }),
       onFatal: (message) => this.fatal.push(message),
     });
-    this.pool.warm();
+    this.pool.supervisor.warm();
   }
 
   /** Returns a fixture with three idle executors. */

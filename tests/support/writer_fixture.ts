@@ -64,7 +64,7 @@ export class WriterFixture {
       keep: () => {},
     },
     pool: {
-      readPages: (_view, _first, count) => Promise.resolve(new Uint8Array(512 * count)),
+      pages: { readPages: (_view, _first, count) => Promise.resolve(new Uint8Array(512 * count)) },
       write: (_database, work) => this.#run<WriteResults, WriteWork>(this.sent, work),
       isWriterWaiting: () => this.lacksExecutor,
       writerSpilledBytes: () => undefined,

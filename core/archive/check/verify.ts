@@ -11,7 +11,7 @@ import type { ArchivedView, DatabaseArchive } from "../write/database_archive.ts
 export interface VerifyDeps {
   readonly store: ObjectStore;
   readonly pages: Pick<PageStore, "find" | "groupId">;
-  readonly pool: Pick<ArchiveExecutors, "comparePages" | "unpack">;
+  readonly pool: Pick<ArchiveExecutors, "pages" | "unpack">;
   readonly disk: Disk;
   readonly foreignFiles: () => Promise<IsForeign>;
   /** Returns a path for a temporary file. If the file is left behind, it is removed at the next startup. */
@@ -98,7 +98,7 @@ async function findDifference(
   const count = pagesPerChunk(header.pageSize);
   // Compare one extra page to check that the file ends where the database does.
   for (let first = 1; first <= header.pageCount + 1; first += count) {
-    const pageNumber = await pool.comparePages(view, file, first, count);
+    const pageNumber = await pool.pages.comparePages(view, file, first, count);
     if (pageNumber !== undefined) {
       return `page ${pageNumber} differs from the database at index ${header.index}`;
     }

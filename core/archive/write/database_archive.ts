@@ -23,7 +23,7 @@ interface DatabaseArchiveDeps {
   readonly lease: Pick<ArchiveLease, "requireValid" | "standingOf" | "announce" | "owner">;
   readonly history: Pick<OwnHistory, "markAt">;
   readonly pages: Pick<PageStore, "publishedIndex" | "times" | "find">;
-  readonly pool: Pick<ArchiveExecutors, "packPages">;
+  readonly pool: Pick<ArchiveExecutors, "pages">;
   readonly changed: ChangedPages;
   readonly clock: Clock;
   readonly clusterHash: number;

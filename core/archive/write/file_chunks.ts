@@ -23,7 +23,7 @@ export interface FileChunks {
  * @param pages the pages to include, or "all" for every page of the view
  */
 export async function makeFile(
-  pool: Pick<ArchiveExecutors, "packPages">,
+  pool: Pick<ArchiveExecutors, "pages">,
   view: View,
   header: LtxHeader,
   pages: PageSet | "all",
@@ -48,7 +48,7 @@ async function* joined(
 }
 
 async function* packAll(
-  pool: Pick<ArchiveExecutors, "packPages">,
+  pool: Pick<ArchiveExecutors, "pages">,
   view: View,
   header: LtxHeader,
   pages: PageSet | "all",
@@ -58,7 +58,7 @@ async function* packAll(
   const writer = new LtxWriter(header);
   yield writer.head;
   const numbers = pages === "all" ? everyPage(pageCount, countMax) : pages.chunks(pageCount, countMax);
-  for (const chunk of numbers) yield writer.add(await pool.packPages(view, chunk, writer.crc));
+  for (const chunk of numbers) yield writer.add(await pool.pages.packPages(view, chunk, writer.crc));
   yield* writer.end();
 }
 

@@ -237,7 +237,7 @@ export async function readPage(
   const view = isKept ? database.openView(at) : database.openView();
   try {
     if (pageNumber > database.pageCountAt(view.index)) return null;
-    const bytes = await pool.readPages(view, pageNumber, 1);
+    const bytes = await pool.pages.readPages(view, pageNumber, 1);
     return { index: isKept ? at : view.index, bytes };
   } finally {
     view.close();

@@ -1,6 +1,6 @@
 import type { LogIndex, PageNumber } from "../../base/ids.ts";
 import type { PagesWithCode } from "../../executor/pages_with_code.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { ViewPages } from "../../executor/view_pages.ts";
 import type { PageView } from "../../service/pages.ts";
 import type { View } from "../../pages/database.ts";
 import { emptyDatabasePage, presentAsView } from "../../pages/database_header.ts";
@@ -15,16 +15,16 @@ export class FileView implements PageView {
   readonly pageCount: number;
   readonly #shape: FileShape;
   readonly #view: View;
-  readonly #pool: Pick<SqlPool, "readPages">;
+  readonly #source: Pick<ViewPages, "readPages">;
   readonly #changed: ReadonlyMap<PageNumber, Uint8Array>;
 
   /**
    * @param view closed when this object is closed
    * @param changes pages that override the view's pages
    */
-  constructor(view: View, pool: Pick<SqlPool, "readPages">, changes?: PagesWithCode) {
+  constructor(view: View, source: Pick<ViewPages, "readPages">, changes?: PagesWithCode) {
     this.#view = view;
-    this.#pool = pool;
+    this.#source = source;
     this.#shape = fileShapeOf(view);
     this.index = this.#shape.index;
     this.pageSize = view.database.pageSize;
@@ -35,7 +35,7 @@ export class FileView implements PageView {
   async read(first: PageNumber, count: number): Promise<Uint8Array> {
     const pages = this.#shape.isEmpty
       ? emptyDatabasePage(this.pageSize)
-      : await this.#pool.readPages(this.#view, first, count);
+      : await this.#source.readPages(this.#view, first, count);
     for (let i = 0; this.#changed.size > 0 && i < count; i++) {
       const changed = this.#changed.get(first + i);
       if (changed !== undefined) pages.set(changed, i * this.pageSize);

@@ -214,7 +214,7 @@ export class ReadPath {
 
   /** Opens a view as the pages of a plain `.db` file. */
   openPages(name: string, at?: LogIndex): FileView {
-    return new FileView(this.openView(name, at), this.#deps.pool);
+    return new FileView(this.openView(name, at), this.#deps.pool.pages);
   }
 
   /**
@@ -228,13 +228,13 @@ export class ReadPath {
       const { bytes } = await pool.read(view, { sql: HAS_MODULES, parameters: [], deadlineMs, ...AS_ROWS });
       return new FileView(
         view,
-        pool,
-        toRows(bytes).length === 0 ? undefined : await pool.pagesWithCode(view),
+        pool.pages,
+        toRows(bytes).length === 0 ? undefined : await pool.pages.pagesWithCode(view),
       );
     } catch (error) {
       // Return the pages anyway, because a backup is especially important for a database that SQLite cannot
       // read.
-      if (error instanceof NodeError && error.code === "sql_error") return new FileView(view, pool);
+      if (error instanceof NodeError && error.code === "sql_error") return new FileView(view, pool.pages);
       view.close();
       throw error;
     }

@@ -135,7 +135,7 @@ export class SnapshotInstall {
     const view = own.openView();
     return {
       pageCount: own.pageCountAt(view.index),
-      read: (first, count) => this.#deps.pool.readPages(view, first, count),
+      read: (first, count) => this.#deps.pool.pages.readPages(view, first, count),
       close: () => view.close(),
     };
   }

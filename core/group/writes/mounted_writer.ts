@@ -72,7 +72,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     const { database, deps: { log, pool } } = this.#writer;
     try {
       await log.confirmed(log.tip(), this.#pending.deadlineMs);
-      const view = new FileView(database.openView(), pool);
+      const view = new FileView(database.openView(), pool.pages);
       try {
         this.#first = await view.read(1, 1);
         this.#index = view.index;

@@ -5,6 +5,7 @@ import type { ActiveStatement } from "../../executor/active_statement.ts";
 import type { WriteResults } from "../../executor/messages.ts";
 import type { CodeDelivery } from "../../executor/code_delivery.ts";
 import type { SqlPool } from "../../executor/pool.ts";
+import type { ViewPages } from "../../executor/view_pages.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import type { Database } from "../../pages/database.ts";
@@ -41,9 +42,8 @@ export interface WriterDeps {
       | "closeWriter"
       | "isWriterWaiting"
       | "writerSpilledBytes"
-      | "readPages"
     >
-    & { readonly code: Pick<CodeDelivery, "bring"> };
+    & { readonly code: Pick<CodeDelivery, "bring">; readonly pages: Pick<ViewPages, "readPages"> };
   readonly slow: SlowStatements;
   readonly quarantine: Pick<Quarantine, "admit" | "exonerate">;
   readonly clock: Clock;

@@ -132,7 +132,7 @@ export class EmbeddedReplicas {
     if (sources === undefined) return null;
     const view = database.openView(sources[0]!.index);
     try {
-      const pages = await pool.readVersions(view, sources);
+      const pages = await pool.pages.readVersions(view, sources);
       sources.forEach(({ pageNumber }, i) => {
         if (pageNumber === 1) presentAsWal(pages.subarray(i * LIMITS.replicaPageBytes));
       });

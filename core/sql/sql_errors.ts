@@ -98,6 +98,15 @@ export function missingFunction(error: unknown): string | undefined {
     : undefined;
 }
 
+/**
+ * Whether SQLite cannot load an imported schema because it calls an added function, such as REGEXP. A new
+ * connection can, because functions are added on first use.
+ */
+export function needsNewConnection({ message, details }: NodeError): boolean {
+  return details.sqlite_code === ResultCode.corrupt &&
+    /malformed database schema .* unsafe use of/s.test(message);
+}
+
 export function readOnlyError(): NodeError {
   return new NodeError("read_only", "Cannot run the statement as a query: it writes; use execute or batch");
 }

@@ -31,6 +31,7 @@ function* usesInClauses(reader: TokenReader): Generator<TableUse, undefined> {
   const lists = new Map<number, "from" | "with">();
   /** The common table expressions in scope, outermost first. */
   const queries: { readonly name: string; readonly depth: number }[] = [];
+  const queryNames = new Set<string>();
   let inserted: QualifiedName | undefined;
   let word = "";
   for (let token = reader.next(); token !== undefined; token = reader.next()) {
@@ -40,16 +41,21 @@ function* usesInClauses(reader: TokenReader): Generator<TableUse, undefined> {
     let action: TableUse["action"] = "read";
     if (word === ")" || word === ";") {
       lists.delete(depth + 1);
-      while (queries.length > 0 && (word === ";" || queries.at(-1)!.depth > depth)) queries.pop();
+      while (queries.length > 0 && (word === ";" || queries.at(-1)!.depth > depth)) {
+        queryNames.delete(queries.pop()!.name);
+      }
     }
     switch (word) {
-      case "with":
+      case "with": {
         reader.take("recursive");
         // WITH can also be a column name or an alias.
         if (!/^(?:as|\()$/i.test(reader.peek(1)?.text ?? "") || !/^(?:[(),;]|as|)$/.test(previous)) continue;
         lists.set(depth, "with");
-        queries.push({ name: foldCase(nameOf(reader.peek()!)), depth });
+        const name = foldCase(nameOf(reader.peek()!));
+        if (!queryNames.has(name)) queries.push({ name, depth });
+        queryNames.add(name);
         continue;
+      }
       case "from":
       case "join":
         if (previous === "distinct") continue;
@@ -80,7 +86,7 @@ function* usesInClauses(reader: TokenReader): Generator<TableUse, undefined> {
     if (name.startsWith("pragma_") && reader.peek(1)?.text.startsWith("'")) {
       table = pragmaArgument(reader, { schema: undefined, name: name.slice("pragma_".length) }) ?? table;
     }
-    const isQuery = action === "read" && schema === undefined && queries.some((query) => query.name === name);
+    const isQuery = action === "read" && schema === undefined && queryNames.has(name);
     if (!isQuery) yield { ...table, action };
   }
 }

@@ -178,11 +178,11 @@ export class TemporaryNames {
 
   /** @param replaced the object that the statement creates again */
   #checkUses(sql: string, replaced?: TemporaryObject): TemporaryVerdict {
-    // A new trigger's writes run only when it fires, and its script may recreate the other triggers first.
-    const runsWrites = keywordOf(sql) !== "CREATE";
+    // A statement has one target, and the writes in a new trigger do not run yet.
+    const events = new Set(keywordOf(sql) === "CREATE" ? [] : ["insert", "update", "delete"]);
     for (const use of tableUsesOf(sql)) {
       let object = this.#discarded("table", use);
-      if (runsWrites && use.action !== "read") {
+      if (events.delete(use.action)) {
         object ??= this.#objectsOn(use).find(({ event, scope }) =>
           event === use.action && scope !== this.#scope
         );

@@ -40,6 +40,12 @@ class Client {
     return rows;
   }
 
+  runScript(sql: string): Promise<void> {
+    return this.#cluster.finish(this.session.script.run(async () => {
+      for (const statement of statementsOf(sql)) await this.session.run(statement, []);
+    }));
+  }
+
   describe(sql: string) {
     return this.#cluster.finish(this.session.describe(only(sql)));
   }
@@ -382,6 +388,11 @@ Deno.test("Session: a discarded temporary table's name fails until the client dr
       strictEqual(one.session.hasOnlyCounters, false);
       deepStrictEqual(await other.run("SELECT * FROM t"), [[1]]);
       deepStrictEqual(await one.run("DROP TABLE t; SELECT * FROM t"), [[1]]);
+    }
+    for (const last of ["SELECT 1", "SELECT missing"]) {
+      await one.runScript(`${create}; ${last}`).catch(() => {});
+      await rejects(one.run("DELETE FROM t"), /discarded/);
+      await one.run("DROP TABLE t");
     }
     await rejects(one.run(`BEGIN; ${create}; INSERT OR ROLLBACK INTO t VALUES (1), (1)`), /UNIQUE/);
     deepStrictEqual(await one.run(`BEGIN; ${create}; ROLLBACK; SELECT * FROM t`), [[1]]);

@@ -33,6 +33,7 @@ const STATEMENTS = [
   "UPDATE t SET n = n + 1 WHERE id = 57 AND EXISTS (SELECT 1 FROM s WHERE s.g = t.g AND s.k = t.k)",
   "UPDATE s SET m = 'ü' WHERE EXISTS (SELECT 1 FROM t WHERE g = s.g AND k = s.k)",
   "UPDATE t SET n = n + 1 WHERE id IN (57, 58) AND (g, k) NOT IN (SELECT NULL + g, k FROM s)",
+  "UPDATE t JOIN s ON t.g = s.id SET n = n + 1 WHERE s.g = 5 AND t.id % 10 = 7",
   "SELECT HOUR(MAX(at)) + 55 FROM t",
   `SELECT id FROM t WHERE at IS NULL OR at IN (NULL, ${TIME})`,
   `SELECT id FROM t WHERE at = CONCAT(${TIME}, '')`,

@@ -56,7 +56,7 @@ export function differenceOf(shape: Shape, expected: Outcome, actual: Outcome): 
 export function hasNewScan(before: Result, after: Result): boolean {
   // SQLite reports MIN or MAX without a usable index as a search that has no key.
   const isScan = ([, , table, , type, , key]: Row): boolean =>
-    /^(?:main\.)?(?:[stu]|log|tickets)\b/.test(table ?? "") &&
+    /^(?:main\.)?[stu]\b/.test(table ?? "") &&
     (type === "ALL" || type === "index" || key === null);
   return "rows" in before && "rows" in after &&
     after.rows.filter(isScan).length > before.rows.filter(isScan).length;

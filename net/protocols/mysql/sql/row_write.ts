@@ -1,5 +1,6 @@
 /** Describes a translated INSERT, REPLACE, UPDATE or DELETE, so that the session need not parse the SQL again. */
 import type { SqlValue } from "../../../../core/sql/values.ts";
+import { unsupported } from "../failure.ts";
 import type { ClientValue, ParameterSources } from "./parameter_sources.ts";
 import type { Column, TableFacts } from "./table_facts.ts";
 
@@ -9,6 +10,8 @@ export interface RowWrite {
   readonly table: TableFacts;
   /** Whether the client's UPDATE or DELETE has neither WHERE nor LIMIT. */
   readonly isUnfiltered?: boolean;
+  /** Whether an UPDATE cannot follow its ORDER BY, which might have avoided a duplicate key. */
+  readonly isUnordered?: boolean;
   readonly newRows?: NewRows | undefined;
   /**
    * For each row of an INSERT, whether the server generates the id. If the entry is a parameter, a NULL value
@@ -63,4 +66,10 @@ export interface NewRows {
   readonly existing?: string;
   /** Resolves the placeholders in these parts. */
   readonly sources: ParameterSources;
+}
+
+export function unsupportedOrder(): Error {
+  return unsupported(
+    "UPDATE … ORDER BY of a unique key in a table with a BEFORE INSERT trigger (update one row at a time)",
+  );
 }

@@ -7,7 +7,7 @@ import { failureOf } from "../failure_codes.ts";
 import { toText } from "../sql/literals.ts";
 import type { JsonValue } from "../session/own_variables.ts";
 import type { ParameterSource } from "../sql/parameter_sources.ts";
-import type { Returned, RowWrite } from "../sql/row_write.ts";
+import { type Returned, type RowWrite, unsupportedOrder } from "../sql/row_write.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import type { Warning } from "../values/assignment.ts";
 import { brokenRule } from "./broken_rules.ts";
@@ -39,6 +39,7 @@ export interface WritePlace {
 }
 
 const COUNTED = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
+const DUPLICATE = 1062;
 const OVERFLOW = 1690;
 const NOTHING: Written = { changes: 0, insertId: 0 };
 
@@ -80,6 +81,7 @@ export async function runWrite(
     const first = changes === 1 ? lastInsertRowid : BigInt(lastInsertRowid) - BigInt(changes) + 1n;
     return { changes, insertId: first, lastId: first };
   } catch (error) {
+    if (write?.isUnordered === true && failureOf(error).number === DUPLICATE) throw unsupportedOrder();
     if (write?.fallback === undefined || failureOf(error).number !== OVERFLOW) {
       throw await brokenRule(error, write, place);
     }

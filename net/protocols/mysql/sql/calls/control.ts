@@ -51,6 +51,10 @@ function extreme(name: "max" | "min"): CallForm {
         ) {
           // A double would lose digits.
           const [a, b] = values.map((value) => convert(context, value, own).sql);
+          if (`${a}${b}`.includes("SELECT") && context.facts.hasVersion8 === true) {
+            // Run a subquery only once.
+            return added(own, "decimal_extreme", name === "max" ? 1 : -1, a!, b!);
+          }
           const isFirst = `${added(INT, "decimal_compare", ...values).sql} ${name === "max" ? ">" : "<"} 0`;
           return { sql: `CASE ${isFirst} WHEN 1 THEN ${a} WHEN 0 THEN ${b} END`, type: own };
         }

@@ -4,7 +4,7 @@ import type { Clause } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { keyOf, plainName, toText } from "../literals.ts";
-import type { RowWrite } from "../row_write.ts";
+import { type RowWrite, unsupportedOrder } from "../row_write.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import {
   type Assignment,
@@ -78,8 +78,10 @@ function single(
   const isCounted = !writer.facts.countsFound && !has("RETURNING") && from === undefined &&
     !(firesAlways && hasTrigger(target.facts, "UPDATE"));
   const set = setText(writer, target, changes, isCounted);
-  const isOrdered = has("ORDER") && from === undefined &&
-    needsOrder(writer, verb, target, changes, clauses);
+  const order = has("ORDER") && from === undefined
+    ? orderOf(writer, verb, target, changes, clauses)
+    : "needless";
+  const isOrdered = order === "enforced";
   const tables = others === undefined ? table : `${table}, ${others}`;
   const where = isOrdered || has("LIMIT") ? undefined : unorderedWhereText(writer, tables, clauses);
   const found = where === undefined ? foundText(writer, tables, clauses) : ` FROM ${tables}${where}`;
@@ -90,6 +92,7 @@ function single(
   const write: RowWrite = {
     ...description(writer, target, changes, found),
     isUnfiltered: isUnfiltered(clauses),
+    isUnordered: order === "ignored",
     returned: counter && { kind: "counter" },
   };
   const parents = parentTests(writer, target, changes);
@@ -137,14 +140,14 @@ function quickChanges(changes: readonly Change[]): readonly Change[] | undefined
   }));
 }
 
-/** Whether the update order can cause a unique key violation, and an upsert can be used to enforce the order. */
-function needsOrder(
+/** The update order matters only for unique keys. An upsert enforces it, unless that would fire a trigger. */
+function orderOf(
   writer: SqlWriter,
   verb: string,
   target: Target,
   changes: readonly Change[],
   clauses: readonly Clause[],
-): boolean {
+): "needless" | "enforced" | "ignored" {
   const { facts } = target;
   const isOneRow = clauses.some(({ name, body }) => name === "LIMIT" && body[0]?.text === "1");
   const skips = verb === "UPDATE OR IGNORE" && hasRowChecks(writer, facts) && !isOneRow &&
@@ -155,12 +158,11 @@ function needsOrder(
       : facts.keys.some(({ parts }) =>
         parts.some((part) => changes.some(({ column }) => column === part.column))
       ));
-  if (!isNeeded || !hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i)) return isNeeded;
-  if (isOneRow || !writer.isAtLeast("0.5")) return false;
-  if (!skips && changes.every(({ value }) => isGiven(value))) return false;
-  throw unsupported(
-    "UPDATE … ORDER BY of a unique key in a table with a BEFORE INSERT trigger (update one row at a time)",
-  );
+  if (!isNeeded) return "needless";
+  if (!hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i)) return "enforced";
+  if (isOneRow || !writer.isAtLeast("0.5")) return "needless";
+  if (skips) throw unsupportedOrder();
+  return changes.every(({ value }) => isGiven(value)) ? "needless" : "ignored";
 }
 
 /**
@@ -223,16 +225,18 @@ function joined(
     }
     const isCounted = !writer.facts.countsFound && !hasTrigger(target.facts, "UPDATE");
     const { list, differs } = setText(writer, target, computed, isCounted);
-    const tests = [`${target.name}._rowid_ = f.r${place}`, ...parentTests(writer, target, computed)];
+    // The plus sign keeps SQLite from indexing the found rows and scanning the table.
+    const tests = [`${target.name}._rowid_ = +f.r${place}`, ...parentTests(writer, target, computed)];
     const where = filtered("", [...tests, differs]);
     const write = description(writer, target, changes, from);
     const start = `${verbFor(writer, verb, target, changes)} ${aloneText(writer, item)}`;
     return (rows: string): void => writer.add(`${start} SET ${list} FROM ${rows} AS f${where}`, write);
   });
   const rows = `SELECT ${found.join(", ")}${from}`;
-  // OFFSET keeps SQLite from flattening the subquery, which could check the values of rows that do not match.
-  const barrier = clauses.some(({ name }) => name === "LIMIT") ? "" : " LIMIT -1 OFFSET 0";
-  if (writes.length === 1) return writes[0]!(`(${rows}${barrier})`);
+  // If SQLite flattened the subquery, it could check the values of rows that do not match.
+  if (writes.length === 1) {
+    return writes[0]!(`(WITH walraft_found AS MATERIALIZED (${rows}) SELECT * FROM walraft_found)`);
+  }
   writer.add(`CREATE TABLE ${FOUND_ROWS_TABLE} AS ${rows}`);
   for (const write of writes) write(FOUND_ROWS_TABLE);
   writer.add(`DROP TABLE ${FOUND_ROWS_TABLE}`);

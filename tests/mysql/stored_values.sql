@@ -208,3 +208,9 @@ INSERT INTO ranking VALUES (1), (2)
 UPDATE ranking SET n = n + 10 ORDER BY n DESC
 UPDATE ranking SET n = n + 1 ORDER BY n DESC -- 1235
 SELECT GREATEST(11.5, (SELECT AVG(r.n) FROM ranking r WHERE r.n = ranking.n)) FROM ranking ORDER BY n -- 11.5000 12.0000
+
+-- TIMEDIFF of a date and a string
+CREATE TABLE span (day DATE, length TIME)
+INSERT INTO span VALUES ('2026-01-05', NULL)
+UPDATE span SET length = TIMEDIFF('2026-02-01', day)
+SELECT length FROM span -- 648:00:00

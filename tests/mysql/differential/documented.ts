@@ -92,7 +92,7 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
   "Malformed values": [
     (tested) => replaced(tested, /(?<=^\d+)e(?=\d{3})/gi, () => "x"),
     (tested, text) =>
-      /COALESCE|IFNULL|IF\(|CASE|UNIX_TIMESTAMP/.test(text) &&
+      /COALESCE|IFNULL|IF\(|CASE|UNIX_TIMESTAMP|%x-%v/.test(text) &&
       replaced(tested, /'(?:2026-(?:13-01|02-30|00-10)|0000-00-00)/g, () => "'2020-01-10"),
     (tested, text) =>
       READS_TIME.test(text) && replaced(tested, /(?<='2026-02-01)(?:T09:05:00)?'/g, () => " 09:05:00'"),

@@ -4,7 +4,7 @@ import { isValidAs, type Validity } from "../../functions/date_checks.ts";
 import { dateTimeOf, isPastMonthEnd } from "../../functions/date_times.ts";
 import { isTemporal } from "../../values/types.ts";
 import { isAllowedDate } from "../expressions/compared_dates.ts";
-import { added, builtIn, constant, type Value } from "../expressions/value.ts";
+import { added, builtIn, classified, constant, type Value } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { isSqliteDate } from "./date_arguments.ts";
 
@@ -59,6 +59,11 @@ export function checkedArguments(
       );
     }
     if (validity === undefined || value.type.kind !== "text" || isSqliteDate(value)) return value;
+    // Next to a date, TIMEDIFF reads a string as a date too.
+    const acceptsDate = name === "TIMEDIFF" && values.some(({ type }) => type.kind.startsWith("date"));
+    if (acceptsDate && classified(writer, value, (text) => text !== null && isValidAs("real date", text))) {
+      return value;
+    }
     // Only a cast obeys NO_ZERO_IN_DATE.
     const isBanned = validity === "date" && typeof value.constant === "string" &&
       !isAllowedDate(writer, value.constant) &&

@@ -32,6 +32,11 @@ export function parseControl(sql: string): Control | undefined {
   return control !== undefined && reader.takeEnd() ? control : undefined;
 }
 
+/** Whether the statement opens a transaction or a savepoint. */
+export function opens(control: Control): boolean {
+  return control.kind === "savepoint" ? control.action === "open" : control.kind.startsWith("begin");
+}
+
 function readControl(reader: TokenReader): Control | undefined {
   const verb = reader.take("begin", "commit", "end", "rollback", "savepoint", "release");
   if (verb === undefined) return undefined;

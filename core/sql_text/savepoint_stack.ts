@@ -1,4 +1,4 @@
-import type { Control } from "./control.ts";
+import { type Control, opens } from "./control.ts";
 
 interface Entry<Value> {
   /** Undefined for BEGIN. */
@@ -19,6 +19,11 @@ export class SavepointStack<Value> {
     return this.#entries.at(-1)?.bytes ?? 0;
   }
 
+  /** Outermost first. */
+  get values(): Value[] {
+    return this.#entries.map(({ value }) => value);
+  }
+
   get startsWithSavepoint(): boolean {
     return this.#entries[0]?.name !== undefined;
   }
@@ -27,9 +32,22 @@ export class SavepointStack<Value> {
     return this.#entries.length > 0;
   }
 
-  /** Whether the statement releases a savepoint that started the transaction, which commits it. */
+  /** Whether the statement is a COMMIT, or releases the savepoint that started the transaction. */
   commitsWith(control: Control): boolean {
-    return control.kind === "savepoint" && control.action === "release" && this.#indexOf(control.name) === 0;
+    if (control.kind !== "savepoint") return control.kind === "commit";
+    return control.action === "release" && this.#indexOf(control.name) === 0;
+  }
+
+  /** Returns the reason why SQLite would reject the statement, if any. */
+  problemWith(control: Control): string | undefined {
+    if (control.kind === "savepoint") {
+      if (control.action === "open" || this.#indexOf(control.name) >= 0) return undefined;
+      return `Cannot ${control.action.toUpperCase()}: no such savepoint: ${control.name}`;
+    }
+    if (opens(control) !== this.isOpen) return undefined;
+    return this.isOpen
+      ? "Cannot BEGIN within a transaction: COMMIT or ROLLBACK first"
+      : `Cannot ${control.kind.toUpperCase()}: no transaction is open`;
   }
 
   /** Records a successful statement. For a rollback, returns the value of the point that it returns to. */

@@ -6,7 +6,7 @@ import { LineEndings } from "../../core/sql_text/line_endings.ts";
 import { type OpenPart, StatementScanner } from "../../core/sql_text/statements.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { mayUndo } from "./migration_undo.ts";
-import { TransactionLevels } from "./scripts/transaction_levels.ts";
+import { SavepointStack } from "../../core/sql_text/savepoint_stack.ts";
 import { controlOf, toScriptStatement } from "./scripts/script_statement.ts";
 import type { SqlStatement } from "./values/row_types.ts";
 
@@ -187,13 +187,13 @@ function checkHeading(
 
 /** Rejects transaction control that a migration cannot honor, before anything is sent or deployed. */
 function checkTransactions(statements: readonly MigrationStatement[]): void {
-  const levels = new TransactionLevels<undefined>();
+  const levels = new SavepointStack<void>();
   for (const control of statements.map(toScriptStatement).map(controlOf)) {
     if (control === undefined) continue;
     if (control.kind === "rollback") {
       throw new MigrationScriptError("it contains ROLLBACK; remove the statements that must not be applied");
     }
-    if (levels.problemWith(control) === undefined) levels.apply(control, () => undefined);
+    if (levels.problemWith(control) === undefined) levels.note(control);
   }
   if (!levels.isOpen) return;
   const missing = levels.startsWithSavepoint ? "SAVEPOINT but no RELEASE" : "BEGIN but no COMMIT";

@@ -3,6 +3,7 @@
  * PRAGMA. Such a PRAGMA could modify files or change the state of a connection that many clients share.
  */
 import { foreignKeysSwitch } from "../../sql_text/foreign_keys_switch.ts";
+import { parsePragma } from "../../sql_text/pragma.ts";
 
 /** PRAGMAs that are read-only with or without an argument. */
 const REPORTING: ReadonlySet<string> = new Set([
@@ -93,13 +94,6 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-/**
- * Matches `PRAGMA name` with an optional value. Each space in the input must be matchable by only one part of
- * the pattern. Otherwise, backtracking over a million spaces would take days.
- */
-const SETTING =
-  /^\s*PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]+)['"]?(?:\s*\))?)?(?:\s*;)?\s*$/i;
-
 const NUMBER = /^-?\d+$/;
 const SWITCH = /^(?:\d+|on|off|yes|no|true|false)$/i;
 const OFF = /^(?:0|off|no|false)$/i;
@@ -157,9 +151,9 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
 /** Returns the query that replaces a no-op PRAGMA, or undefined for any other SQL. */
 export function settledPragma(sql: string): string | undefined {
   if (foreignKeysSwitch(sql) === "on") return "SELECT 1 AS foreign_keys WHERE 0";
-  const [, name = "", value = ""] = SETTING.exec(sql) ?? [];
-  if (!Object.hasOwn(SETTLED, name.toLowerCase())) return undefined;
-  const [values, response] = SETTLED[name.toLowerCase()]!;
+  const { name = "", value = "" } = parsePragma(sql) ?? {};
+  if (!Object.hasOwn(SETTLED, name)) return undefined;
+  const [values, response] = SETTLED[name]!;
   return values.test(value) ? response.replace("$value", value) : undefined;
 }
 

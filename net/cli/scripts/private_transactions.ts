@@ -1,6 +1,6 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Control } from "../../../core/sql_text/control.ts";
-import { TransactionLevels } from "../../client/scripts/transaction_levels.ts";
+import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 
 /** A transaction or savepoint that the script has opened. */
 interface Level {
@@ -18,7 +18,7 @@ export class CommittedEarly extends Error {}
  */
 export class PrivateTransactions {
   readonly #db: DatabaseSync;
-  readonly #levels = new TransactionLevels<Level>();
+  readonly #levels = new SavepointStack<Level>();
 
   constructor(db: DatabaseSync) {
     this.#db = db;
@@ -46,7 +46,7 @@ export class PrivateTransactions {
     const sql = isPlain ? text : control.kind.replace("_", " ");
     this.endGroup();
     this.#db.exec(sql);
-    const { undone } = this.#levels.apply(control, () => ({ sql, hasChanges: false }));
+    const undone = this.#levels.note(control, { sql, hasChanges: false });
     if (undone?.isCommitted) {
       throw new CommittedEarly("ROLLBACK cannot undo changes that were committed early");
     }

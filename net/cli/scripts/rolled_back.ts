@@ -1,6 +1,6 @@
+import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { controlOf } from "../../client/scripts/script_statement.ts";
-import { TransactionLevels } from "../../client/scripts/transaction_levels.ts";
 
 /** A PRAGMA such as `foreign_key_check` may name a table whose creation was skipped. */
 const CHECK_PRAGMA = /^PRAGMA\b[^=(]*_check\b/i;
@@ -13,7 +13,7 @@ export async function findRolledBack(
   script: AsyncIterable<readonly StatementText[]>,
   signal: AbortSignal,
 ): Promise<(statement: StatementText) => boolean> {
-  const levels = new TransactionLevels<number>();
+  const levels = new SavepointStack<number>();
   const ranges: { start: number; end: number }[] = [];
   for await (const statements of script) {
     signal.throwIfAborted();
@@ -22,7 +22,7 @@ export async function findRolledBack(
       const control = controlOf(statement);
       // SQLite reports a missing transaction or savepoint when the script runs.
       if (control === undefined || levels.problemWith(control) !== undefined) continue;
-      const { undone: start } = levels.apply(control, () => end);
+      const start = levels.note(control, end);
       if (start === undefined) continue;
       ranges.length = ranges.findLastIndex((range) => range.start < start) + 1;
       ranges.push({ start, end });
@@ -45,13 +45,11 @@ export async function endsInTransaction(
   script: AsyncIterable<readonly StatementText[]>,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const levels = new TransactionLevels<undefined>();
+  const levels = new SavepointStack<void>();
   for await (const statements of script) {
     signal.throwIfAborted();
     for (const control of statements.map(controlOf)) {
-      if (control !== undefined && levels.problemWith(control) === undefined) {
-        levels.apply(control, () => undefined);
-      }
+      if (control !== undefined && levels.problemWith(control) === undefined) levels.note(control);
     }
   }
   return levels.isOpen;

@@ -1,6 +1,6 @@
 /** The shell's core, independent of the terminal: it takes lines and prints results. */
 import { messageOf } from "../../../core/base/thrown.ts";
-import { parseControl } from "../../../core/sql_text/control.ts";
+import { opens, parseControl } from "../../../core/sql_text/control.ts";
 import {
   type AsOf,
   type Client,
@@ -16,7 +16,6 @@ import {
   type ScriptStatement,
   toScriptStatement,
 } from "../../client/scripts/script_statement.ts";
-import { opens } from "../../client/scripts/transaction_levels.ts";
 import { withMessage } from "../../client/tabular/rejected_row.ts";
 import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
 import { REQUEST } from "../connection/client_command.ts";
@@ -277,7 +276,7 @@ export class ShellSession implements AsyncDisposable {
         if (this.#state !== "quit") {
           throw new Error("BEGIN has no COMMIT, so the transaction was not committed");
         }
-        await this.#submit([toScriptStatement({ sql: "ROLLBACK" })], signal);
+        await this.#submit([toScriptStatement("ROLLBACK")], signal);
       }
       await runner.finish({ signal });
     });
@@ -390,9 +389,8 @@ function wouldLeaveOpen(statements: readonly StatementText[]): boolean {
   for (const { text, kind } of statements) {
     // After a missing semicolon, BEGIN is the last line of another statement.
     const last = parseControl(text.slice(text.lastIndexOf("\n") + 1));
+    isOpen ||= /^(?:BEGIN|START|SAVEPOINT)$/.test(keywordOf(text)) || (last !== undefined && opens(last));
     if (kind === "commit" || kind === "rollback") isOpen = false;
-    else {isOpen ||= /^(?:BEGIN|START|SAVEPOINT)$/.test(keywordOf(text)) ||
-        (last !== undefined && opens(last));}
   }
   return isOpen;
 }

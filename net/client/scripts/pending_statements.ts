@@ -1,11 +1,11 @@
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { Control } from "../../../core/sql_text/control.ts";
+import { type Control, opens } from "../../../core/sql_text/control.ts";
+import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 import type { ScriptRules } from "./script_rules.ts";
 import type { ScriptSettings } from "./script_settings.ts";
 import { requestBytesOf, type ScriptStatement } from "./script_statement.ts";
-import { opens, TransactionLevels } from "./transaction_levels.ts";
 
 /** The maximum size of a request that could have ended earlier. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
@@ -33,7 +33,7 @@ export interface Entry<Statement> {
  * position. The mark becomes a savepoint if the script rolls back to it, so all other scripts fit in a batch.
  */
 export class PendingStatements<Statement extends ScriptStatement> {
-  readonly levels: TransactionLevels<Entry<Statement>> = new TransactionLevels();
+  readonly levels: SavepointStack<Entry<Statement>> = new SavepointStack();
   /** The number of statements to send. */
   count = 0;
   /** Whether the statements include savepoints, which a batch rejects. */
@@ -41,8 +41,8 @@ export class PendingStatements<Statement extends ScriptStatement> {
   readonly #rules: ScriptRules;
   readonly #settings: ScriptSettings;
   #bytes = 0;
-  #fullBatches: Entry<Statement>[][] = [];
-  #batch: Entry<Statement>[] = [];
+  readonly #fullBatches: Entry<Statement>[][] = [];
+  readonly #batch: Entry<Statement>[] = [];
   #batchSize = { count: 0, bytes: 0 };
   /** The latest statement. `endsParts` means that it is the last part of a split statement. */
   #last: { request: Request; statement: Statement; endsParts: boolean } | undefined;
@@ -58,8 +58,8 @@ export class PendingStatements<Statement extends ScriptStatement> {
     return this.count > LIMITS.statementsPerBatchMax || this.#bytes > PENDING_BYTES_MAX;
   }
 
-  get entries(): Entry<Statement>[] {
-    return [...this.#fullBatches, this.#batch].flat();
+  get requests(): Request[] {
+    return [...this.#fullBatches, this.#batch].flat().flatMap(({ request }) => request ?? []);
   }
 
   /** @param canSplit whether a batch may end before this statement */
@@ -100,12 +100,17 @@ export class PendingStatements<Statement extends ScriptStatement> {
       ? opens(control) && control.kind !== "savepoint"
       : control.kind === "commit";
     if (isUnpaired && this.#rules.unit !== "transaction") return "ignored";
-    const { ended, undone } = levels.apply(control, () => {
-      const mark = {};
+    const problem = levels.problemWith(control);
+    if (problem !== undefined) throw invalidArgument(problem);
+    const mark = {};
+    if (opens(control)) {
       if (!levels.isOpen && !hasSent && this.count === 0) this.#wholeUnit = mark;
       this.#batch.push(mark);
-      return mark;
-    });
+      levels.note(control, mark);
+      return "followed";
+    }
+    const marks = levels.values;
+    const undone = levels.note(control, mark);
     if (control.kind === "rollback" && undone === this.#wholeUnit) return "rolled_back";
     const depth = levels.values.length;
     if (undone !== undefined) {
@@ -119,7 +124,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
       this.addOwn(`ROLLBACK TO level${at}`);
       if (control.kind === "savepoint") return "followed";
     }
-    const saved = ended.findIndex(({ request }) => request !== undefined);
+    const saved = marks.slice(depth).findIndex(({ request }) => request !== undefined);
     if (saved >= 0) this.addOwn(`RELEASE level${depth + saved}`);
     return "followed";
   }
@@ -129,9 +134,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
     for (const [at, mark] of this.levels.values.entries()) {
       if (mark !== this.#wholeUnit || this.levels.startsWithSavepoint) this.#save(mark, at);
     }
-    const { entries } = this;
-    this.#fullBatches = [];
-    this.#batch = [];
+    const entries = [...this.#fullBatches.splice(0), this.#batch.splice(0)].flat();
     this.#batchSize = { count: 0, bytes: 0 };
     this.count = this.#bytes = 0;
     this.needsStream = false;

@@ -51,8 +51,7 @@ export async function sendAlone(
     if (isFirst && options.asOf === undefined) return database.execute<SqlRowArray>(sql, params, exact);
     throw error;
   });
-  const { changes: _, ...facts } = result;
-  return { ...facts, results: [result] };
+  return { ...result, results: [result] };
 }
 
 export async function sendBatch(

@@ -1,4 +1,4 @@
-import type { Control } from "../../../core/sql_text/control.ts";
+import { type Control, opens } from "../../../core/sql_text/control.ts";
 import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { Database } from "../database.ts";
@@ -11,7 +11,6 @@ import { type ScriptHooks, ScriptSender, type Unit } from "./script_sender.ts";
 import { ScriptSettings } from "./script_settings.ts";
 import { controlOf, ScriptFailure, type ScriptStatement } from "./script_statement.ts";
 import { NoStreams, ServerTransaction } from "./server_transaction.ts";
-import { opens } from "./transaction_levels.ts";
 
 /** The state that belongs to one database, and that can outlast a runner. */
 export class ScriptConnection {
@@ -134,9 +133,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
   async mayHaveChanges(options: SendOptions): Promise<boolean> {
     if (this.#open !== undefined || this.#pending.needsStream) return true;
     if (this.#pending.count === 0) return false;
-    const requests = this.connection.lastWrite.rewrite(
-      this.#pending.entries.flatMap(({ request }) => request ?? []),
-    );
+    const requests = this.connection.lastWrite.rewrite(this.#pending.requests);
     return await sendBatch(this.database, requests, false, { ...this.#timed(options), dryRun: true })
       .then(({ wouldChange }) => wouldChange?.length !== 0, () => true);
   }
@@ -199,7 +196,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
   ): Promise<string | undefined> {
     if (opens(control) && !this.isInTransaction) return await this.#begin(control, text, options, isTyped);
     const { typedStream } = this;
-    if (typedStream !== undefined && this.#pending.levels.commits(control)) {
+    if (typedStream !== undefined && this.#pending.levels.commitsWith(control)) {
       // As in SQLite, a COMMIT that fails can leave the transaction open.
       await typedStream.commit(this.#timed(options));
       this.#follow(control);
@@ -299,10 +296,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       if (mayUseFile) this.#open ??= await this.#hooks.openLarge?.(options);
       if (this.#open === undefined) {
         const stream = this.#open = new ServerTransaction(this.database, this.#checksOrphans);
-        await stream.beginFor(
-          this.#pending.entries.flatMap(({ request }) => request ?? []),
-          this.#timed(options),
-        );
+        await stream.beginFor(this.#pending.requests, this.#timed(options));
       }
       await this.#sender.runIn(this.#open, this.#unitOf(this.#pending.take(), "stream", options));
     } catch (error) {

@@ -1,4 +1,5 @@
-import { defersAfter, foreignKeysSwitch, isSwitchedOn } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { defersAfter, foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { legacyAlterPragma } from "../../../core/sql_text/legacy_alter_table.ts";
 import { parsePragma } from "../../../core/sql_text/pragma.ts";
 import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
@@ -29,16 +30,15 @@ export class ScriptSettings {
       this.timeoutMs = Math.min(ms || Infinity, LONGEST_MS);
       return `Statements time out after ${this.timeoutMs} ms.`;
     }
-    const { name, value } = parsePragma(statement.text) ?? {};
-    if (name !== "legacy_alter_table" || value === undefined) return undefined;
-    const isOn = isSwitchedOn(value);
+    const isOn = legacyAlterPragma(statement.text);
+    if (typeof isOn !== "boolean") return undefined;
     if (isOn || this.#legacyAlterTable) this.#legacyAlterTable = isOn;
     return `legacy_alter_table is ${isOn ? "on" : "off"} from now on.`;
   }
 
   /** Returns a setting that the statement reads, unless a node would report the right value. */
-  read({ keyword, text }: ScriptStatement): { readonly name: string; readonly value: number } | undefined {
-    const { name, value } = (keyword === "PRAGMA" ? parsePragma(text) : undefined) ?? {};
+  read({ text }: ScriptStatement): { readonly name: string; readonly value: number } | undefined {
+    const { name, value } = parsePragma(text) ?? {};
     if (value !== undefined) return undefined;
     if (name === "statement_timeout") return { name, value: this.timeoutMs ?? 0 };
     if (name === "foreign_keys" && this.foreignKeys === "off") return { name, value: 0 };

@@ -47,6 +47,28 @@ const CASES:
       "8,9",
       /^$/,
     ],
+    [
+      "shell",
+      "imports with foreign keys off",
+      "CREATE TABLE c (a REFERENCES t); PRAGMA foreign_keys = OFF;\n.import DIR/rows.csv c\nSELECT a FROM c;",
+      "1,2",
+      /^8\n9\n$/,
+    ],
+    [
+      "shell",
+      "does not import into another schema's table",
+      ".import --schema temp DIR/rows.csv t\nDELETE FROM t;",
+      "1,2",
+      /main.t would receive/,
+    ],
+    [
+      "shell",
+      "imports into a temporary table that hides a permanent one",
+      "CREATE TEMP TABLE t (b);\n.import --schema temp DIR/rows.csv T\nSELECT b FROM t;",
+      "1,2",
+      /^8\n9\n$/,
+    ],
+    ["shell --dry-run", "lists tables", "BEGIN; DELETE FROM t;\n.tables\nROLLBACK;", "1,2", /^t\n$/],
     ["shell", "rolls an import back", "BEGIN;\n.import DIR/rows.csv t\nROLLBACK;", "1,2", /^$/],
     [
       "shell",
@@ -173,7 +195,7 @@ Deno.test("commands run scripts as one connection would", async (test) => {
       const words = command === "load"
         ? [db.name, path, "--batch-statements", "2"]
         : ["--database", db.name, "--mode", "list"];
-      await runCommandLine([command, ...words, "--url", node.url], context);
+      await runCommandLine([...command.split(" "), ...words, "--url", node.url], context);
       assert.match(context.output.out + context.output.err, output);
       assert.deepEqual((await db.query(ROWS, [], { rows: "arrays" })).rows, [[rows]]);
     });

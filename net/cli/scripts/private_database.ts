@@ -86,7 +86,7 @@ export class PrivateDatabase implements Disposable {
       "SELECT changes() AS changes, CAST(last_insert_rowid() AS TEXT) AS id",
     );
     const { changes, id } = this.#counters.get() as { changes: number; id: string };
-    return { ...result, changes: countsChanges(statement) ? changes : 0, lastInsertRowid: BigInt(id) };
+    return { changes: countsChanges(statement) ? changes : 0, lastInsertRowid: BigInt(id), ...result };
   }
 
   /** Runs a statement and discards any rows that it returns. */

@@ -76,7 +76,7 @@ function pointInTimeOf({ level, runner }: ShellSession) {
 async function prepareCopy(session: ShellSession, signal: AbortSignal): Promise<void> {
   const { runner, output } = session;
   if (runner.typedStream?.state === "locked") output.stderr("Note: uncommitted changes are not included\n");
-  if (session.isBehind && !runner.dryRun && await runner.mayHaveChanges({ signal })) {
+  if (session.awaitsWrites && await runner.mayHaveChanges({ signal })) {
     await session.commitBefore("copy uncommitted changes", signal);
   }
 }

@@ -6,11 +6,13 @@ import { OptionReader } from "../options/option_reader.ts";
 import { loadTable } from "../tables/load_table.ts";
 import { READ_OPTIONS, toReadOptions } from "../tables/table_options.ts";
 import type { ShellSession } from "./shell_session.ts";
-import { importInside } from "./transaction_import.ts";
+import { importInside, importOutside } from "./transaction_import.ts";
 
 const USAGE = ".import [OPTIONS…] FILE TABLE";
 /** The time limit for each batch. */
 const TIMEOUT_MS = 600_000;
+/** An import uses the unqualified table name, which resolves to a temporary table first. */
+const FIND_SCHEMA = "SELECT schema FROM pragma_table_list(?) ORDER BY schema <> 'temp'";
 const NOT_TAKEN: Readonly<Record<string, string>> = {
   ascii: "use --delimiter for files with other separators",
 };
@@ -39,8 +41,16 @@ export async function importFile(
   const timeoutMs = Math.max(TIMEOUT_MS, runner.settings.timeoutMs ?? 0);
   const database = runner.hasUncommitted
     ? importInside(await runner.openStream({ signal }), runner.settings.foreignKeys, { timeoutMs, signal })
-    : runner.database;
+    : importOutside(runner.database, runner.settings.foreignKeys);
   const target = await readTable(database, table, { signal });
+  if (target !== undefined && typeof flags.schema === "string") {
+    const [found] = (await database.query<{ schema: string }>(FIND_SCHEMA, [table], { signal })).rows;
+    if (found !== undefined && found.schema !== flags.schema.toLowerCase()) {
+      throw new Error(
+        `Cannot import into ${flags.schema}.${table}: ${found.schema}.${table} would receive the rows; use another name`,
+      );
+    }
+  }
   const read = toReadOptions(new OptionReader(READ_OPTIONS, { flags }).valuesOf(READ_OPTIONS));
   const input = { isTerminal: false, bytes: () => session.takeInput() };
   const context = { input, output: session.output, signal };

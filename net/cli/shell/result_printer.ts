@@ -2,7 +2,7 @@ import type { SqlRowArray } from "../../client/mod.ts";
 import type { ScriptResult } from "../../client/scripts/script_requests.ts";
 import type { Commit } from "../../client/scripts/script_sender.ts";
 import type { ScriptStatement } from "../../client/scripts/script_statement.ts";
-import type { StatementProgress } from "../terminal/statement_progress.ts";
+import { StatementProgress } from "../terminal/statement_progress.ts";
 import { formatRows, type OutputMode } from "./result_format.ts";
 import type { ShellSession } from "./shell_session.ts";
 
@@ -17,27 +17,23 @@ const TABLES: ReadonlySet<OutputMode> = new Set<OutputMode>(["table", "column"])
 
 /** Prints the shell's results and status messages. */
 export class ResultPrinter {
-  #startMs = 0;
-  #progress: StatementProgress | undefined;
+  /** When the shell began to process the current statement. */
+  startMs = 0;
+  readonly progress: StatementProgress;
   readonly #session: ShellSession;
   #totalChanges = 0;
   #hadColumns = false;
 
   constructor(session: ShellSession) {
     this.#session = session;
-  }
-
-  /** Call this when the shell begins to process a statement. */
-  start(progress: StatementProgress): void {
-    this.#startMs = performance.now();
-    this.#progress = progress;
+    this.progress = new StatementProgress(session.output);
   }
 
   /** Captures the current format and destination. */
   capture(): ShellStatement["show"] {
     const { mode, headers, results } = this.#session;
     const { destination } = results;
-    const style = { ...this.#session.style, mode, headers, columns: results.columns };
+    const style = { mode, headers, columns: results.columns, ...this.#session.style };
     return ({ columns, rows }) => {
       const isShown = rows.length > 0 || mode === "json" || (headers && TABLES.has(mode));
       if (columns.length > 0 && isShown) destination.write(formatRows(columns, rows, style));
@@ -49,7 +45,7 @@ export class ResultPrinter {
   }
 
   result({ show }: ShellStatement, result: ScriptResult): void {
-    this.#progress?.erase();
+    this.progress.erase();
     show(result);
     this.#hadColumns = result.columns.length > 0;
     if (this.#session.runner.typedStream === undefined) return;
@@ -83,7 +79,7 @@ export class ResultPrinter {
       this.#totalChanges += changes;
       results.write(`changes: ${changes}   total_changes: ${this.#totalChanges}\n`);
     }
-    if (timer) results.write(`time ${(performance.now() - this.#startMs).toFixed(1)} ms${onNode}\n`);
+    if (timer) results.write(`time ${(performance.now() - this.startMs).toFixed(1)} ms${onNode}\n`);
   }
 }
 

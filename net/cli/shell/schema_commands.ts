@@ -22,7 +22,7 @@ const list =
     const query = { sql, params: [pattern] };
     const format = (rows: readonly SqlRowArray[]): string =>
       rows.map(([text]) => column === "sql" ? `${text};\n` : `${visible(String(text))}\n`).join("");
-    if (!session.isBehind) return results.write(format(await session.inspect(query, signal)));
+    if (!session.awaitsWrites) return results.write(format(await session.inspect(query, signal)));
     await session.runner.run({
       ...toScriptStatement(query),
       show: ({ rows }) => destination.write(format(rows)),

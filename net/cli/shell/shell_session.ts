@@ -32,7 +32,6 @@ import { ResultPrinter, type ShellStatement } from "./result_printer.ts";
 import type { ShellLevel } from "./shell.ts";
 import type { OutputMode, ResultStyle } from "./result_format.ts";
 import { ResultTarget } from "./result_target.ts";
-import { StatementProgress } from "../terminal/statement_progress.ts";
 
 type SessionState = "running" | "failed" | "quit";
 
@@ -70,7 +69,7 @@ export class ShellSession implements AsyncDisposable {
   exitCode = 0;
   /** Whether any statement failed, even if the script continued. */
   hasFailed = false;
-  readonly #printer: ResultPrinter = new ResultPrinter(this);
+  readonly #printer: ResultPrinter;
   #level: ShellLevel = "linearizable";
   /** An interactive session prints status messages and continues after errors. */
   readonly isInteractive: boolean;
@@ -93,6 +92,7 @@ export class ShellSession implements AsyncDisposable {
     });
     this.runner.settings.timeoutMs = REQUEST.defaultMs;
     this.output = output;
+    this.#printer = new ResultPrinter(this);
     this.results = new ResultTarget(output, (action) => {
       if (this.#isTyped && !this.results.hasFiles) action(true);
       else this.runner.after((isReached) => action(isReached || !this.bail));
@@ -112,6 +112,11 @@ export class ShellSession implements AsyncDisposable {
   /** Whether earlier statements of a script may not have run yet. */
   get isBehind(): boolean {
     return !this.#isTyped && this.runner.hasUncommitted && this.runner.typedStream === undefined;
+  }
+
+  /** Whether those statements may write. */
+  get awaitsWrites(): boolean {
+    return this.isBehind && !this.runner.dryRun && !this.runner.hasOnlyQueries;
   }
 
   get level(): ShellLevel {
@@ -315,12 +320,11 @@ export class ShellSession implements AsyncDisposable {
 
   async #submit(statements: Iterable<ScriptStatement>, signal: AbortSignal): Promise<void> {
     const show = this.#printer.capture();
-    const progress = new StatementProgress(this.output);
-    this.#printer.start(progress);
+    this.#printer.startMs = performance.now();
     for (const statement of statements) {
       const run = (): Promise<string | undefined> =>
-        this.runner.run({ ...statement, show }, { signal }, this.#isTyped);
-      this.#printer.note(await progress.during(this.runner.database, run));
+        this.runner.run({ show, ...statement }, { signal }, this.#isTyped);
+      this.#printer.note(await this.#printer.progress.during(this.runner.database, run));
     }
   }
 

@@ -1,11 +1,31 @@
-import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
-import type { QueryOptions, SqlParameters } from "../../client/mod.ts";
+import { DEFER_FOREIGN_KEYS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { isWalraftError, type QueryOptions, type SqlParameters } from "../../client/mod.ts";
 import type { ImportDatabase } from "../../client/tabular/import_rows.ts";
 import { Transaction } from "../../client/transactions/transaction.ts";
 import type { SqlText } from "../../client/values/call_arguments.ts";
 import type { SendOptions } from "../../client/scripts/script_requests.ts";
 import type { HranaResult, HranaStatement } from "../../client/transactions/hrana_values.ts";
 import type { ServerTransaction } from "../../client/scripts/server_transaction.ts";
+
+/** Applies the shell's foreign key setting to an import that runs its own transactions. */
+export function importOutside(database: ImportDatabase, foreignKeys: "on" | "off"): ImportDatabase {
+  if (foreignKeys === "on") return database;
+  return {
+    get lastIndex() {
+      return database.lastIndex;
+    },
+    query: database.query.bind(database),
+    batch: (statements, options) => database.batch(statements, { ...options, foreignKeys: "unchecked" }),
+    transaction: (work, options) =>
+      database.transaction(async (tx) => {
+        // Nodes before 0.5 keep foreign keys on, which still suits valid rows.
+        await tx.run(modeStatement("off")).catch((error) => {
+          if (!isWalraftError(error, "statement_refused")) throw error;
+        });
+        return await work(tx);
+      }, options),
+  };
+}
 
 /** Lets an import write into an open transaction. Savepoints replace the import's own transactions. */
 export function importInside(

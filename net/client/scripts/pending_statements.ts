@@ -169,6 +169,6 @@ export class PendingStatements<Statement extends ScriptStatement> {
 
   #requestOf(statement: SqlStatement): Request {
     const { foreignKeys, timeoutMs } = this.#settings;
-    return { ...statement, foreignKeys, timeoutMs };
+    return { foreignKeys, timeoutMs, ...statement };
   }
 }

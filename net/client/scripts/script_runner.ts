@@ -9,7 +9,7 @@ import { type OpenTransaction, type ScriptView, sendBatch, type SendOptions } fr
 import type { ScriptRules } from "./script_rules.ts";
 import { type ScriptHooks, ScriptSender, type Unit } from "./script_sender.ts";
 import { ScriptSettings } from "./script_settings.ts";
-import { controlOf, ScriptFailure, type ScriptStatement } from "./script_statement.ts";
+import { controlOf, isQuery, ScriptFailure, type ScriptStatement } from "./script_statement.ts";
 import { NoStreams, ServerTransaction } from "./server_transaction.ts";
 
 /** The state that belongs to one database, and that can outlast a runner. */
@@ -75,6 +75,11 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     return this.isInTransaction || this.#pending.count > 0 || this.#open !== undefined;
   }
 
+  /** Whether the uncommitted statements are all queries, so that a separate request sees the same data. */
+  get hasOnlyQueries(): boolean {
+    return this.#open === undefined && this.#pending.requests.every(isQuery);
+  }
+
   get stream(): ServerTransaction | undefined {
     return this.#open instanceof ServerTransaction ? this.#open : undefined;
   }
@@ -132,7 +137,6 @@ export class ScriptRunner<Statement extends ScriptStatement> {
   /** Whether the uncommitted statements may change anything but temporary objects. */
   async mayHaveChanges(options: SendOptions): Promise<boolean> {
     if (this.#open !== undefined || this.#pending.needsStream) return true;
-    if (this.#pending.count === 0) return false;
     const requests = this.connection.lastWrite.rewrite(this.#pending.requests);
     return await sendBatch(this.database, requests, false, { ...this.#timed(options), dryRun: true })
       .then(({ wouldChange }) => wouldChange?.length !== 0, () => true);

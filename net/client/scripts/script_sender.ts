@@ -109,9 +109,8 @@ export class ScriptSender<Statement extends ScriptStatement> {
   }
 
   noteCommit(facts: CommitFacts, isAlone = false): void {
-    const done = this.#done;
+    this.#hooks.onCommit?.({ ...facts, ...this.#done, isAlone });
     this.#done = nothingDone();
-    this.#hooks.onCommit?.({ ...facts, ...done, isAlone });
   }
 
   noteRollback(): void {

@@ -37,9 +37,15 @@ export function controlOf({ kind, text }: ScriptStatement): Control | undefined 
   return kind === "read" || kind === "write" || kind === "call" ? undefined : parseControl(text);
 }
 
+/** Whether the statement cannot write. A PRAGMA or a procedure call can, although it looks like a query. */
+export function isQuery({ sql }: SqlStatement): boolean {
+  const { kind, keyword } = toScriptStatement(sql);
+  return kind === "read" && keyword !== "PRAGMA" && !/\bcall\s*\(/i.test(sql);
+}
+
 /** Estimates a statement's size in a request. */
-export function requestBytesOf({ sql, params = [] }: SqlStatement): number {
-  return Object.values(params).reduce((sum: number, value) => sum + bytesOf(value), bytesOf(sql));
+export function requestBytesOf({ sql, params }: SqlStatement): number {
+  return Object.values(params ?? []).reduce((sum: number, value) => sum + bytesOf(value), bytesOf(sql));
 }
 
 function bytesOf(value: SqlParameter): number {

@@ -268,7 +268,7 @@ export class ServerTransaction implements OpenTransaction {
 }
 
 function usesForeignKeys({ sql }: HranaStatement): boolean {
-  return toScriptStatement({ sql }).kind !== "read" || USES_SETTING.test(sql);
+  return toScriptStatement(sql).kind !== "read" || USES_SETTING.test(sql);
 }
 
 /** Returns the leading statements that fit in one request and have the same settings. */

@@ -33,7 +33,7 @@ const FAILURES: readonly string[] = [
 ];
 const BAD_CONTROL: readonly string[] = [
   "{BEGIN|COMMIT|ROLLBACK|RELEASE a|ROLLBACK TO a}",
-  "{BEGIN READ ONLY|BEGIN 1|START TRANSACTION|END IF|COMMIT a|ROLLBACK a|ROLLBACK AND CHAIN|SAVEPOINT a b}",
+  "{BEGIN READ|BEGIN 1|START TRANSACTION|END IF|COMMIT a|ROLLBACK a|ROLLBACK AND CHAIN|SAVEPOINT a b}",
 ];
 const BEGIN = "{BEGIN|BEGIN|BEGIN IMMEDIATE|begin transaction|BEGIN /* a */ DEFERRED}";
 const END = "{COMMIT|COMMIT|END|commit transaction|ROLLBACK}";
@@ -137,7 +137,7 @@ function fill(template: string, number: number, random: SeededRandom): string {
     .replaceAll("?", String(random.integer(1, 3))) + ";";
 }
 
-/** Sometimes truncates the script, or removes a line or a semicolon. */
+/** Sometimes truncates the script, or removes a line or a semicolon. It never creates an unknown PRAGMA. */
 function withMistake(script: Script, random: SeededRandom): Script {
   const at = random.integer(0, script.length - 1);
   const [line = "", next = "."] = script.slice(at);
@@ -145,7 +145,13 @@ function withMistake(script: Script, random: SeededRandom): Script {
   const canJoin = !next.startsWith(".") && !(line + next).includes("TRIGGER");
   return random.pick([
     script.slice(0, at + 1),
-    [...script.slice(0, at), line.slice(0, random.pick([-1, random.integer(1, line.length)]))],
+    [
+      ...script.slice(0, at),
+      line.slice(
+        0,
+        random.pick([-1, random.integer(/^PRAGMA \w+/.exec(line)?.[0].length ?? 1, line.length)]),
+      ),
+    ],
     script.toSpliced(at, 1),
     canJoin ? script.toSpliced(at, 2, `${line.slice(0, -1)}\n${next}`) : script,
   ]);

@@ -7,7 +7,7 @@ import { LIST_TABLES, ROWS, SCHEMA, stateQuery } from "./tables.ts";
 export interface Step {
   readonly sql: string;
   readonly isInTransaction: boolean;
-  /** Whether foreign keys are off, or were off earlier in the transaction. */
+  /** Whether foreign keys are off, or were turned off earlier in the transaction. */
   readonly hasKeysOff: boolean;
   readonly temporaryNames: readonly string[];
   /** The temporary names that have outlived the transaction that created them. */
@@ -31,7 +31,8 @@ export class Reference implements Disposable {
   /** Whether part of the open transaction was committed in order to switch foreign keys. */
   #isSplit = false;
 
-  constructor() {
+  /** @param switchesKeys whether `PRAGMA foreign_keys` takes effect inside a transaction */
+  constructor(readonly switchesKeys: boolean) {
     this.#db.exec([...SCHEMA, ...ROWS].join(";"));
   }
 
@@ -47,12 +48,15 @@ export class Reference implements Disposable {
 
   run(sql: string): StatementResult {
     if (this.#isSplit && /ROLLBACK|RELEASE/.test(sql)) throw new NoReference();
+    const keysBefore = sql.startsWith("PRAGMA") ? this.#values("PRAGMA foreign_keys")[0] : undefined;
     try {
       const output = outputIn(this.#values(sql).join());
       if (this.#db.isTransaction && sql.startsWith("PRAGMA foreign_keys")) this.#switchKeys(sql);
       return { output };
     } catch (error) {
       if (error instanceof NoReference) throw error;
+      // SQLite applies a PRAGMA while parsing, before it finds a syntax error. A failed statement must do nothing.
+      if (keysBefore !== undefined) this.#db.exec(`PRAGMA foreign_keys = ${keysBefore}`);
       return { output: [], error: messageOf(error) };
     } finally {
       const isOpen = this.#db.isTransaction;
@@ -78,8 +82,10 @@ export class Reference implements Disposable {
     this.#db.close();
   }
 
-  /** SQLite ignores this PRAGMA in a transaction, but walraft applies it; see `documented.ts`. */
+  /** SQLite ignores this PRAGMA in a transaction, but walraft may apply it; see `documented.ts`. */
   #switchKeys(sql: string): void {
+    this.#hasKeysOff ||= !/ON|1|true/.test(sql);
+    if (!this.switchesKeys) return;
     if (this.#values("PRAGMA defer_foreign_keys")[0] === "1") throw new NoReference();
     this.#db.exec(`COMMIT; ${sql}; BEGIN`);
     this.#isSplit = true;

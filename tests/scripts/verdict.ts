@@ -2,7 +2,7 @@
  * Decides whether a run is correct. It must leave SQLite's rows and output. It may fail only where SQLite fails
  * or `documented.ts` allows, and must then leave the rows of the script up to that statement.
  */
-import { CONTROL, type Difference, DIFFERENCES } from "./documented.ts";
+import { CONTROL, CREATES_TEMPORARY, type Difference, DIFFERENCES } from "./documented.ts";
 import type { EntryName } from "./entries.ts";
 import { NoReference, Reference, type StatementResult, type Step } from "./reference.ts";
 
@@ -34,14 +34,22 @@ export function judge(
   state: string,
 ): Verdict {
   const allowed = DIFFERENCES.filter(({ entries }) => entries.includes(entry));
-  try {
-    return Array.isArray(result)
-      ? judgeConnection(allowed, statements, result, state)
-      : judgeScript(allowed, statements, result, state);
-  } catch (error) {
-    if (error instanceof NoReference) return "undecided";
-    throw error;
+  let failure: Verdict | undefined;
+  for (const switchesKeys of [false, true]) {
+    if (switchesKeys && !statements.some((sql) => sql.startsWith("PRAGMA foreign_keys"))) break;
+    using reference = new Reference(switchesKeys);
+    try {
+      const verdict = Array.isArray(result)
+        ? judgeConnection(reference, allowed, statements, result, state)
+        : judgeScript(reference, allowed, statements, result, state);
+      if (typeof verdict === "string") return switchesKeys && verdict === "equal" ? "documented" : verdict;
+      failure ??= verdict;
+    } catch (error) {
+      if (error instanceof NoReference) return "undecided";
+      throw error;
+    }
   }
+  return failure!;
 }
 
 function mismatch(kind: Failure["kind"], expected: string, actual: string): Failure | undefined {
@@ -49,18 +57,26 @@ function mismatch(kind: Failure["kind"], expected: string, actual: string): Fail
 }
 
 function judgeConnection(
+  reference: Reference,
   allowed: readonly Difference[],
   statements: readonly string[],
   results: readonly StatementResult[],
   state: string,
 ): Verdict {
-  using reference = new Reference();
   let verdict: Verdict = "equal";
+  /** If a temporary object was rejected, later statements that use its name may fail too. */
+  const rejectedNames: string[] = [];
   for (const [i, { error, output }] of results.entries()) {
-    const step = reference.step(statements[i]!);
+    const own = reference.step(statements[i]!);
+    const step = { ...own, outlivedNames: [...own.outlivedNames, ...rejectedNames] };
     if (error !== undefined && allowed.some(({ rejects }) => rejects?.(step, error, 1))) {
+      if (CREATES_TEMPORARY.test(step.sql)) rejectedNames.push(step.sql.split(/\W/)[3] ?? "");
       verdict = "documented";
       continue;
+    }
+    // DROP may only clear such a name.
+    if (step.sql.startsWith("DROP") && step.sql.split(/\W/).some((word) => rejectedNames.includes(word))) {
+      return "undecided";
     }
     const expected = reference.run(step.sql);
     if (allowed.some(({ diverges }) => diverges?.(step, expected.error ?? ""))) return "undecided";
@@ -101,19 +117,20 @@ function trace(
 }
 
 function judgeScript(
+  reference: Reference,
   allowed: readonly Difference[],
   statements: readonly string[],
   result: ScriptResult,
   state: string,
 ): Verdict {
-  using reference = new Reference();
   const steps = trace(reference, allowed, statements);
   const last = steps.at(-1)!;
+  const hasContinued = last.error !== undefined && result.error?.includes(last.error) !== true;
+  if (hasContinued && allowed.some(({ diverges }) => diverges?.(last, last.error!))) return "undecided";
   if (result.error !== undefined) {
-    return judgeStop(allowed, statements, steps, { ...result, error: result.error }, state);
+    return judgeStop(reference, allowed, statements, steps, { ...result, error: result.error }, state);
   }
   if (last.error !== undefined) {
-    if (allowed.some(({ diverges }) => diverges?.(last, last.error!))) return "undecided";
     return { kind: "missing error", expected: last.error, actual: "success" };
   }
   return mismatch("wrong rows", reference.finish(), state) ??
@@ -123,6 +140,7 @@ function judgeScript(
 
 /** Looks for a statement at which the script may have failed, and which explains the rows and the output. */
 function judgeStop(
+  { switchesKeys }: Reference,
   allowed: readonly Difference[],
   statements: readonly string[],
   steps: readonly TracedStep[],
@@ -142,7 +160,7 @@ function judgeStop(
         ? kept === 0
         : kept === stop || allowed.some(({ undoes }) => undoes?.(steps.slice(kept, stop + 1)));
       if (!isPossible) continue;
-      const failure = mismatch("wrong rows", stateBefore(steps, kept), state) ??
+      const failure = mismatch("wrong rows", stateBefore(steps, kept, switchesKeys), state) ??
         compareOutput(steps.slice(0, stop + 1), kept, result);
       if (failure === undefined) return isShared && kept === stop ? "equal" : "documented";
       first ??= { ...failure, actual: `${failure.actual} after ${result.error}` };
@@ -161,7 +179,7 @@ function judgeStop(
 function isSameError(expected: string | undefined, message: string, rest: readonly string[]): boolean {
   if (expected === undefined) return false;
   if (message.includes(expected)) return true;
-  if (/syntax error|incomplete|not closed/.test(message) && rest.some((sql) => !/^.*;$/.test(sql))) {
+  if (/syntax error|incomplete|not closed|unclosed/.test(message) && rest.some((sql) => !/^.*;$/.test(sql))) {
     return true;
   }
   return /BEGIN|COMMIT|ROLLBACK|savepoint|syntax error|(no|a|own) transaction/i.test(message) &&
@@ -169,8 +187,8 @@ function isSameError(expected: string | undefined, message: string, rest: readon
 }
 
 /** Returns the rows that were committed before a step. */
-function stateBefore(steps: readonly Step[], position: number): string {
-  using reference = new Reference();
+function stateBefore(steps: readonly Step[], position: number, switchesKeys: boolean): string {
+  using reference = new Reference(switchesKeys);
   const end = steps.findLastIndex((step, i) => i <= position && !step.isInTransaction);
   for (const { sql } of steps.slice(0, end)) reference.run(sql);
   return reference.finish();

@@ -190,7 +190,7 @@ export interface ErrorDetails {
   readonly printed?: string;
   /** Hash of the shared module code that the call needed but did not find. */
   readonly module_code?: string;
-  /** `changes()` and `last_insert_rowid()` after a session's failed write. Clients do not receive them. */
+  /** `changes()` and `last_insert_rowid()` after a failed write. Clients receive them only with a rowid. */
   readonly counters?: { readonly changes: number; readonly rowid: string };
   /** Byte offset of the error in the statement, as reported by SQLite. */
   readonly sql_offset?: number;

@@ -66,7 +66,7 @@ export interface ErrorBody {
 
 export function toErrorBody(error: NodeError): ErrorBody {
   const constraint = constraintOf(error.details.sqlite_code, withoutPlace(error));
-  const { counters: _, ...details } = error.details;
+  const { counters, ...details } = error.details;
   const { data_json: data, ...thrown } = error.details.thrown ?? {};
   return {
     error: {
@@ -75,6 +75,7 @@ export function toErrorBody(error: NodeError): ErrorBody {
       retry: error.retry,
       may_have_committed: error.mayHaveCommitted,
       ...details,
+      ...(counters !== undefined && counters.rowid !== "0" && details.thrown === undefined && { counters }),
       ...(constraint === undefined ? {} : { constraint }),
       ...(data === undefined ? {} : { thrown: { ...thrown, data: JSON.parse(data) } }),
     },

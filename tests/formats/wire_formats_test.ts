@@ -181,6 +181,21 @@ const DETAILED_FAILURE = golden(
   decodeResponse,
 );
 
+const COUNTED_FAILURE = golden(
+  "counted_failure",
+  {
+    id: 300,
+    kind: "failure",
+    error: {
+      code: "constraint_failed",
+      message: "UNIQUE",
+      details: { counters: { changes: 0, rowid: "23" } },
+    },
+  } as const,
+  ({ id, error }) => encodeFailure(id, error, 8),
+  decodeResponse,
+);
+
 /** Since version 8, the response to `traffic` may have a `disk` field, which older nodes ignore. */
 const TRAFFIC = golden(
   "traffic",
@@ -268,6 +283,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v2/wire_messages.hex": messagesOf(2),
   "v3/wire_sealed.hex": [sealedPing("dialler"), sealedPing("listener")],
   "v4/wire_opening.hex": [HELLO_WITH_ADDRESS],
+  "v8/wire_counters.hex": [COUNTED_FAILURE],
   "v8/wire_traffic.hex": [TRAFFIC],
   "v8/wire_calls.hex": [DETAILED_FAILURE],
 };

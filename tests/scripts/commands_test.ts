@@ -169,6 +169,28 @@ const CASES:
       "1,2,3",
       /loaded into/,
     ],
+    [
+      "shell",
+      "dumps an unchanged table in a transaction",
+      "CREATE TABLE u (a); BEGIN; DELETE FROM t WHERE a = 1;\n.dump u\nCOMMIT;",
+      "2",
+      /CREATE TABLE u/,
+    ],
+    [
+      "shell",
+      "keeps the name of a copied counter",
+      "CREATE TABLE u AS SELECT changes(); SELECT name FROM pragma_table_info('u');",
+      "1,2",
+      /^changes\(\)\n$/,
+    ],
+    [
+      "shell",
+      "keeps foreign keys off for a whole transaction",
+      `CREATE TABLE c (a REFERENCES t ON DELETE CASCADE); INSERT INTO c VALUES (1); PRAGMA foreign_keys = OFF;
+    BEGIN; PRAGMA foreign_keys = ON; REPLACE INTO t VALUES (1); COMMIT; SELECT count(*) FROM c;`,
+      "1,2",
+      /^1\n$/,
+    ],
     ...["shell", "load"].flatMap((command) =>
       ["PRAGMA synchronous = OFF", "VACUUM", "CREATE TABLE sqlite_sequence(name,seq)"].map((skipped) =>
         [

@@ -23,6 +23,8 @@ export class ForeignKeys {
   readonly #session: SqlSession;
   #areOn = true;
   #isGuarded = false;
+  /** Whether the client of the current batch opted out of `#check`. */
+  #isUnchecked = false;
   /**
    * The check for the current batch or interactive transaction. A batch's check starts when foreign keys are
    * turned off, unless the client opted out of it.
@@ -98,6 +100,7 @@ export class ForeignKeys {
 
   /** Must be called inside the batch's transaction, before the first statement. */
   beginBatch(client: ClientState | undefined): void {
+    this.#isUnchecked = client?.checksForeignKeys === false;
     this.#check = client?.checksForeignKeys === true ? new ForeignKeyCheck(this.#session) : undefined;
   }
 
@@ -109,7 +112,7 @@ export class ForeignKeys {
   obey(sql: string): string {
     const to = foreignKeysSwitch(sql);
     if (to === undefined) return sql;
-    if (to === "off" && this.#areOn) this.#check ??= new ForeignKeyCheck(this.#session);
+    if (to === "off" && this.#areOn && !this.#isUnchecked) this.#check ??= new ForeignKeyCheck(this.#session);
     this.enforce(to === "on");
     return SETTLED_SWITCH;
   }
@@ -119,13 +122,14 @@ export class ForeignKeys {
    * `ForeignKeyCheck`.
    */
   inside<T>(batch: () => T): T {
-    const [areOn, check] = [this.#areOn, this.#check];
+    const [areOn, check, isUnchecked] = [this.#areOn, this.#check, this.#isUnchecked];
     this.enforce(true);
     try {
       return batch();
     } finally {
       this.enforce(areOn);
       this.#check = check;
+      this.#isUnchecked = isUnchecked;
     }
   }
 

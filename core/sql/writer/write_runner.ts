@@ -68,7 +68,7 @@ export class WriteRunner {
   /** The caller of the running request. */
   #caller: Caller | undefined;
   #dryRun: DryRun | undefined;
-  /** Whether the client is a session, which keeps `changes()` and `last_insert_rowid()` between requests. */
+  /** Whether the client may be a session or a script, which keep `changes()` and `last_insert_rowid()` between requests. */
   #keepsCounters = false;
   /** The value of `changes()` if the request fails. Undefined until it starts to change rows. */
   #changesOnFailure: number | undefined;
@@ -104,6 +104,7 @@ export class WriteRunner {
       this.#wal.onlyDeletes = true;
       this.#caller = job.caller;
       this.#loadClientState(job.client);
+      this.#keepsCounters ||= job.statements.length === 1 && !isCall(job.statements[0]!.sql);
       return finishing(
         () => job.isDry === true ? this.#runDry(job) : this.#runJob(job),
         this.#temporary.discard,

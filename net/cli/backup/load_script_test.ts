@@ -77,9 +77,12 @@ Deno.test("a script's local time is UTC, as on a node", async () => {
 
 Deno.test("for an upgraded cluster, a script follows SQLite's foreign key rules", async () => {
   for (
-    const [before, inside, expected] of [["ON", "OFF", [[1], []]], ["OFF", "ON", [[], [1]]], ["", "ON", [[], [
-      1,
-    ]]]]
+    const [before, inside, expected] of [["ON", "OFF", [[1], []]], ["OFF", "ON", [[1], [1]]], ["", "ON", [
+      [],
+      [
+        1,
+      ],
+    ]]]
   ) {
     const script = `${before && `PRAGMA foreign_keys = ${before};`} CREATE TABLE author (id PRIMARY KEY);
       CREATE TABLE book (author REFERENCES author ON DELETE CASCADE);

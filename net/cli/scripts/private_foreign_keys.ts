@@ -35,6 +35,8 @@ export class PrivateForeignKeys {
   followsSqlite: boolean | undefined;
   #hasIgnoredSwitch = false;
   #setting: "on" | "off" | "lenient" = "lenient";
+  /** Turning foreign keys on inside a transaction would then run cascades that SQLite does not run. */
+  #isOffOutside = false;
   #isEnforced = false;
   #hasReferences = false;
   #needsCheck = false;
@@ -66,7 +68,8 @@ export class PrivateForeignKeys {
 
   /** Applies `PRAGMA foreign_keys`. SQLite ignores it in a transaction, so it must not make a script fail there. */
   set(to: "on" | "off"): void {
-    if (this.followsSqlite && this.#isLateSwitch(to)) {
+    if (!this.#transactions.isExplicit) this.#isOffOutside = to === "off";
+    if ((this.followsSqlite || this.#isOffOutside) && this.#isLateSwitch(to)) {
       this.#hasIgnoredSwitch = true;
       return;
     }

@@ -73,16 +73,27 @@ function pointInTimeOf({ level, runner }: ShellSession) {
 }
 
 /** A copy contains only committed changes, so it must not silently overtake a script's earlier statements. */
-async function prepareCopy(session: ShellSession, signal: AbortSignal): Promise<void> {
+async function prepareCopy(
+  session: ShellSession,
+  signal: AbortSignal,
+  patterns: readonly string[] = [],
+): Promise<void> {
   const { runner, output } = session;
   if (runner.typedStream?.state === "locked") output.stderr("Note: uncommitted changes are not included\n");
-  if (session.awaitsWrites && await runner.mayHaveChanges({ signal })) {
+  if (!session.awaitsWrites) return;
+  // A name also selects a virtual table's shadow tables.
+  const names = patterns.map((pattern) =>
+    pattern.split("%").map(RegExp.escape).join(".*").replaceAll("_", ".")
+  );
+  const copied = new RegExp(`^(?:sqlite_schema|${names.join("|") || ".*"})(?:_|$)`, "is");
+  const changed = await runner.changedTables({ signal });
+  if (changed?.some((table) => copied.test(table)) ?? true) {
     await session.commitBefore("copy uncommitted changes", signal);
   }
 }
 
 async function dump(session: ShellSession, tables: readonly string[], signal: AbortSignal): Promise<void> {
-  await prepareCopy(session, signal);
+  await prepareCopy(session, signal, tables);
   await withCopy(session.runner.database, { ...pointInTimeOf(session), signal }, (copy) => {
     for (const chunk of dumpDatabase(copy, tables)) {
       signal.throwIfAborted();

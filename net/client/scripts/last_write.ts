@@ -1,6 +1,7 @@
-import { type SqlToken, tokensOf, unquote } from "../../../core/sql_text/sql_tokens.ts";
+import { tokensOf, unquote } from "../../../core/sql_text/sql_tokens.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { TokenReader } from "../../../core/sql_text/token_reader.ts";
+import { quoteName } from "../../common/value_text.ts";
 import type { SqlStatement, StatementResult } from "../values/row_types.ts";
 import { isWalraftError } from "../walraft_error.ts";
 import { toScriptStatement } from "./script_statement.ts";
@@ -32,9 +33,12 @@ export class LastWrite {
     }
   }
 
-  /** A write that fails while it runs has changed no rows. One that does not compile leaves the count. */
+  /** A write that fails while it runs sets the counters. One that does not compile leaves them. */
   noteFailure(statement: SqlStatement, error: unknown): void {
-    if (isWalraftError(error, "constraint_failed") && countsChanges(statement)) this.#changes = 0;
+    if (!isWalraftError(error) || !countsChanges(statement)) return;
+    const { counters } = error.details;
+    if (counters !== undefined) this.#rowid = BigInt(counters.rowid);
+    if (counters !== undefined || error.code === "constraint_failed") this.#changes = counters?.changes ?? 0;
   }
 
   /** Rewrites the statements of a request. */
@@ -44,7 +48,7 @@ export class LastWrite {
       const { sql } = statement;
       if (!MENTION.test(sql) || isStored(sql)) return statement;
       let [rewritten, from] = ["", 0];
-      for (const { name, start, end } of callsIn(sql)) {
+      for (const { name, start, end, isColumn } of callsIn(sql)) {
         if (name === "changes" && firstWrite >= 0 && at > firstWrite) continue;
         const call = sql.slice(start, end);
         // SQLite's rowid comes first, because an earlier statement in this request may have inserted a row.
@@ -52,6 +56,8 @@ export class LastWrite {
           ? `${this.#changes}, ${call}`
           : `nullif(${call}, 0), ${this.#rowid}`;
         rewritten += `${sql.slice(from, start)}coalesce(${values})`;
+        // A new table keeps the names of its query's columns.
+        if (isColumn && keywordOf(sql) === "CREATE") rewritten += ` AS ${quoteName(call)}`;
         from = end;
       }
       return { ...statement, sql: rewritten + sql.slice(from) };
@@ -82,15 +88,19 @@ function isStored(sql: string): boolean {
   return !reader.take("as");
 }
 
-function* callsIn(sql: string): Generator<{ name: string; start: number; end: number }> {
-  let [first, second]: (SqlToken | undefined)[] = [];
-  for (const token of tokensOf(sql)) {
-    if (first !== undefined && second!.text === "(" && token.text === ")") {
-      const name = unquote(first.text).toLowerCase();
-      if (name === "changes" || name === "last_insert_rowid") {
-        yield { name, start: first.start, end: token.end };
-      }
+/** `isColumn` means that the call is a whole result column without an alias. */
+function* callsIn(sql: string): Generator<{ name: string; start: number; end: number; isColumn: boolean }> {
+  const tokens = [...tokensOf(sql)];
+  const wordAt = (at: number): string => tokens[at]?.text.toLowerCase() ?? ";";
+  let clause = "";
+  for (const [at, { start, depth }] of tokens.entries()) {
+    const name = unquote(wordAt(at));
+    if (depth === 0 && /^(?:select|by|limit)$/.test(wordAt(at))) clause = name;
+    if ((name !== "changes" && name !== "last_insert_rowid") || wordAt(at + 1) + wordAt(at + 2) !== "()") {
+      continue;
     }
-    [first, second] = [second, token];
+    const isColumn = depth === 0 && clause === "select" && /^(?:select|,)$/.test(wordAt(at - 1)) &&
+      /^(?:from|[,;])$/.test(wordAt(at + 3));
+    yield { name, start, end: tokens[at + 2]!.end, isColumn };
   }
 }

@@ -167,8 +167,8 @@ export class PendingStatements<Statement extends ScriptStatement> {
     return true;
   }
 
-  #requestOf(statement: SqlStatement): Request {
+  #requestOf({ sql, params }: SqlStatement): Request {
     const { foreignKeys, timeoutMs } = this.#settings;
-    return { foreignKeys, timeoutMs, ...statement };
+    return params === undefined ? { sql, foreignKeys, timeoutMs } : { sql, params, foreignKeys, timeoutMs };
   }
 }

@@ -60,7 +60,8 @@ export async function sendBatch(
   checksOrphans: boolean,
   options: SendOptions,
 ): Promise<ScriptResponse> {
-  const initial = requests[0]!.foreignKeys;
+  const isUnchecked = !checksOrphans && requests.some(({ foreignKeys }) => foreignKeys === "off");
+  const initial = isUnchecked ? "off" : requests[0]!.foreignKeys;
   const statements: SqlStatement[] = [];
   const positions = requests.map(({ foreignKeys, timeoutMs: _, ...statement }, at) => {
     if (foreignKeys !== (requests[at - 1]?.foreignKeys ?? initial)) {
@@ -68,7 +69,7 @@ export async function sendBatch(
     }
     return statements.push(statement) - 1;
   });
-  const foreignKeys = initial === "off" && !checksOrphans ? "unchecked" : initial;
+  const foreignKeys = isUnchecked ? "unchecked" : initial;
   try {
     const batch = await database.batch<SqlRowArray>(statements, { ...options, ...EXACT_ROWS, foreignKeys });
     return { ...batch, results: positions.map((position) => batch.results[position]!) };

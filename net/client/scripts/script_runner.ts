@@ -1,6 +1,6 @@
 import { type Control, opens } from "../../../core/sql_text/control.ts";
 import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
+import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { Database } from "../database.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { LastWrite } from "./last_write.ts";
@@ -96,7 +96,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
    */
   async run(statement: Statement, options: SendOptions, isTyped = false): Promise<string | undefined> {
     // Settings work even in an ended transaction, so that a failed script turns foreign keys back on.
-    const note = this.settings.apply(statement, this.isInTransaction);
+    const note = this.settings.apply(statement, this.isInTransaction && this.stream?.state !== "ended");
     if (note !== undefined) return note;
     const control = controlOf(statement);
     if (control === undefined || (this.#isTyped && control.kind !== "rollback")) this.stream?.requireOpen();
@@ -134,12 +134,12 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     throw invalidArgument("Cannot run the command inside a transaction this large: COMMIT first");
   }
 
-  /** Whether the uncommitted statements may change anything but temporary objects. */
-  async mayHaveChanges(options: SendOptions): Promise<boolean> {
-    if (this.#open !== undefined || this.#pending.needsStream) return true;
+  /** Returns the permanent tables that the uncommitted statements change, or undefined if that is unknown. */
+  async changedTables(options: SendOptions): Promise<string[] | undefined> {
+    if (this.#open !== undefined || this.#pending.needsStream) return undefined;
     const requests = this.connection.lastWrite.rewrite(this.#pending.requests);
     return await sendBatch(this.database, requests, false, { ...this.#timed(options), dryRun: true })
-      .then(({ wouldChange }) => wouldChange?.length !== 0, () => true);
+      .then(({ wouldChange }) => wouldChange?.map(({ table }) => table), () => undefined);
   }
 
   /** Call this if the user failed to open a transaction. Statements are then rejected until ROLLBACK. */
@@ -185,11 +185,27 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     }
     if (kind === "write" && statement.keyword !== "") this.#requireWritable();
     this.#pending.add(statement, temporary.isEmpty);
+    if (isTyped && !this.isInTransaction) return await this.#commitTyped(text, options);
     if (this.#isTyped) await this.#sendPart(options);
     temporary.note(text);
     if (this.#isTyped) return undefined;
     await this.#sendDue(options, isTyped, statement.continues);
     return this.isInTransaction ? `${this.#pending.count} buffered.` : undefined;
+  }
+
+  /** If only walraft rejects a temporary object, the user's next statements still expect it, so its name is kept. */
+  async #commitTyped(text: string, options: SendOptions): Promise<undefined> {
+    const { temporary } = this.connection;
+    let isValid = true;
+    try {
+      await this.#commit(options);
+    } catch (error) {
+      isValid = createsTemporary(text) && !isWalraftError((error as Error).cause, "sql_error");
+      throw error;
+    } finally {
+      if (isValid) temporary.note(text);
+      temporary.discard();
+    }
   }
 
   async #control(
@@ -272,10 +288,10 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       if (hasTemporary && pending.isFull) await this.#sendPart(options);
     } else if (this.isInTransaction || hasTemporary) {
       if (allowsLarge && pending.isFull) await this.#sendPart(options, !pending.needsStream);
-    } else if (unit !== "script" && !continues) await this.#commit(options, isTyped);
+    } else if (unit !== "script" && !continues) await this.#commit(options);
   }
 
-  async #commit(options: SendOptions, isTyped = false): Promise<void> {
+  async #commit(options: SendOptions): Promise<void> {
     try {
       const open = this.#open;
       if (open !== undefined) {
@@ -283,7 +299,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
         this.#sender.noteCommit(await open.commit(this.#timed(options)));
       } else if (this.#pending.count > 0) {
         if (this.#pending.needsStream) this.#requireRealRun();
-        await this.#sender.commit(this.#takeUnit(options, isTyped));
+        await this.#sender.commit(this.#takeUnit(options));
       }
     } catch (error) {
       if (error instanceof ScriptFailure && isWalraftError(error.cause, "read_only")) this.#requireWritable();
@@ -309,7 +325,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     }
   }
 
-  #takeUnit(options: SendOptions, isTyped = false): Unit<Statement> {
+  #takeUnit(options: SendOptions): Unit<Statement> {
     const { needsStream } = this.#pending;
     const entries = this.#pending.take();
     const statement = entries.length === 1 && this.#rules.unit === "transaction"
@@ -318,8 +334,10 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     // Only a batch can turn foreign keys off. Queries do not need that, and VACUUM cannot run in a batch.
     let isAlone = statement !== undefined &&
       (this.settings.foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM");
-    // A node rejects a lone temporary object with advice. A typed one would otherwise silently disappear.
-    if (statement !== undefined && !this.connection.temporary.isEmpty) isAlone = isTyped;
+    // A node rejects a lone temporary object with advice. A typed one, which is not noted yet, needs that.
+    if (statement !== undefined && createsTemporary(statement.text)) {
+      isAlone = this.connection.temporary.isEmpty;
+    }
     if (!isAlone) this.#requireWritable();
     return this.#unitOf(entries, needsStream ? "stream" : isAlone ? "alone" : "batch", options);
   }

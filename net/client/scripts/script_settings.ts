@@ -7,12 +7,14 @@ import type { ScriptStatement } from "./script_statement.ts";
 
 /** The connection settings of a script. A node forgets them after each request, so the runner repeats them. */
 export class ScriptSettings {
-  /** Unlike in SQLite, this setting also changes inside a transaction. */
+  /** Unlike in SQLite, foreign keys can be turned off inside a transaction, so that no cascade deletes rows. */
   foreignKeys: "on" | "off" = "on";
   /** Whether the next transaction defers foreign keys. */
   defersNext = false;
   /** Undefined for the command's default. */
   timeoutMs: number | undefined;
+  /** The last setting outside a transaction, which is the one that SQLite would use. */
+  #outerForeignKeys: "on" | "off" = "on";
   /** Undefined until it is first turned on. */
   #legacyAlterTable: boolean | undefined;
 
@@ -22,7 +24,11 @@ export class ScriptSettings {
     if (statement.keyword !== "PRAGMA") return undefined;
     const foreignKeys = foreignKeysSwitch(statement.text);
     if (foreignKeys !== undefined) {
-      this.foreignKeys = foreignKeys;
+      if (!isInTransaction) this.#outerForeignKeys = foreignKeys;
+      this.foreignKeys = foreignKeys === "on" ? this.#outerForeignKeys : "off";
+      if (this.foreignKeys !== foreignKeys) {
+        return "Foreign keys stay off; turn them on after the transaction.";
+      }
       return `Foreign keys are ${foreignKeys} from now on.`;
     }
     const ms = timeoutPragma(statement.text)?.ms;

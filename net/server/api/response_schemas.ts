@@ -500,7 +500,10 @@ const DETAILS = {
   )
     .optional(),
   leader: z.string().optional(),
-} satisfies Record<Exclude<keyof ErrorDetails, "counters">, z.ZodType>;
+  counters: z.strictObject({ changes: z.int(), rowid: z.string() }).describe(
+    "The values of changes() and last_insert_rowid() after a failed write, if the latter is not 0",
+  ).optional(),
+} satisfies Record<keyof ErrorDetails, z.ZodType>;
 
 export const ErrorResponse = z.strictObject({
   error: z.strictObject({

@@ -137,7 +137,10 @@ function fill(template: string, number: number, random: SeededRandom): string {
     .replaceAll("?", String(random.integer(1, 3))) + ";";
 }
 
-/** Sometimes truncates the script, or removes a line or a semicolon. It never creates an unknown PRAGMA. */
+/**
+ * Sometimes truncates the script, or removes a line or a semicolon. It never creates an unknown PRAGMA, or
+ * BEGIN TRAN, which walraft accepts like COMMIT WORK.
+ */
 function withMistake(script: Script, random: SeededRandom): Script {
   const at = random.integer(0, script.length - 1);
   const [line = "", next = "."] = script.slice(at);
@@ -149,7 +152,10 @@ function withMistake(script: Script, random: SeededRandom): Script {
       ...script.slice(0, at),
       line.slice(
         0,
-        random.pick([-1, random.integer(/^PRAGMA \w+/.exec(line)?.[0].length ?? 1, line.length)]),
+        random.pick([
+          -1,
+          random.integer(/^(?:PRAGMA \w+|.* trans)/i.exec(line)?.[0].length ?? 1, line.length),
+        ]),
       ),
     ],
     script.toSpliced(at, 1),

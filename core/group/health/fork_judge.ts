@@ -5,13 +5,15 @@ import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Fork } from "../../raft/output.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import type { GroupOptions } from "../group_options.ts";
-import { explainFork, type ForkReport, writeForkReport } from "./fork_report.ts";
+import { blockRestart, explainFork, type ForkReport, isLoss, writeForkReport } from "./fork_report.ts";
 import { contradicts, forkVerdict, isSame, type LogMark } from "./fork_verdict.ts";
 
 interface ForkJudgeDeps extends Pick<GroupOptions, "disk" | "clock" | "events" | "nodeId" | "onFatal"> {
   readonly raft: Pick<Raft, "membership">;
+  readonly driver: Pick<Driver, "stop">;
   readonly log: Pick<Log, "lastIndex" | "termAt" | "hashAt">;
   readonly store: Pick<PageStore, "publishedIndex">;
   readonly calls: GroupCalls;
@@ -37,6 +39,7 @@ export class ForkJudge {
    */
   #unchecked: { readonly index: LogIndex; readonly mark: LogMark } | undefined;
   #judging = false;
+  #isStopping = false;
   #notBeforeMs = -Infinity;
 
   constructor(deps: ForkJudgeDeps) {
@@ -77,12 +80,7 @@ export class ForkJudge {
       case "acknowledged_entries_missing":
         // This node acknowledged entries that its log no longer has. The fault is clearly local, so stop
         // without polling other nodes.
-        return this.#deps.onFatal(
-          new Error(
-            `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it. Remove this node from the ` +
-              "cluster and rejoin it with an empty data directory",
-          ),
-        );
+        return void this.#stop({ index, reason, ours: null, theirs: {} });
       case "chain_broken":
         // The message contradicts itself, so this node's log is not at fault.
         return this.#start(() => this.#report(leader, index));
@@ -149,16 +147,20 @@ export class ForkJudge {
   }
 
   async #stop(found: Pick<ForkReport, "index" | "reason" | "ours" | "theirs">): Promise<void> {
-    const { disk, clock, nodeId, onFatal, raft } = this.#deps;
+    const { disk, clock, driver, nodeId, onFatal, raft } = this.#deps;
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    // The node must not vote while the report is being written.
+    void driver.stop();
     // Notify the other nodes, without waiting, so that `walraft status` can show why this node stopped.
     for (const { id } of raft.membership.members) this.#report(id, found.index, true).catch(() => {});
     const report: ForkReport = { wallMs: clock.wallMs(), nodeId, ...found };
     let unwritten = "";
-    // Stop even if the report cannot be written. The node will detect the fork again after a restart.
-    await writeForkReport(disk, report).catch((error) => {
+    await blockRestart(disk).then(() => writeForkReport(disk, report)).catch((error) => {
       unwritten = ` (the report could not be written: ${messageOf(error)})`;
     });
-    onFatal(new Error(`This node is in the minority: ${explainFork(report)}${unwritten}`));
+    const verdict = isLoss(report) ? "" : "This node is in the minority: ";
+    onFatal(new Error(`${verdict}${explainFork(report)}${unwritten}`));
   }
 }
 

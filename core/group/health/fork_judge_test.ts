@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { troubleOf } from "../../../tests/support/cluster_trouble.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
@@ -30,6 +30,7 @@ class Bench {
   /** The nodes that were notified that this node is stopping. */
   readonly left: number[] = [];
   readonly verdicts: unknown[] = [];
+  isStopped = false;
   asked = 0;
   lastIndex = 10;
   responses: Record<number, LogMark | null> = {};
@@ -54,6 +55,7 @@ class Bench {
       termAt: (index) => index > this.lastIndex ? undefined : 2,
       hashAt: (index) => index > this.lastIndex ? undefined : 7,
     },
+    driver: { stop: () => Promise.resolve(void (this.isStopped = true)) },
     store: { publishedIndex: 10 },
     calls: {
       to: (member: number, method: string, { index, isOwn }: { index: number; isOwn?: boolean }) => {
@@ -98,6 +100,8 @@ Deno.test("ForkJudge stops the node even if the disk is too full for the report"
   bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   await bench.meet();
   match(bench.fatal[0]!, /minority.*could not be written/);
+  bench.disk.crash();
+  throws(() => readForkReport(bench.disk), /empty or corrupt/, "the node must not start again");
 });
 
 Deno.test("ForkJudge reports the fork to the leader if this node is in the majority", async () => {
@@ -137,9 +141,11 @@ Deno.test("ForkJudge blames the sender of an entry that breaks the sender's own 
   deepStrictEqual([bench.reported, bench.fatal, bench.asked], [[[2, 5]], [], 0]);
 });
 
-Deno.test("ForkJudge immediately stops a node whose disk lost acknowledged entries", () => {
+Deno.test("ForkJudge immediately stops a node whose disk lost acknowledged entries", async () => {
   const bench = new Bench();
   bench.judge.suspect({ index: 5, reason: "acknowledged_entries_missing", leader: 2 });
+  ok(bench.isStopped && bench.disk.exists(FORK_REPORT_PATH));
+  await settled();
   match(bench.fatal[0]!, /Entry 5.*acknowledged.*empty data directory/);
 });
 
@@ -308,7 +314,7 @@ Deno.test("a leader with a diverged log stops as soon as a majority contradicts 
   await expectOthersContinue(cluster, 1);
 });
 
-Deno.test("a node whose log lost acknowledged entries exits without polling other nodes (promise 1)", async () => {
+Deno.test("a node whose log lost acknowledged entries exits and does not restart (promise 1)", async () => {
   const cluster = await writtenCluster();
   cluster.crash(3);
   const { disk, fatal } = cluster.member(3);
@@ -316,6 +322,6 @@ Deno.test("a node whose log lost acknowledged entries exits without polling othe
   await cluster.boot(3);
   await cluster.until(() => fatal.length > 0);
   match(fatal[0]!.message, /which this node acknowledged, is not in its log/);
-  ok(!disk.exists(FORK_REPORT_PATH));
+  await rejects(cluster.restart(3), /Cannot start: .*the disk lost it.*empty data directory/);
   ok(!cluster.events.some(({ name }) => name === "fork_judged"));
 });

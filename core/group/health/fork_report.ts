@@ -1,7 +1,7 @@
 /**
- * A node writes `fork.json` when it stops because a majority contradicts its log. The file explains the fork
- * to the operator in readable form. The node does not start while the file exists. Otherwise, a supervisor
- * would restart it endlessly, and it would hit the same fork each time.
+ * A node writes `fork.json` when it stops because a majority contradicts its log, or because its log lost
+ * acknowledged entries. The file explains the problem to the operator. The node does not start while the file
+ * exists, because its log looks valid in isolation, and its vote could elect a leader that lacks committed data.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
@@ -33,6 +33,12 @@ const STORED_ADVICE =
   `join again with an empty folder. Or delete ${FORK_REPORT_PATH} to try again at your own risk: the node ` +
   "shows its own version of the data until it meets the fork again";
 
+/** Creates an empty report. It takes effect before the first sync, and fits on a disk with no free blocks. */
+export async function blockRestart(disk: Disk): Promise<void> {
+  disk.openFile(FORK_REPORT_PATH, "write").close();
+  await disk.syncDirectory("");
+}
+
 /** Writes the report; it is durable when this resolves. */
 export function writeForkReport(disk: Disk, report: ForkReport): Promise<void> {
   const file = { formatVersion: FORMAT_VERSION, ...report, whatToDo: STORED_ADVICE };
@@ -51,8 +57,8 @@ export function readForkReport(disk: Disk): ForkReport | undefined {
   if (report !== undefined) return report;
   throw new NodeError(
     "internal",
-    `Cannot read ${FORK_REPORT_PATH}, which a node writes when a majority contradicts its log: the file is ` +
-      `corrupt, so the position of the fork is unknown. ${WHAT_TO_DO}`,
+    `Cannot read ${FORK_REPORT_PATH}, which a node writes when its log has lost entries or a majority ` +
+      `contradicts it: the file is empty or corrupt, so the position of the fork is unknown. ${WHAT_TO_DO}`,
   );
 }
 
@@ -82,8 +88,19 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null;
 }
 
+/** Whether the log lost entries, as opposed to holding wrong ones. */
+export function isLoss({ reason }: ForkReport): boolean {
+  return reason === "acknowledged_entries_missing";
+}
+
 /** Describes the fork and the remedy for an operator. */
-export function explainFork({ nodeId, index, reason, ours, theirs }: ForkReport): string {
+export function explainFork(report: ForkReport): string {
+  const { nodeId, index, reason, ours, theirs } = report;
+  if (isLoss(report)) {
+    return `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it, or was restored ` +
+      "from a snapshot. Rejoin the node with an empty data directory. If no other node has the data anymore, " +
+      `delete ${FORK_REPORT_PATH} to accept the loss`;
+  }
   const held = Object.entries(theirs).map(([id, mark]) => `node ${id} holds ${describe(mark)}`).join(", ");
   return `the log of node ${nodeId} differs from the majority's: at entry ${index} it holds ${
     describe(ours)

@@ -23,6 +23,8 @@ export class Progress {
   next: LogIndex;
   /** In the `probe` state, whether an append is awaiting its response. */
   probeOut = false;
+  /** In the `probe` state, whether an append was already sent for the current `next`. */
+  hasProbed = false;
   /**
    * In the `replicate` state, whether to send an empty append. This is set when a heartbeat response arrives
    * while appends are still unacknowledged.
@@ -63,6 +65,7 @@ export class Progress {
     this.state = "probe";
     this.next = Math.max(next, this.match + 1);
     this.probeOut = false;
+    this.hasProbed = false;
     this.askDue = false;
     this.snapshotIndex = 0;
     this.inFlight.clear();
@@ -103,6 +106,7 @@ export class Progress {
     );
     if (this.state === "probe") {
       this.probeOut = true;
+      this.hasProbed = true;
       return;
     }
     this.askDue = false;

@@ -13,7 +13,10 @@ export function replicate(state: RaftState, follower: Progress): void {
   if (follower.next - 1 < state.log.firstIndex - 1) return announceSnapshot(state, follower);
   switch (follower.state) {
     case "probe":
-      if (!follower.probeOut) sendEntries(state, follower);
+      if (follower.probeOut) return;
+      // Heartbeats overtake the first probe on a slow link, so repeating its entries would flood the link.
+      if (follower.hasProbed) sendAppend(state, follower, []);
+      else sendEntries(state, follower);
       return;
     case "replicate":
       while (follower.next <= state.log.lastIndex && !follower.inFlight.full) sendEntries(state, follower);

@@ -10,8 +10,8 @@ export interface PeerBounds {
    */
   readonly unopenedConnectionsMax: number;
   /**
-   * The maximum number of established incoming connections. Each peer opens two, and a cluster has at most a
-   * few dozen nodes. Each incoming connection may also cause this node to open two outgoing connections.
+   * The maximum number of established incoming connections. Each peer opens three, and a cluster has at most a
+   * few dozen nodes. Each incoming connection may also cause this node to open three outgoing connections.
    */
   readonly connectionsMax: number;
   /** The maximum number of incoming connections on the `join` channel, each of which makes one short call. */

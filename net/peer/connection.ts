@@ -69,6 +69,8 @@ export class Connection {
    */
   #unresponsiveChecks = 0;
   #unfinishedChecks = 0;
+  /** The liveness checks since the last ping arrived. */
+  #unpingedChecks = 0;
   /** When the oldest unanswered ping was sent. */
   #pingedMs: Milliseconds | undefined;
   /** The round-trip times of the latest pings. */
@@ -192,9 +194,14 @@ export class Connection {
   }
 
   #onFrame(frame: Frame): void {
-    if (frame.kind === FrameKind.ping) this.send(PONG, "urgent", "pong");
+    if (frame.kind === FrameKind.ping) this.#onPing();
     else if (frame.kind === FrameKind.pong) this.#onPong();
     else this.#options.onFrame(frame);
+  }
+
+  #onPing(): void {
+    this.#unpingedChecks = 0;
+    this.send(PONG, "urgent", "pong");
   }
 
   #onPong(): void {
@@ -216,6 +223,8 @@ export class Connection {
   #checkLiveness(): void {
     if (this.#isClosed) return;
     const { isDialler, clock, timing } = this.#options;
+    // If data arrives but no ping does, the pings are waiting behind that data.
+    const isPingDelayed = !isDialler && ++this.#unpingedChecks > 1 && this.#unresponsiveChecks === 0;
     this.#unresponsiveChecks += 1;
     this.#unfinishedChecks = this.#reader.isMidFrame ? this.#unfinishedChecks + 1 : 0;
     if (this.#unresponsiveChecks > timing.unresponsiveChecksMax) {
@@ -228,6 +237,7 @@ export class Connection {
       this.close({ kind: "violation", text });
     } else {
       if (isDialler && this.send(PING, "urgent", "ping")) this.#pingedMs ??= clock.nowMs();
+      if (isPingDelayed) this.send(PONG, "urgent", "pong");
       this.#scheduleCheck();
     }
   }

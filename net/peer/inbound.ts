@@ -3,6 +3,7 @@ import type { NodeId } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Frame } from "./wire/frame.ts";
 import type { Opening } from "./wire/handshake.ts";
+import { carriesMessages } from "./wire/hello.ts";
 import { decodeMessage } from "./wire/message_codec.ts";
 import { WireError } from "./wire/wire_error.ts";
 import { CallServer } from "./call_server.ts";
@@ -49,7 +50,7 @@ export class Inbound {
     events.event("peer_accepted", { peer: peer.nodeId, channel, replaced: replaced !== undefined });
     const onClosed = (reason: CloseReason) =>
       this.#onMemberClosed(key, connection, peer.nodeId, channel, reason);
-    const connection = channel === "raft"
+    const connection = carriesMessages(channel)
       ? this.#connection(
         socket,
         opening,
@@ -75,11 +76,12 @@ export class Inbound {
   }
 
   /**
-   * Closes a removed member's Raft connection. The call connection stays open, because the member may have
+   * Closes a removed member's Raft connections. The call connection stays open, because the member may have
    * requested its own removal and still be waiting for the response.
    */
   remove(peer: NodeId): void {
     this.#members.get(keyOf("raft", peer))?.close();
+    this.#members.get(keyOf("urgent", peer))?.close();
   }
 
   close(): void {
@@ -143,7 +145,8 @@ export class Inbound {
         `Cannot accept a message from ${message.from} to ${message.to}: the connection is from ${peer} to ${own}`,
       );
     }
-    this.#context.member?.onMessage(message);
+    // A late heartbeat on the `urgent` channel must not revive a leader that was reported as disconnected.
+    if (this.#members.has(keyOf("raft", peer))) this.#context.member?.onMessage(message);
   }
 
   #onMemberClosed(

@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
 import { encodeMessage, messageBytes } from "./wire/message_codec.ts";
+import { URGENT_SINCE } from "./wire/version.ts";
 import { WireError } from "./wire/wire_error.ts";
 import { CallClient } from "./call_client.ts";
 import type { TransportContext } from "./context.ts";
@@ -11,13 +12,19 @@ import type { Frame } from "./wire/frame.ts";
 import type { Channel } from "./wire/hello.ts";
 import { type Lane, SendQueue } from "./send_queue.ts";
 
-/** The two outgoing connections to a peer: one for Raft messages and one for calls, which may be large. */
+/**
+ * The outgoing connections to a peer: one for log entries, one for urgent Raft messages, and one for calls.
+ * Nothing can overtake the bytes in a socket's buffer, which take seconds to drain on a slow link.
+ */
 export class PeerLink {
   readonly address: PeerAddress;
   readonly #context: TransportContext;
   readonly #raftQueue: SendQueue;
   readonly #callQueue: SendQueue;
   readonly #raft: DialledChannel;
+  readonly #urgentQueue: SendQueue;
+  /** Exists only while the `raft` channel is open, and only if the peer supports it. */
+  #urgent: DialledChannel | undefined;
   readonly #calls: CallClient;
   readonly #call: DialledChannel;
   #isClosed = false;
@@ -31,6 +38,7 @@ export class PeerLink {
     const { bounds, clock } = context;
     this.#callQueue = new SendQueue(bounds.queueBytesMax, bounds.queueReserveBytes);
     this.#raftQueue = new SendQueue(bounds.queueBytesMax, bounds.queueReserveBytes);
+    this.#urgentQueue = new SendQueue(bounds.queueReserveBytes, 0);
     this.#calls = new CallClient({
       peer: address.id,
       queue: this.#callQueue,
@@ -40,8 +48,15 @@ export class PeerLink {
     });
     this.#raft = this.#channel("raft", this.#raftQueue, {
       onFrame: rejectFrame,
-      onUp: (version) => context.member?.onConnected(address.id, version),
-      onDown: () => this.#reportUnreachable(),
+      onUp: (version) => {
+        if (version >= URGENT_SINCE) this.#dialUrgent();
+        context.member?.onConnected(address.id, version);
+      },
+      onDown: () => {
+        this.#urgent?.close();
+        this.#urgent = undefined;
+        this.#reportUnreachable();
+      },
     });
     this.#call = this.#channel("call", this.#callQueue, {
       onFrame: (frame) => this.#calls.onFrame(frame),
@@ -52,7 +67,7 @@ export class PeerLink {
 
   /** The number of bytes queued for the peer. */
   get queuedBytes(): number {
-    return this.#raftQueue.bytes + this.#callQueue.bytes;
+    return this.#raftQueue.bytes + this.#urgentQueue.bytes + this.#callQueue.bytes;
   }
 
   /** Whether the Raft connection is established. */
@@ -61,7 +76,7 @@ export class PeerLink {
   }
 
   get roundTripMs(): Milliseconds {
-    return this.#raft.roundTripMs;
+    return this.#urgent?.roundTripMs || this.#raft.roundTripMs;
   }
 
   get hasOtherSecret(): boolean {
@@ -74,14 +89,16 @@ export class PeerLink {
    */
   send(message: Message): void {
     const lane: Lane = message.kind === "append" || message.kind === "snapshot" ? "bulk" : "urgent";
-    const { version } = this.#raft;
-    if (version === undefined || !this.#raftQueue.hasSpace(messageBytes(message), lane)) {
+    const channel = lane === "urgent" && this.#urgent?.version !== undefined ? this.#urgent : this.#raft;
+    const queue = channel === this.#raft ? this.#raftQueue : this.#urgentQueue;
+    const { version } = channel;
+    if (version === undefined || !queue.hasSpace(messageBytes(message), lane)) {
       this.#reportUnreachable();
       return;
     }
     const frame = encodeMessage(message, version);
     const slot = message.kind === "heartbeat" ? "heartbeat" : undefined;
-    if (this.#raftQueue.push({ frame, lane, slot })) this.#raft.flush();
+    if (queue.push({ frame, lane, slot })) channel.flush();
     else this.#reportUnreachable();
   }
 
@@ -97,6 +114,7 @@ export class PeerLink {
   /** Reconnects without waiting for the backoff, because the peer is known to be alive. */
   hurry(): void {
     this.#raft.hurry();
+    this.#urgent?.hurry();
     this.#call.hurry();
   }
 
@@ -109,8 +127,18 @@ export class PeerLink {
   close(unwrittenCode: ErrorCode, reason: string): void {
     this.#isClosed = true;
     this.#raft.close();
+    this.#urgent?.close();
     this.#call.close();
     this.#calls.failAll(unwrittenCode, reason);
+  }
+
+  #dialUrgent(): void {
+    this.#urgent = this.#channel("urgent", this.#urgentQueue, {
+      onFrame: rejectFrame,
+      onUp: () => {},
+      // Raft repeats lost messages, which take the `raft` channel until this one is open again.
+      onDown: () => {},
+    });
   }
 
   #channel(
@@ -136,7 +164,7 @@ export class PeerLink {
   }
 }
 
-/** The `raft` channel is one-way: only the dialer sends messages. */
+/** The `raft` and `urgent` channels are one-way: only the dialer sends messages. */
 function rejectFrame(frame: Frame): void {
-  throw new WireError(`Cannot accept a frame of kind ${frame.kind} from the listening side of channel raft`);
+  throw new WireError(`Cannot accept a frame of kind ${frame.kind} from the listening side of a channel`);
 }

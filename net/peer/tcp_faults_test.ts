@@ -33,11 +33,11 @@ class Puppet {
     return puppet;
   }
 
-  async shake(handshake: Handshake): Promise<void> {
+  async shake(handshake: Handshake): Promise<Channel> {
     let { send, opening } = handshake.start();
     while (true) {
       if (send !== undefined) await this.write(send);
-      if (opening !== undefined) return;
+      if (opening !== undefined) return opening.channel;
       ({ send, opening } = handshake.onFrame(assertDefined(await this.frame(), "handshake frame")));
     }
   }
@@ -58,6 +58,11 @@ class Puppet {
       this.#frames.push(...this.#reader.received(count));
     }
     return this.#frames.shift();
+  }
+
+  /** Reads until a frame of this kind arrives. */
+  async until(kind: FrameKind): Promise<void> {
+    while (assertDefined(await this.frame(), "frame").kind !== kind);
   }
 
   /** Reads until the connection closes. */
@@ -417,5 +422,59 @@ withMember(
     for (const puppet of puppets) puppet.close();
     await settle(harness, waited);
     listener.close();
+  },
+);
+
+withMember("TcpTransport delivers heartbeats to a peer that has not read its appends", async (harness) => {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  harness.setPort(2, listener.addr.port);
+  harness.connect(1, [2]);
+  const puppets = new Map<Channel, Puppet>();
+  while (puppets.size < 3) {
+    const puppet = new Puppet(await listener.accept());
+    const handshake = new ListenerHandshake({ identity: { clusterId: "blue", nodeId: 2 }, secrets: [] });
+    puppets.set(await puppet.shake(handshake), puppet);
+  }
+  await harness.until("all channels are open", () => harness.eventsNamed("peer_connected").length === 3);
+  harness.tcp(1).send(append(1, 2, 0, 4_000_000));
+  await harness.pass(0);
+  harness.tcp(1).send(heartbeat(1, 2, 1));
+  await puppets.get("urgent")!.until(FrameKind.heartbeat);
+  puppets.get("urgent")!.close();
+  await harness.until("the loss is noticed", () => harness.eventsNamed("peer_connection_lost").length === 1);
+  harness.tcp(1).send(heartbeat(1, 2, 2));
+  await puppets.get("raft")!.until(FrameKind.heartbeat);
+  puppets.get("raft")!.close();
+  puppets.get("call")!.close();
+});
+
+withMember(
+  "TcpTransport ignores a heartbeat that arrives after a disconnect",
+  async (harness, heard, port) => {
+    const [raft, urgent] = [await Puppet.open(port, 2, 1, "raft"), await Puppet.open(port, 2, 1, "urgent")];
+    await urgent.write(encodeMessage(heartbeat(2, 1, 1)));
+    await harness.until("the heartbeat arrives", () => heard.messages.length === 1);
+    raft.close();
+    await harness.until("the disconnect is reported", () => heard.disconnected.length === 1);
+    await urgent.write(encodeMessage(heartbeat(2, 1, 2)));
+    urgent.close();
+    await harness.until("both have ended", () => harness.eventsNamed("peer_accepted_lost").length === 2);
+    deepEqual([heard.messages.length, heard.disconnected], [1, [2]]);
+  },
+);
+
+withMember(
+  "TcpTransport sends pongs while pings wait behind a large frame",
+  async (harness, _heard, port) => {
+    const puppet = await Puppet.open(port, 2, 1, "raft");
+    const { traffic } = harness.tcp(1);
+    for (const byte of frameBytes(encodeMessage(append(2, 1, 0, 50))).subarray(0, 3)) {
+      const before = traffic.receivedBytes;
+      await puppet.writeBytes(Uint8Array.of(byte));
+      await harness.until("the byte arrives", () => traffic.receivedBytes > before, 0);
+      await harness.pass(1_000);
+    }
+    await puppet.until(FrameKind.pong);
+    puppet.close();
   },
 );

@@ -53,10 +53,7 @@ export interface TcpTransportOptions {
  */
 const NO_IDENTITY: Identity = { clusterId: "", nodeId: 0 };
 
-/**
- * Carries Raft messages and calls between nodes over TCP. Each node opens two outgoing connections to every
- * peer, one for its Raft messages and one for its calls.
- */
+/** Carries Raft messages and calls between nodes over TCP. Each node has a `PeerLink` to every peer. */
 export class TcpTransport implements Transport {
   readonly traffic = new Traffic();
   readonly #context: TransportContext;

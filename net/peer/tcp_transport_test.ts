@@ -81,7 +81,7 @@ withHarness("TcpTransport connects members that have one of several secrets in c
   harness.connect(1, [2]);
   harness.connect(2, [1]);
   const connected = () => harness.eventsNamed("peer_connected").length;
-  await harness.until("each has connected both channels", () => connected() === 4);
+  await harness.until("each has connected all channels", () => connected() === 6);
   deepEqual(harness.eventsNamed("peer_refused"), []);
   equal(harness.transports.get(1)?.hasOtherSecret(2), false);
 });
@@ -153,7 +153,7 @@ withHarness(
     await harness.start(1, new Recorder());
     await harness.start(2, heardByTwo);
     harness.connect(1, [2]);
-    await harness.until("member 1 is connected", () => harness.eventsNamed("peer_accepted").length === 2);
+    await harness.until("member 1 is connected", () => harness.eventsNamed("peer_accepted").length === 3);
     // The same member connects again, so member 2 must treat the old connections as dead.
     const twin = await harness.start(9, new Recorder(), { identity: { clusterId: "blue", nodeId: 1 } });
     harness.connect(9, [2]);

@@ -246,6 +246,22 @@ const HELLO_WITH_ADDRESS = golden(
   decodeHello,
 );
 
+const URGENT_HELLO = golden(
+  "hello_urgent",
+  {
+    versions: { min: 1, max: 9 },
+    clusterId: "blue",
+    nodeId: 1,
+    targetId: 2,
+    channel: "urgent",
+    hasSecret: true,
+    nonce,
+    raftAddress: "db-1.example:4001",
+  } as const,
+  encodeHello,
+  decodeHello,
+);
+
 /** Version 1 does not support leases. */
 const messagesOf = (version: number): readonly Golden[] =>
   messagesWith(version === 1 ? 0 : 200).map((message) =>
@@ -286,6 +302,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v8/wire_counters.hex": [COUNTED_FAILURE],
   "v8/wire_traffic.hex": [TRAFFIC],
   "v8/wire_calls.hex": [DETAILED_FAILURE],
+  "v9/wire_opening.hex": [URGENT_HELLO],
 };
 
 const urlOf = (file: string) => new URL(file, import.meta.url);

@@ -13,6 +13,7 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { NodeId } from "../../../core/base/ids.ts";
 import {
+  carriesMessages,
   type Challenge,
   type Channel,
   decodeAccept,
@@ -248,9 +249,9 @@ export class ListenerHandshake implements Handshake {
         `Cannot use protocol versions ${min} to ${max}: this node supports ${spoken.min} to ${spoken.max}; ${advice}`,
       );
     }
-    // The certificate's owner is checked here only for the `raft` channel. On the other channels, each call
+    // The certificate's owner is checked here only for Raft messages. On the other channels, each call
     // is authorized separately, so that a removed member can still ask whether it was removed.
-    checkCertificate(this.#options.certificate, hello.channel === "raft" ? hello.nodeId : undefined);
+    checkCertificate(this.#options.certificate, carriesMessages(hello.channel) ? hello.nodeId : undefined);
     checkSecretPresence(hasSecret, hello.hasSecret);
     this.#hello = hello;
     this.#version = version;

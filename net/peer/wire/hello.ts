@@ -5,11 +5,16 @@ import { PROTOCOL_MAGIC, type VersionRange } from "./version.ts";
 import { WireError } from "./wire_error.ts";
 
 /**
- * `raft` carries one-way messages, `call` carries requests and responses, and `join` carries calls from
- * non-members.
+ * `raft` and `urgent` carry one-way messages, `call` carries requests and responses, and `join` carries calls
+ * from non-members.
  */
-const CHANNELS = ["raft", "call", "join"] as const;
+const CHANNELS = ["raft", "urgent", "call", "join"] as const;
 export type Channel = (typeof CHANNELS)[number];
+
+/** Whether the channel carries Raft messages instead of calls. */
+export function carriesMessages(channel: Channel): boolean {
+  return channel === "raft" || channel === "urgent";
+}
 
 const NONCE_BYTES = 32;
 /** The size of an HMAC-SHA256. */

@@ -10,6 +10,7 @@
  * - 6: The node can read rollback and branch log entries.
  * - 7: The node has the SQL functions and the collation that typed MySQL expressions use.
  * - 8: The node has the SQL functions of release 0.5. detailed_failure replaces failure.
+ * - 9: The node accepts the `urgent` channel.
  */
 export interface VersionRange {
   /** The oldest supported version. */
@@ -18,10 +19,13 @@ export interface VersionRange {
   readonly max: number;
 }
 
-export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 8 };
+export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 9 };
 
 /** The first version that encrypts connections with the cluster secret. */
 export const SEALED_SINCE = 3;
+
+/** The first version that accepts the `urgent` channel. */
+export const URGENT_SINCE = 9;
 
 /**
  * The first field of the first frame. It distinguishes a walraft node from any other program that connects to

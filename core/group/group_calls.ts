@@ -140,6 +140,7 @@ export interface GroupCalls {
     member: NodeId,
     method: M,
     request: GroupMethods[M]["request"],
+    timeoutMs?: Milliseconds,
   ): Promise<GroupMethods[M]["response"]>;
 }
 

@@ -304,7 +304,7 @@ export class Node implements NodeService {
     range: NameRange = {},
   ): Promise<DatabaseDescription[]> {
     const { known, reads, options: { store, clock } } = this.#group;
-    if (known.isSpare) {
+    if (known.isSpare || (level !== "stale" && this.#group.isLeftBehind)) {
       return await listInChunks(
         clock,
         range,
@@ -320,7 +320,7 @@ export class Node implements NodeService {
   }
 
   async describeDatabase(name: string): Promise<DatabaseDescription> {
-    if (this.#group.known.isSpare) return await this.#atLeader("describe_database", { name }, CONFIRM_MS_MAX);
+    if (!this.runsHere("read")) return await this.#atLeader("describe_database", { name }, CONFIRM_MS_MAX);
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return describeWithHistory(this.#group.reads.find(name), this.#group.options.store);
   }
@@ -536,7 +536,7 @@ export class Node implements NodeService {
    * decides where transactions run.
    */
   runsHere(access: TransactionAccess): boolean {
-    return this.leads() || (access === "read" && !this.#group.known.isSpare);
+    return this.leads() || (access === "read" && !this.#group.known.isSpare && !this.#group.isLeftBehind);
   }
 
   leads(): boolean {

@@ -312,6 +312,11 @@ export class Raft {
     return this.#state.leading?.hasCommitNotice ?? false;
   }
 
+  /** Whether a sync has been pending for an election timeout. */
+  get isDiskStalled(): boolean {
+    return this.#state.isDiskStalled(false);
+  }
+
   get isVoter(): boolean {
     return isVoter(this.#state.membership, this.#state.id);
   }

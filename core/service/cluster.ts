@@ -68,6 +68,8 @@ export interface MemberStatus extends MemberAddresses, Pick<MemberTraits, "certi
    * `matchIndex` is undefined.
    */
   readonly lag: number | undefined;
+  /** The size of those entries that are still in the leader's log. Leaders before 0.6 omit it. */
+  readonly lagBytes?: number | undefined;
   /** The time since the leader's last contact with the member, capped at the time since the leader was elected. */
   readonly lastContactMs: Milliseconds | undefined;
   /**

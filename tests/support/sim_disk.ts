@@ -64,7 +64,7 @@ interface PendingSync {
 export class SimDisk implements Disk {
   readonly #random: SeededRandom;
   readonly #unitBytes: number;
-  readonly #syncMode: "immediate" | "manual";
+  syncMode: "immediate" | "manual";
   /**
    * The directory entries that programs see. `#durableFiles` and `#durableDirectories` hold the entries that
    * have reached the device.
@@ -90,7 +90,7 @@ export class SimDisk implements Disk {
   constructor(options: SimDiskOptions) {
     this.#random = new SeededRandom(options.seed);
     this.#unitBytes = options.unitBytes ?? 512;
-    this.#syncMode = options.syncMode ?? "immediate";
+    this.syncMode = options.syncMode ?? "immediate";
     this.capacityBytes = options.capacityBytes ?? Infinity;
     this.onOperation = options.onOperation;
   }
@@ -353,7 +353,7 @@ export class SimDisk implements Disk {
       fail();
       throw this.#syncError();
     }
-    if (this.#syncMode === "manual") {
+    if (this.syncMode === "manual") {
       await new Promise<void>((resolve, reject) => {
         this.#pending.push({
           path,

@@ -20,6 +20,7 @@ import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
 import { planAddMember, planMemberChange, replacedMembers, traitChange } from "./member_plan.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../../service/cluster.ts";
+import { CatchUp, lagBytes, type LogExtent } from "./catch_up.ts";
 import { LeadershipReturn } from "./leadership_return.ts";
 import { choosePreferred, chooseSuccessor, type Successor } from "./succession.ts";
 
@@ -36,17 +37,13 @@ interface MemberAdminDeps extends
     | "transport"
   > {
   readonly driver: Driver;
+  readonly log: LogExtent;
   readonly known: Pick<KnownMembers, "current" | "forked">;
   readonly writes: Pick<WritePath, "barrier" | "isHeld" | "hasLongWrite">;
   readonly versions: Pick<MemberVersions, "readCertificates">;
   readonly featureGate: Pick<FeatureGate, "heldBack" | "blocks">;
 }
 
-/**
- * A learner is promoted when it is at most this many entries behind the leader. It receives the remaining
- * entries while the promotion commits.
- */
-const PROMOTION_LAG_MAX = 256;
 /** A node counts as reachable if it replied within this many ticks. */
 const UNRESPONSIVE_TICKS_MAX = 3;
 /** Delay before retrying a change that was blocked by another change. */
@@ -58,10 +55,12 @@ const LOOK_AGAIN_MS = 10;
 export class MemberAdmin {
   readonly #deps: MemberAdminDeps;
   readonly #return: LeadershipReturn;
+  readonly #catchUp: CatchUp;
   #promoting = false;
 
   constructor(deps: MemberAdminDeps) {
     this.#deps = deps;
+    this.#catchUp = new CatchUp(deps.log);
     this.#return = new LeadershipReturn(deps.leadershipReturnMs);
   }
 
@@ -307,12 +306,12 @@ export class MemberAdmin {
   #promote(): void {
     const { driver, clock, events } = this.#deps;
     if (this.#promoting || driver.role !== "leader") return;
-    const status = driver.raft.status();
-    const ready = status.progress.find((follower) =>
-      driver.raft.membership.learners.includes(follower.id) && follower.match > 0 &&
+    const learners = driver.raft.status().progress.filter(({ id }) =>
+      driver.raft.membership.learners.includes(id)
+    );
+    const ready = this.#catchUp.finished(learners, clock.nowMs()).find((follower) =>
       // The learner must be reachable and able to read the log, because a quorum may depend on it as soon as it votes.
-      follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX && !this.#deps.featureGate.blocks(follower.id) &&
-      follower.match + PROMOTION_LAG_MAX >= driver.raft.lastIndex
+      follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX && !this.#deps.featureGate.blocks(follower.id)
     );
     if (ready === undefined) return;
     this.#promoting = true;
@@ -344,6 +343,7 @@ export class MemberAdmin {
         failureDomain: member.failureDomain ?? 0,
         matchIndex,
         lag: matchIndex === undefined ? undefined : tip - matchIndex,
+        lagBytes: matchIndex === undefined ? undefined : lagBytes(this.#deps.log, matchIndex),
         lastContactMs: !known ? undefined : isLeader ? 0 : (follower?.ticksSinceContact ?? 0) * tickMs,
         trouble: transport.hasOtherSecret(member.id)
           ? "other_secret"
@@ -406,7 +406,12 @@ export class MemberAdmin {
   #candidates(): Successor[] {
     return this.#otherVoters()
       .filter((voter) => voter.responseCount > 0 && !this.#isUnresponsive(voter))
-      .map(({ id, match }) => ({ ...this.#member(id), id, match }));
+      .map(({ id, match }) => ({
+        ...this.#member(id),
+        id,
+        match,
+        lagBytes: lagBytes(this.#deps.log, match),
+      }));
   }
 
   /** Whether a new leader is still waiting for its first response from a voter. */

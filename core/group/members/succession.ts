@@ -3,6 +3,7 @@
  * and when a lower-weight voter is available.
  */
 import type { LogIndex, Milliseconds, NodeId, Term, Unsigned64 } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { MemberTraits } from "../../raft/membership.ts";
 
 /**
@@ -17,6 +18,8 @@ const SPREAD_MS = 10;
  * writes wait during a transfer.
  */
 const LAG_MAX = 256;
+/** Entries can be large, so the lag must also fit in one replication window. */
+const LAG_BYTES_MAX = LIMITS.appendBytesInFlightMax;
 
 /** A voter. The weight defaults to 0. */
 export interface Voter extends Pick<MemberTraits, "weight"> {
@@ -60,6 +63,8 @@ export interface Successor extends MemberTraits {
   readonly id: NodeId;
   /** The last index known to be in the voter's log. */
   readonly match: LogIndex;
+  /** The size of the entries after `match`. The default is 0. */
+  readonly lagBytes?: number;
 }
 
 /**
@@ -104,6 +109,6 @@ export function choosePreferred(
   )[0]?.id;
 }
 
-function isNear({ match }: Successor, tip: LogIndex): boolean {
-  return match + LAG_MAX >= tip;
+function isNear({ match, lagBytes = 0 }: Successor, tip: LogIndex): boolean {
+  return match + LAG_MAX >= tip && lagBytes <= LAG_BYTES_MAX;
 }

@@ -4,7 +4,8 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 interface Waiter {
   readonly index: LogIndex;
   readonly deadlineMs: Milliseconds;
-  readonly resolve: (index: LogIndex) => void;
+  readonly isMovable: boolean;
+  readonly resolve: (index: LogIndex | "moved") => void;
   readonly reject: (error: NodeError) => void;
   readonly late: () => NodeError;
 }
@@ -25,12 +26,18 @@ export class IndexWaiters {
   /**
    * Resolves when the index is published.
    * @param late creates the error for a read that times out
+   * @param isMovable whether another node can serve the read; see `move`
    */
-  wait(index: LogIndex, deadlineMs: Milliseconds, late: () => NodeError): Promise<LogIndex> {
+  wait(
+    index: LogIndex,
+    deadlineMs: Milliseconds,
+    late: () => NodeError,
+    isMovable = false,
+  ): Promise<LogIndex | "moved"> {
     if (this.#isStopped) return Promise.reject(late());
     return new Promise((resolve, reject) => {
       const at = this.#waiters.findLastIndex((waiter) => waiter.index <= index) + 1;
-      this.#waiters.splice(at, 0, { index, deadlineMs, resolve, reject, late });
+      this.#waiters.splice(at, 0, { index, deadlineMs, isMovable, resolve, reject, late });
     });
   }
 
@@ -39,6 +46,12 @@ export class IndexWaiters {
     while (count < this.#waiters.length && (this.#waiters[count] as Waiter).index <= publishedIndex) count++;
     if (count === 0) return;
     for (const { index, resolve } of this.#waiters.splice(0, count)) resolve(index);
+  }
+
+  /** Ends the wait of the reads that another node can serve. */
+  move(): void {
+    for (const { isMovable, resolve } of this.#waiters) if (isMovable) resolve("moved");
+    this.#waiters = this.#waiters.filter(({ isMovable }) => !isMovable);
   }
 
   /** Rejects the reads whose deadline has passed. */

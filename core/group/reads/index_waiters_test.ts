@@ -6,7 +6,7 @@ const late = (): NodeError => new NodeError("index_not_reached", "late");
 
 Deno.test("IndexWaiters resolves each read when its index is published, regardless of arrival order", async () => {
   const waiters = new IndexWaiters();
-  const done: number[] = [];
+  const done: unknown[] = [];
   const waits = [7, 5, 6].map((index) => waiters.wait(index, Infinity, late).then((at) => done.push(at)));
   waiters.published(6);
   await Promise.all(waits.slice(1));

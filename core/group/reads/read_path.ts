@@ -1,4 +1,4 @@
-import { NodeError } from "../../base/errors.ts";
+import { type ErrorCode, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { AS_ROWS, toRows } from "../../base/settings.ts";
@@ -7,6 +7,8 @@ import { Database, notCopied, type View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
+import type { Driver } from "../driver.ts";
+import type { GroupCalls } from "../group_calls.ts";
 import { indexAt } from "./index_at.ts";
 import type { SnapshotInstall } from "../storage/snapshot_install.ts";
 import { DataAge } from "./data_age.ts";
@@ -21,12 +23,22 @@ interface ReadPathDeps {
   readonly store: PageStore;
   readonly pool: SqlPool;
   readonly gate: ReadGate;
+  readonly driver: Pick<Driver, "leader">;
+  readonly calls: GroupCalls;
   readonly clock: Clock;
   readonly log: Log;
   readonly install: Pick<SnapshotInstall, "isChangingOver">;
   /** Called when a request may start waiting, so that its timeout is enforced. */
   readonly watch: () => void;
 }
+
+/** The errors of a forwarded query that concern the leader or the connection, not the query. */
+const FORWARDING_FAILURES: ReadonlySet<ErrorCode> = new Set([
+  "not_leader",
+  "no_leader",
+  "stopping",
+  "commit_unknown",
+]);
 
 const HAS_MODULES = `SELECT 1 FROM sqlite_schema WHERE name = '${MODULE_TABLE.name}'`;
 
@@ -84,8 +96,23 @@ export class ReadPath {
         deadlineMs,
       );
     }
-    await this.reach(level, index, maxAgeMs, deadlineMs);
+    let isMovable = true;
+    while (await this.reach(level, index, maxAgeMs, deadlineMs, isMovable) === "moved") {
+      try {
+        return await this.#queryLeader(request, deadlineMs);
+      } catch (error) {
+        if (!(error instanceof NodeError) || !FORWARDING_FAILURES.has(error.code)) throw error;
+        // A result that exceeds the limit for calls between nodes can only be read here.
+        isMovable = error.details.limit === undefined;
+      }
+    }
     return this.#queryInline(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
+  }
+
+  #queryLeader({ signal, ...request }: QueryRequest, deadlineMs: Milliseconds): Promise<QueryResponse> {
+    const { calls, driver, clock } = this.#deps;
+    if (signal?.aborted) throw new NodeError("cancelled", "The query was cancelled");
+    return calls.to(driver.leader, "query", request, Math.max(1, deadlineMs - clock.nowMs()));
   }
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
@@ -137,19 +164,23 @@ export class ReadPath {
     return this.reach("linearizable", undefined, undefined, deadlineMs);
   }
 
-  /** Waits until this node may serve a read at the given level. */
+  /**
+   * Waits until this node may serve a read at the given level.
+   * @param isMovable whether to resolve with "moved" if the read would wait for this node's stalled disk
+   */
   async reach(
     level: ReadLevel,
     index: LogIndex | undefined,
     maxAgeMs: Milliseconds | undefined,
     deadlineMs: Milliseconds,
+    isMovable = false,
   ): Promise<unknown> {
     this.#deps.watch();
     switch (level) {
       case "linearizable":
-        return this.#published(await this.#deps.gate.confirm(deadlineMs), deadlineMs);
+        return this.#published(await this.#deps.gate.confirm(deadlineMs), deadlineMs, isMovable);
       case "index":
-        return this.#published(index ?? 0, deadlineMs);
+        return this.#published(index ?? 0, deadlineMs, isMovable);
       case "stale":
         return maxAgeMs === undefined ? undefined : this.age.limit(maxAgeMs, deadlineMs);
       case "as_of":
@@ -263,8 +294,10 @@ export class ReadPath {
     this.#waiters.published(commitIndex);
   }
 
-  tick(): void {
+  /** @param isLeftBehind see `Group` */
+  tick(isLeftBehind: boolean): void {
     this.#waiters.expire(this.#deps.clock.nowMs());
+    if (isLeftBehind) this.#waiters.move();
   }
 
   stop(): void {
@@ -284,14 +317,14 @@ export class ReadPath {
   }
 
   /** Waits for the index to be published. Returns undefined if it already is. */
-  #published(index: LogIndex, deadlineMs: Milliseconds): Promise<unknown> | undefined {
+  #published(index: LogIndex, deadlineMs: Milliseconds, isMovable = false): Promise<unknown> | undefined {
     const { store } = this.#deps;
     if (index <= store.publishedIndex) return undefined;
     return this.#waiters.wait(index, deadlineMs, () =>
       new NodeError(
         "index_not_reached",
         `Cannot read at index ${index}: this node has only reached ${store.publishedIndex}; try again or use another node`,
-      ));
+      ), isMovable);
   }
 
   /** A linearizable query has age 0 because it waits for everything committed before it. */

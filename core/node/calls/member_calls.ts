@@ -18,7 +18,8 @@ import {
   servePeerCall,
 } from "./peer_calls.ts";
 
-interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId" | "requestBudget"> {
+interface MemberCallsDeps
+  extends Pick<NodeRuntimeOptions, "clock" | "nodeId" | "requestBudget" | "electionTimeoutMs"> {
   readonly transport: Pick<Transport, "doubt">;
   readonly remote: RemoteCalls;
   /** This node's handlers. They also serve the calls that this node makes to itself. */
@@ -66,6 +67,10 @@ export class MemberCalls {
   readonly #deps: MemberCallsDeps;
   /** The wake-up callbacks of calls that are waiting for a leader. */
   readonly #sleepers = new Set<() => void>();
+  /** The forwarded calls that stop waiting after a leader change. */
+  readonly #forwarded = new Set<{ readonly to: NodeId; readonly reject: (error: NodeError) => void }>();
+  /** The functions that cancel the timers of `#abandon`. */
+  readonly #timers = new Set<() => void>();
   /** The last known leader. */
   #leader: NodeId = 0;
   #isStopped = false;
@@ -128,13 +133,40 @@ export class MemberCalls {
     if (role === "leader") return await handlers[method](request, timeoutMs, { id: nodeId });
     if (leader === 0) throw new NodeError("no_leader", "No leader is known; nothing was logged; try again");
     try {
-      return await this.to(leader, method, request, Math.max(1, timeoutMs));
+      const response = this.to(leader, method, request, Math.max(1, timeoutMs));
+      return await (OUTLAST_LEADERSHIP.has(method) ? response : this.#whileLeading(leader, response));
     } catch (error) {
       if (!(error instanceof NodeError) || error.code !== "stopping") throw error;
       // A leader that returns `stopping` wrote nothing to the Raft log, so the call can be retried on the
       // next leader.
       throw new NodeError("not_leader", error.message, error.details, { cause: error });
     }
+  }
+
+  #whileLeading<T>(to: NodeId, response: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const call = { to, reject };
+      this.#forwarded.add(call);
+      response.then(resolve, reject).then(() => this.#forwarded.delete(call));
+    });
+  }
+
+  /**
+   * Fails the calls to a former leader after an election timeout. A healthy node responds within that time, so
+   * a leadership transfer leaves no write in doubt.
+   */
+  #abandon(former: NodeId): void {
+    const { clock, electionTimeoutMs } = this.#deps;
+    const calls = [...this.#forwarded].filter(({ to }) => to === former);
+    if (calls.length === 0) return;
+    const cancel = clock.after(electionTimeoutMs, () => {
+      this.#timers.delete(cancel);
+      if (this.#leader === former) return;
+      const message = `Node ${former} lost leadership and did not respond within ${electionTimeoutMs} ms; ` +
+        "the request may or may not have taken effect";
+      for (const { reject } of calls) reject(new NodeError("commit_unknown", message));
+    });
+    this.#timers.add(cancel);
   }
 
   /** Serves a call from another node. */
@@ -156,6 +188,7 @@ export class MemberCalls {
   /** Fails all calls that are waiting for a leader. */
   stop(): void {
     this.#isStopped = true;
+    for (const cancel of this.#timers) cancel();
     this.#wake();
   }
 
@@ -167,7 +200,10 @@ export class MemberCalls {
   onLeader(leader: NodeId): void {
     const before = this.#leader;
     this.#leader = leader;
-    if (before !== 0 && before !== leader) this.#deps.transport.doubt(before);
+    if (before !== 0 && before !== leader) {
+      this.#deps.transport.doubt(before);
+      this.#abandon(before);
+    }
     this.#wake();
   }
 
@@ -203,6 +239,9 @@ const FOR_CLIENTS: ReadonlySet<string> = new Set<PeerMethod>([
   "transaction",
   "pass_on",
 ]);
+
+/** These calls cannot be resent, and may carry a long read that a former leader can still finish. */
+const OUTLAST_LEADERSHIP: ReadonlySet<PeerMethod> = new Set(["transaction", "pass_on"]);
 
 const READS: ReadonlySet<PeerMethod> = new Set([
   "query",

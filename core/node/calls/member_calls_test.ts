@@ -23,6 +23,8 @@ class Bench {
   readonly driver: { role: Role; leader: number } = { role: "follower", leader: 0 };
   readonly asked: number[] = [];
   readonly doubted: number[] = [];
+  /** The node that never responds. */
+  hung = 0;
   remoteError: NodeError | undefined;
   readonly quorum: { loss: NodeError | undefined } = { loss: undefined };
   readonly requestBudget = { bytes: 0, bytesMax: 1_000_000, isLowered: true };
@@ -41,6 +43,7 @@ class Bench {
       },
     },
     nodeId: 1,
+    electionTimeoutMs: 100,
     driver: this.driver,
     known: { httpAddressOf: () => "127.0.0.1:4002" },
     quorum: this.quorum,
@@ -49,6 +52,7 @@ class Bench {
     remote: new RemoteCalls({
       call: (leader, method, body) => {
         this.asked.push(leader);
+        if (leader === this.hung) return new Promise(() => {});
         if (this.remoteError !== undefined) return Promise.reject(this.remoteError);
         return servePeerCall(respondWith(leader), { id: 1 }, method, body);
       },
@@ -136,6 +140,17 @@ Deno.test("MemberCalls.atLeader() still reports an unknown outcome if the retry 
   bench.remoteError = new NodeError("commit_unknown", "connection lost");
   bench.onSleep = () => bench.remoteError = new NodeError("constraint_failed", "nothing was changed");
   await rejects(bench.calls.atLeader("write", write, 100), { code: "constraint_failed" });
+});
+
+Deno.test("MemberCalls.atLeader() stops waiting for a former leader, and resends only what is safe", async () => {
+  const cases = [[{ idempotencyKey: "k" }, "ok", [2, 3]], [{}, "commit_unknown", [2]]] as const;
+  for (const [request, ...expected] of cases) {
+    const bench = new Bench();
+    bench.calls.onLeader(bench.driver.leader = bench.hung = 2);
+    const response = bench.calls.atLeader("write", request as Parameters<PeerHandlers["write"]>[0], 30_000);
+    bench.calls.onLeader(bench.driver.leader = 3);
+    deepStrictEqual([await response.then(() => "ok", ({ code }) => code), bench.asked], expected);
+  }
 });
 
 Deno.test("MemberCalls.onLeader() checks the connection to the previous leader", () => {

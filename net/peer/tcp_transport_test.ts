@@ -153,7 +153,7 @@ withHarness(
     await harness.start(1, new Recorder());
     await harness.start(2, heardByTwo);
     harness.connect(1, [2]);
-    await harness.until("member 1 is connected", () => harness.eventsNamed("peer_accepted").length === 3);
+    await harness.until("both are connected", () => harness.eventsNamed("peer_accepted").length === 6);
     // The same member connects again, so member 2 must treat the old connections as dead.
     const twin = await harness.start(9, new Recorder(), { identity: { clusterId: "blue", nodeId: 1 } });
     harness.connect(9, [2]);

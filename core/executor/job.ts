@@ -36,6 +36,8 @@ interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller"> {
   readonly otherViews?: readonly View[] | undefined;
   /** The deadline on the node's clock. It covers both waiting and running. */
   readonly deadlineMs: Milliseconds;
+  /** The client's whole timeout, if a part of it may have passed before the query reached the pool. */
+  readonly timeoutMs?: Milliseconds;
   readonly signal?: CancelSignal | undefined;
   readonly tokenId?: string | undefined;
 }
@@ -55,7 +57,10 @@ interface OpensSession {
 }
 
 /** A batch of writes. */
-export type WriteWork = Unsent<WriteMessage> & OpensSession;
+export type WriteWork = Unsent<WriteMessage> & OpensSession & {
+  /** How long the oldest write waited for the write lock. */
+  readonly waitedMs?: Milliseconds;
+};
 /** One step of an interactive transaction. */
 export type TransactionWork = Unsent<TransactionMessage> & OpensSession & {
   /** Called if the session is lost between steps, which also ends the transaction. */
@@ -115,6 +120,7 @@ export interface QueryJob extends Spilling {
   readonly tokenId: string | undefined;
   readonly queuedMs: Milliseconds;
   readonly deadlineMs: Milliseconds;
+  readonly timeoutMs: Milliseconds;
   readonly view: View;
   readonly otherViews: readonly View[] | undefined;
   /** The number of executors that were killed while they had this query. */

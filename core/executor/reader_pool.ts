@@ -78,16 +78,8 @@ export class ReaderPool {
    */
   read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
-    if (length >= LIMITS.readQueueLengthMax) {
-      throw new NodeError(
-        "queue_full",
-        `Cannot run query: ${length} queries are already waiting; try again later`,
-        {
-          limit: { name: "readQueueLengthMax", value: LIMITS.readQueueLengthMax },
-        },
-      );
-    }
-    const { signal, deadlineMs, tokenId, otherViews, ...rest } = query;
+    if (length >= LIMITS.readQueueLengthMax && !this.#displaceFor(view.database)) throw queueFull();
+    const { signal, deadlineMs, timeoutMs, tokenId, otherViews, ...rest } = query;
     if (signal?.aborted) throw cancelled();
     const jobId = this.#deps.newJobId();
     const job = { jobId, databaseId: view.database.id, viewIndex: view.index, ...rest };
@@ -112,12 +104,20 @@ export class ReaderPool {
         tokenId,
         queuedMs,
         deadlineMs,
+        timeoutMs: timeoutMs ?? deadlineMs - queuedMs,
         view,
         otherViews,
         settle,
       });
       this.#dispatchSoon();
     });
+  }
+
+  /** Frees a place in a full queue, at the expense of a database with a longer backlog. */
+  #displaceFor(database: Database): boolean {
+    const displaced = this.#waiting.takeBehind(database);
+    displaced?.settle(queueFull());
+    return displaced !== undefined;
   }
 
   onResults(slot: ExecutorSlot, { jobIds, cpuMs, responses, tallies }: ReadResults): void {
@@ -338,7 +338,12 @@ export class ReaderPool {
     const countMax = lane === "long" ? this.#longCount() : READS_PER_MESSAGE_MAX[lane];
     const reads = this.#waiting.take(lane, Math.min(countMax, eligibleCount)).filter(isReadable);
     if (reads.length === 0) return;
-    const started = reads.map((job) => ({ job, jobId: job.job.jobId, runMsMax: job.deadlineMs - nowMs }));
+    const started = reads.map((job) => ({
+      job,
+      jobId: job.job.jobId,
+      runMsMax: job.deadlineMs - nowMs,
+      timeoutMs: job.timeoutMs,
+    }));
     const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
     const databases = new Set(reads.map(({ view }) => view.database));
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
@@ -403,6 +408,12 @@ function isAlike(a: QueryJob, b: QueryJob): boolean {
     (a.job.kind === "pages") === (b.job.kind === "pages");
 }
 
+function queueFull(): NodeError {
+  const value = LIMITS.readQueueLengthMax;
+  const message = `Cannot run query: ${value} queries are already waiting; try again later`;
+  return new NodeError("queue_full", message, { limit: { name: "readQueueLengthMax", value } });
+}
+
 function cancelled(): NodeError {
   return new NodeError("cancelled", "Query stopped: the caller cancelled it");
 }
@@ -427,15 +438,25 @@ const LANES: readonly ReadLane[] = ["short", "unknown", "long"];
 /** Maximum size of the SQL and parameters in one message, which is built and copied as a whole. */
 const MESSAGE_BYTES_MAX = 1024 * 1024;
 
-/** The queries that are waiting for an executor, by lane. */
+/**
+ * The queries that are waiting for an executor, by lane. A lane is served in rounds of one query per database, so
+ * that a database's backlog delays only that database.
+ */
 export class ReadQueue<
   T extends {
     readonly lane: ReadLane;
+    round?: number | undefined;
     readonly job: { readonly jobId: number } & Statement;
     readonly view: { readonly database: { readonly groupId: GroupId } };
   },
 > {
   readonly #lanes: Readonly<Record<ReadLane, T[]>> = { short: [], unknown: [], long: [] };
+  /** The round of each database's newest query in each lane. A lane starts over when it is empty. */
+  readonly #rounds: Record<ReadLane, WeakMap<object, number>> = {
+    short: new WeakMap(),
+    unknown: new WeakMap(),
+    long: new WeakMap(),
+  };
 
   get length(): number {
     const { short, unknown, long } = this.#lanes;
@@ -455,12 +476,32 @@ export class ReadQueue<
   }
 
   push(read: T): void {
-    this.#lanes[read.lane].push(read);
+    const { lane, view: { database } } = read;
+    const reads = this.#lanes[lane];
+    if (reads.length === 0) this.#rounds[lane] = new WeakMap();
+    const round = read.round = this.#nextRound(lane, database);
+    this.#rounds[lane].set(database, round);
+    reads.splice(reads.findLastIndex((other) => (other.round ?? 0) <= round) + 1, 0, read);
+  }
+
+  #nextRound(lane: ReadLane, database: object): number {
+    const current = this.#lanes[lane].find(({ round }) => round !== undefined)?.round ?? 0;
+    return Math.max(current, this.#rounds[lane].get(database) ?? 0) + 1;
+  }
+
+  /** Removes the last query of the longest lane, if a new query of the database would be served before it. */
+  takeBehind(database: object): T | undefined {
+    const lane = LANES.reduce((a, b) => this.lengthOf(b) > this.lengthOf(a) ? b : a);
+    const reads = this.#lanes[lane];
+    return (reads.at(-1)?.round ?? 0) > this.#nextRound(lane, database) ? reads.pop() : undefined;
   }
 
   /** Returns queries to the front of the queue, because they have already waited. */
   putBack(reads: readonly T[]): void {
-    for (const read of reads.toReversed()) this.#lanes[read.lane].unshift(read);
+    for (const read of reads.toReversed()) {
+      read.round = undefined;
+      this.#lanes[read.lane].unshift(read);
+    }
   }
 
   /** Moves a lane's matching queries to its front, and returns their number. */

@@ -46,10 +46,17 @@ interface StartedJob {
   readonly jobId: number;
   readonly job: Job;
   readonly runMsMax: Milliseconds;
+  /** The job's whole timeout, including the time that it waited. */
+  readonly timeoutMs?: Milliseconds;
 }
 
 /** How long an executor may overrun its job's time limit before it is considered hung and replaced. */
 const HUNG_GRACE_MS = 1_000;
+/**
+ * Waiting in a queue never reduces the time before a job counts as hung below this. Otherwise, overload would
+ * kill executors that are only short of CPU time, and their replacements would add to the load.
+ */
+const HUNG_MS_MIN = 5_000;
 const NEW_MS: Milliseconds = 1_000;
 /** Maximum startup time. Startup can take seconds on an overloaded machine. */
 const START_MS_MAX = 30_000;
@@ -337,9 +344,9 @@ export class ExecutorSlot {
 
   #watch(jobId: number, nowMs: Milliseconds): void {
     this.#watched = jobId;
-    const { runMsMax = Infinity } = this.#jobs.get(jobId) ?? {};
-    // Even if the time limit has already passed, the executor gets the grace period to report the timeout.
-    this.#deadlineMs = nowMs + Math.max(0, runMsMax) + HUNG_GRACE_MS + (this.isReady ? 0 : START_MS_MAX);
+    const { runMsMax = Infinity, timeoutMs = 0 } = this.#jobs.get(jobId) ?? {};
+    const allowedMs = Math.max(0, runMsMax, Math.min(timeoutMs, HUNG_MS_MIN));
+    this.#deadlineMs = nowMs + allowedMs + HUNG_GRACE_MS + (this.isReady ? 0 : START_MS_MAX);
   }
 }
 

@@ -282,7 +282,8 @@ export class WriterPool {
 
   #start(slot: ExecutorSlot, job: WriterJob): void {
     const { jobId, database, lane } = job;
-    const work = afterWait(job.work, this.#deps.clock.nowMs() - job.queuedMs);
+    const queueMs = this.#deps.clock.nowMs() - job.queuedMs;
+    const work = afterWait(job.work, queueMs);
     this.#waiting.delete(database);
     const known = this.#sessions.get(database);
     const session = known ?? this.#newSession(slot, job);
@@ -297,7 +298,8 @@ export class WriterPool {
     }
     job.hold = database.holdLog({ holdsFrom: database.oldestPosition ?? Infinity });
     const runMsMax = runMsOf(work);
-    slot.begin([{ jobId, job, runMsMax }], lane, this.#deps.clock.nowMs());
+    const waitedMs = queueMs + (work.kind === "write" ? work.waitedMs ?? 0 : 0);
+    slot.begin([{ jobId, job, runMsMax, timeoutMs: runMsMax + waitedMs }], lane, this.#deps.clock.nowMs());
     if (lane !== "short") this.#slots.keepSpares();
     if (job.mayJoinGroup && slot !== local?.slot) {
       this.#groups.set(slot, (this.#groups.get(slot) ?? 0) + 1);
@@ -509,7 +511,7 @@ function sqlOf(work: WriterWork): string[] {
 
 function runMsOf(work: WriterWork): Milliseconds {
   if (work.kind === "write") {
-    const limits = work.requests.map(({ runMsMax }) => runMsMax);
+    const limits = work.requests.map(({ runMsMax }) => Math.max(0, runMsMax));
     const longestMs = limits.reduce((a, b) => Math.max(a, b), LIMITS.requestMsMax);
     return Math.min(limits.reduce((a, b) => a + b, 0), longestMs);
   }

@@ -6,6 +6,7 @@ import { inRange, type NameRange } from "../base/name_range.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { requireValidName } from "../group/database_name.ts";
 import { markingUndone } from "../group/final_call.ts";
+import { Admission } from "../group/quotas/admission.ts";
 import type { Group } from "../group/group.ts";
 import type { WriteMethod } from "../group/group_calls.ts";
 import { watchStopped } from "../group/reads/database_watches.ts";
@@ -131,6 +132,7 @@ async function* checksummed(
  */
 export class Node implements NodeService {
   readonly member: NodeRuntime;
+  readonly admission: Admission;
   /** The Raft group that holds the databases. */
   readonly #group: Group;
   readonly #keyed: KeyedChanges;
@@ -143,6 +145,7 @@ export class Node implements NodeService {
     this.member = member;
     this.#group = member.group;
     const { calls, past, options: { clock, random, events } } = member;
+    this.admission = new Admission(clock);
     const deps = { calls, clock, random, store: member.group.options.store };
     const keys = new RequestKeys(this, clock, events);
     const keyed = this.#keyed = new KeyedChanges({ ...deps, node: this, keys });
@@ -169,7 +172,7 @@ export class Node implements NodeService {
     if (request.isDescribed === true) return this.#query(request);
     const { traffic } = this.member;
     const startMs = traffic.startRead();
-    const answer = this.#query(trustedStatement(request));
+    const answer = this.#queryIfAdmitted(trustedStatement(request));
     if (answer instanceof Promise) {
       answer.then(
         () => traffic.countRead(request.database, startMs),
@@ -179,6 +182,13 @@ export class Node implements NodeService {
       traffic.countRead(request.database, startMs);
     }
     return answer;
+  }
+
+  #queryIfAdmitted(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
+    const rejection = this.admission.rejection("query", request);
+    if (rejection !== undefined) return Promise.reject(rejection);
+    const response = this.#query(request);
+    return response instanceof Promise ? this.admission.track("query", request, response) : response;
   }
 
   #query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
@@ -199,7 +209,8 @@ export class Node implements NodeService {
     const { traffic, options: { clock } } = this.member;
     const startMs = clock.nowMs();
     try {
-      const answer = await this.#atLeader(method, trustedWrite(request), request.timeoutMs);
+      const send = () => this.#atLeader(method, trustedWrite(request), request.timeoutMs);
+      const answer = await this.admission.run("write", request, send);
       traffic.countWrite(request.database, startMs);
       return answer;
     } catch (error) {
@@ -253,8 +264,12 @@ export class Node implements NodeService {
   async beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {
     const { traffic } = this.member;
     try {
-      const transaction = await this.#beginTransaction(database, options);
-      return traffic.counting(database, trustedTransaction(transaction), options.access);
+      const { access, timeoutMs } = options;
+      const begin = (): Promise<Transaction> => this.#beginTransaction(database, options);
+      const transaction = access === "write"
+        ? await this.admission.run("write", { database, timeoutMs }, begin)
+        : await begin();
+      return traffic.counting(database, trustedTransaction(transaction), access);
     } catch (error) {
       traffic.countFailure(database, "BEGIN", error);
       throw error;

@@ -28,6 +28,7 @@ import { memberOrigins, type Scheme } from "../server/http/member_origins.ts";
 import { EventStreams } from "../server/http/event_streams.ts";
 import { HttpMetrics } from "../server/http/metrics.ts";
 import { ClientMemory } from "../server/service/client_memory.ts";
+import { addressLimitOf } from "../common/tcp/places.ts";
 import { HttpServer } from "../server/http/server.ts";
 import { ChangeWaits } from "../server/service/change_waits.ts";
 import { JobWaits } from "../server/service/job_waits.ts";
@@ -87,9 +88,9 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     requestBudget: options.memory === undefined ? undefined : metrics.memory.requests,
     onWait: (reason) => void (waitsFor = reason),
   });
+  server.onFull = () => node.admission.onConnectionsFull(addressLimitOf(limits.connectionCountMax));
   const { createDatabases, mysqlSnapshotIsolation } = options;
-  const token = adminToken(options, clock, events);
-  const access = new Access(node, { clock, random, events, token, ...verifiers });
+  const access = openAccess(node, options, { clock, random, events, ...verifiers });
   keepLastRelease(node, access, options, isFrom04);
   const [waits, pages] = [newWaits(clock, events), forPages(node, access, options)];
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
@@ -124,6 +125,14 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       events.event("stopped", {});
     },
   };
+}
+
+function openAccess(
+  node: NodeService,
+  options: ServeOptions,
+  deps: { clock: SystemClock; random: SystemRandom; events: ConsoleEvents },
+): Access {
+  return new Access(node, { ...deps, token: adminToken(options, deps.clock, deps.events) });
 }
 
 /** The releases before 0.5 differ chiefly for MySQL clients, so only nodes that serve them identify the release. */

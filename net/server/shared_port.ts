@@ -70,6 +70,7 @@ export class SharedPort {
   pool(server: HttpServer, children: ChildSettings, version: string, deps: PoolDeps): ServingPool {
     const { dataDirectory, tls, insecure, memory, logLevel, logFormat } = this.#options;
     const sessionBytesMax = memory === undefined ? children.sessionBytesMax : SERVING_SESSION_BYTES;
+    this.#places.onFull = () => server.onFull?.();
     const allowsClear = insecure.includes("http");
     const start = () =>
       startServing(children.program, children.file, {

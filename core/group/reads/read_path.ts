@@ -145,7 +145,7 @@ export class ReadPath {
     const ageMs = this.#ageMs(level);
     const query = { sql, parameters, caller, format, rowShape, deadlineMs, signal, tokenId, isDescribed };
     try {
-      const fields = await pool.read(view, query);
+      const fields = await pool.read(view, { ...query, timeoutMs: request.timeoutMs });
       return { fields, index, ageMs };
     } catch (error) {
       throw explainingMissingData(error, view, database);

@@ -32,6 +32,13 @@ import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
  * to store its idempotency key before it frees any space.
  */
 const KEY_PAGES_MAX = 4;
+/**
+ * A write that used up its timeout before it was logged may wait this long for its commit, because a late success
+ * is more useful than `commit_unknown`.
+ */
+const COMMIT_GRACE_MS = 1_000;
+/** A forwarded write is abandoned this long after its deadline, while the other node still waits for a result. */
+const ABANDON_MS = 300;
 
 /**
  * A group of writes that run together, from acquiring the write lock to being logged. A failed write changes
@@ -49,6 +56,7 @@ export class Batch implements WriteLockHolder {
   readonly #cancelled = new Set<PendingWrite>();
   #stop = (): void => {};
   #isLost = false;
+  #hasRun = false;
   #hasSpilled = false;
 
   constructor(writes: readonly PendingWrite[], writer: HeldWriter) {
@@ -71,9 +79,12 @@ export class Batch implements WriteLockHolder {
     const work = this.#writer.sessionWork();
     let results: WriteResults;
     try {
-      const running = pool.write(database, { kind: "write", requests, ...work });
+      const waitedMs = this.#startedMs - this.#writes[0]!.queuedMs;
+      const running = pool.write(database, { kind: "write", requests, waitedMs, ...work });
       this.#stop = running.stop;
       const ran = await running.results;
+      if (this.#isLost) return;
+      this.#hasRun = true;
       results = await this.#writer.noted(ran, () => {
         this.#hasSpilled = true;
         // The write that spilled ran last. A shorter timeout of another write must not discard its work.
@@ -148,7 +159,7 @@ export class Batch implements WriteLockHolder {
     }
     reportSlow(slow, writes, this.#startedMs, ranMs);
     const waiters = writes.flatMap((write, i) =>
-      unfinished.has(i) ? [] : [this.#waiterFor(write, outcomes[i], results.replayed.includes(i))]
+      unfinished.has(i) ? [] : [this.#waiterFor(write, outcomes[i], results.replayed.includes(i), ranMs)]
     );
     if (results.bodies.length > 0) {
       commits.add(at, waiters, this.#times(outcomes, ranMs, results.runMs));
@@ -169,6 +180,7 @@ export class Batch implements WriteLockHolder {
     write: PendingWrite,
     outcome: Outcome<EncodedFields> | undefined,
     replayed: boolean,
+    ranMs: Milliseconds,
   ): CommitWaiter {
     assert(outcome !== undefined, "A batch returned too few results");
     const settle = (fate: Committed | NodeError): void => {
@@ -182,7 +194,8 @@ export class Batch implements WriteLockHolder {
       const isCertain = !(fate instanceof NodeError) || outcome.error.code === "statement_timeout";
       write.reject(isCertain ? fromErrorRecord(outcome.error) : asNotLogged(fate));
     };
-    return { deadlineMs: write.deadlineMs, write, settle };
+    const graceMs = outcome.ok ? Math.min(COMMIT_GRACE_MS, ranMs - write.queuedMs) : 0;
+    return { deadlineMs: Math.max(write.deadlineMs, ranMs + graceMs), write, settle };
   }
 
   #times(
@@ -228,14 +241,25 @@ export class Batch implements WriteLockHolder {
     this.#reject(error);
   }
 
-  /** Enforces deadlines and cancellations until the batch reaches an executor, which then takes over. */
+  /** Enforces deadlines and cancellations unless an executor does. Pages of an abandoned batch are never proposed. */
   expire(nowMs: Milliseconds): void {
-    if (!this.#writer.waitsForExecutor) return;
+    if (!this.#writer.waitsForExecutor && !this.#isOverdue(nowMs)) return;
     const isLate = ({ deadlineMs }: PendingWrite): boolean => deadlineMs <= nowMs;
     if (this.#cancelled.size === 0 && !this.#writes.some(isLate)) return;
+    this.#isLost = true;
     this.#writer.deps.pool.closeWriter(this.#writer.database);
     for (const write of this.#writes.filter(isLate)) write.reject(noExecutor());
     this.#leave(this.#writes.filter((write) => !isLate(write)));
+  }
+
+  /**
+   * Whether the executor has failed to report a forwarded write's timeout. The other writes must then start over,
+   * so this is false if one of them has a much later deadline and may be a long statement.
+   */
+  #isOverdue(nowMs: Milliseconds): boolean {
+    const late = this.#writes.find((write) => write.isForwarded && nowMs >= write.deadlineMs + ABANDON_MS);
+    if (late === undefined || this.#hasRun) return false;
+    return this.#writes.every(({ deadlineMs }) => deadlineMs - nowMs <= late.deadlineMs - late.queuedMs);
   }
 
   active(): ActiveStatement[] {

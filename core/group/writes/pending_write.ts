@@ -33,6 +33,8 @@ export interface PendingWrite extends Turn<WriteCommitted> {
   readonly bytes: number;
   /** Whether the write must run in its own batch because it previously crashed an executor. */
   readonly runsAlone?: boolean;
+  /** Whether another node is waiting for the result. It reports `commit_unknown` soon after the deadline. */
+  readonly isForwarded?: boolean;
 }
 
 /** An interactive transaction that is waiting for the write lock. */

@@ -144,7 +144,16 @@ export class WritePath {
       quotas.countWrite(database);
       const { result, index, committedMs } = await new Promise<WriteCommitted>((resolve, reject) => {
         const bytes = statementsSize(request.statements);
-        const write: PendingWrite = { request, runsAlone, bytes, deadlineMs, queuedMs, resolve, reject };
+        const write: PendingWrite = {
+          request,
+          runsAlone,
+          isForwarded,
+          bytes,
+          deadlineMs,
+          queuedMs,
+          resolve,
+          reject,
+        };
         this.#writers.open(database).add(write);
         onQueued();
       });

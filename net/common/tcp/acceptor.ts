@@ -37,6 +37,8 @@ export interface AcceptorOptions extends TlsDemands {
    * returns undefined, the socket is closed without a response.
    */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
+  /** Called when a new connection is rejected or evicts another. */
+  readonly onFull?: () => void;
   readonly onAcceptFailed: (error: unknown) => void;
   /** Called each time the deadlines are checked. If set, the checks continue while there are no connections. */
   readonly onTick?: (nowMs: Milliseconds) => void;
@@ -188,7 +190,7 @@ export class Acceptor {
 
   #place(socket: Deno.TcpConn): ServedConnection | undefined {
     const { hostname } = socket.remoteAddr;
-    if (!this.#places.makeSpaceFor(hostname)) return this.#reject(socket);
+    if (!this.#places.makeSpaceFor(hostname, this.#options.onFull)) return this.#reject(socket);
     const connection = this.#open(socket, this.#options);
     this.#places.take(connection, hostname);
     return connection;

@@ -33,10 +33,11 @@ export class Places {
   }
 
   /** Returns whether a slot is available for this address, evicting another connection if necessary. */
-  makeSpaceFor(address: string): boolean {
+  makeSpaceFor(address: string, onFull?: () => void): boolean {
     const source = sourceOf(address);
     const isShareTaken = (this.#countBySource.get(source) ?? 0) >= addressLimitOf(this.countMax);
     if (!isShareTaken && this.#taken.size < this.countMax) return true;
+    onFull?.();
     for (const [connection, other] of this.#taken) {
       if (!connection.isEvictable || isShareTaken && other !== source) continue;
       this.leave(connection);

@@ -59,6 +59,8 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #listen: (hostname: string, port: number) => Deno.TcpListener;
   /** See `HttpConnectionDeps`. */
   shedsBeforeMs: Milliseconds = -Infinity;
+  /** Called when connections run out. */
+  onFull: (() => void) | undefined;
   #date = { second: NaN, text: "" };
 
   /**
@@ -88,6 +90,7 @@ export class HttpServer implements HttpConnectionDeps {
       open: (stream) => new HttpConnection(this.#io(stream), this),
       refuse: (stream, limit) => this.#rejectOneTooMany(stream, limit),
       rejectUnencrypted: (stream) => this.#rejected(stream, needsTls()),
+      onFull: () => this.onFull?.(),
       onAcceptFailed: (error) => this.#events?.event("http_accept_failed", { error: String(error) }),
     });
   }

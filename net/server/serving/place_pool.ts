@@ -4,6 +4,8 @@ import { PLACES_BLOCK } from "../../common/tcp/places.ts";
 export class PlacePool {
   readonly #countMax: number;
   readonly #granted = new Map<object, number>();
+  /** Called when a process gets fewer slots than its connections need. */
+  onFull: (() => void) | undefined;
 
   constructor(countMax: number) {
     this.#countMax = countMax;
@@ -18,6 +20,7 @@ export class PlacePool {
     const free = this.#granted.values().reduce((left, count) => left - count, this.#countMax);
     const granted = Math.min(wanted, Math.max(free, Math.min(PLACES_BLOCK, this.#countMax)));
     this.#granted.set(process, granted);
+    if (granted < wanted - PLACES_BLOCK) this.onFull?.();
     return granted;
   }
 

@@ -26,6 +26,8 @@ export interface RestoreDatabaseOptions {
   readonly asOf?: AsOf | undefined;
   /** The cluster whose Raft log `asOf` refers to. Used only if `asOf` is a log index. */
   readonly clusterHash?: number | undefined;
+  /** The local time, which helps to resolve `asOf` after a clock jump. */
+  readonly nowMs?: number;
   /** Selects the files to skip. If omitted, files from every history in the archive are read. */
   readonly isForeign?: IsForeign | undefined;
   /** The path of the `.db` file. An existing file is replaced. */
@@ -66,7 +68,7 @@ export async function restoreDatabase(
   const search = new StateSearch(stored, clusterHash, isForeign);
   try {
     for (let { continues = 0 } = options;; continues = 0) {
-      const { files, header } = await search.find(asOf);
+      const { files, header } = await search.find(asOf, options.nowMs);
       if (continues === 0 && disk.exists(into)) await disk.removeLarge(into);
       const later = files.filter(({ last }) => last > continues);
       requireFreeSpace(disk, header, later);

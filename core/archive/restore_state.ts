@@ -7,6 +7,7 @@ import type { LtxHeader } from "./ltx/header.ts";
 import { fileName, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
 import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files.ts";
 import { filesUpTo, lastWhere, restorableNumbers } from "./restore_plan.ts";
+import { statesAcrossSteps } from "./restore_time.ts";
 
 /** A restorable state of a database. */
 interface ArchivedState {
@@ -21,7 +22,7 @@ export class NoState extends NodeError {
   /**
    * Why there is no state. `never`: the archive has no file of the database. `dropped`: the database had
    * already been dropped. `later`: the database was created later. `lost`: the state may have existed, but
-   * its files are expired, corrupt or missing.
+   * its files are expired, corrupt or missing, or a clock jump hides it.
    */
   readonly reason: "never" | "dropped" | "later" | "lost";
 
@@ -39,6 +40,8 @@ export class StateSearch {
   readonly #files: StoredFiles;
   readonly #clusterHash: number | undefined;
   readonly #isForeign: IsForeign | undefined;
+  /** The number of the wanted file, if a clock step prevents a plain comparison of times. */
+  #lastNumber: number | undefined;
 
   /**
    * @param clusterHash the cluster whose Raft log `asOf` refers to; used only if `asOf` is a log index
@@ -54,11 +57,11 @@ export class StateSearch {
    * Returns the last state at or before `asOf`, or the newest state if `asOf` is omitted.
    * @throws NoState if there is no such state; the error gives the available time range
    */
-  async find(asOf?: AsOf): Promise<ArchivedState> {
+  async find(asOf?: AsOf, nowMs: number = Infinity): Promise<ArchivedState> {
     for (;;) {
       const corruptCount = this.#files.damaged.size;
       try {
-        return await this.#find(asOf);
+        return await this.#find(asOf, nowMs);
       } catch (error) {
         // If a header was unreadable, search again without that file.
         if (this.#files.damaged.size === corruptCount) throw error;
@@ -73,8 +76,11 @@ export class StateSearch {
     );
   }
 
-  async #find(asOf: AsOf | undefined): Promise<ArchivedState> {
+  async #find(asOf: AsOf | undefined, nowMs: number): Promise<ArchivedState> {
     const snapshots = await this.#files.list(SNAPSHOT_LEVEL);
+    if (asOf !== undefined && "wallMs" in asOf) {
+      this.#lastNumber = await this.#numberAt(snapshots, asOf.wallMs, nowMs);
+    }
     const newest = await this.#lastAsOf(snapshots, asOf);
     // Search the files near the target time first. In a busy database, most files date from other days.
     const near = await this.#listBelowSnapshots(
@@ -90,6 +96,27 @@ export class StateSearch {
     this.#checkSameCluster(state.header, asOf);
     await this.#checkNotDropped(state.header, asOf);
     return state;
+  }
+
+  async #numberAt(
+    snapshots: readonly StoredFile[],
+    wallMs: number,
+    nowMs: number,
+  ): Promise<number | undefined> {
+    const states = await statesAcrossSteps(this.#files, snapshots, wallMs, nowMs);
+    if (states === undefined) return undefined;
+    if (states[0]?.last === states[1]?.last) return states[0]?.last ?? 0;
+    const choices = states.flatMap((state) =>
+      state ? `${timeText(state.timeMs)} (index ${state.index})` : []
+    );
+    throw new NoState(
+      "view_expired",
+      "lost",
+      `Cannot restore ${this.#files.database}${
+        asOfText({ wallMs })
+      }: a clock jump makes that time ambiguous; ` +
+        `specify another time or a log index, such as ${choices.join(" or ")}`,
+    );
   }
 
   /** @param isExact whether to return nothing instead of falling back to an older state */
@@ -149,9 +176,11 @@ export class StateSearch {
     return file;
   }
 
-  #isUpTo({ timeMs, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
+  #isUpTo({ timeMs, last, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
     if (asOf === undefined) return true;
-    if ("wallMs" in asOf) return timeMs <= asOf.wallMs;
+    if ("wallMs" in asOf) {
+      return this.#lastNumber === undefined ? timeMs <= asOf.wallMs : last <= this.#lastNumber;
+    }
     // A file from another cluster counts as older than any log index, because that cluster was an earlier
     // owner of the archive.
     return clusterHash !== this.#clusterHash || index <= asOf.index;

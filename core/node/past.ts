@@ -16,7 +16,7 @@ import type { ArchiveService } from "../group/archive_service.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
-import { timeAt } from "../group/reads/index_at.ts";
+import { AmbiguousTime, timeAt } from "../group/reads/index_at.ts";
 import { droppedBeforeToken } from "../group/reads/name_history.ts";
 import { NOTHING, type ReadPath } from "../group/reads/read_path.ts";
 import type { Replacing, Storing, Uploads } from "../group/storage/uploads.ts";
@@ -260,6 +260,7 @@ export class Past {
       const index = await this.#deps.reads.indexAsOf(name, asOf, deadlineMs);
       return { index, pages: await open(index) };
     } catch (error) {
+      if (error instanceof AmbiguousTime) throw error;
       if (error instanceof NodeError && IS_PAST.has(error.code)) return error;
       throw error;
     }
@@ -289,6 +290,7 @@ export class Past {
       const restored = await restoreDatabase({ store: archive.store, disk, unpack }, {
         ...options,
         isForeign,
+        nowMs: this.#deps.clock.wallMs(),
       }).catch(
         (error) => {
           // Replace the error, because its message would reveal the timestamps of a database that this token

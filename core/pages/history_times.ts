@@ -1,24 +1,33 @@
+import { CLOCK_STEP_MS_MIN, positionsAt } from "../base/clock_runs.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 
 /** The minimum interval between two samples. */
 const STEP_MS_MIN = 10;
+/** The smallest recorded clock step doubles after this many steps, which bounds their number. */
+const STEPS_PER_DOUBLING = 64;
+
+export interface IndexRange {
+  readonly from: LogIndex;
+  readonly to: LogIndex | undefined;
+}
 
 /**
  * Maps wall clock times to log indexes, using a bounded number of samples. An entry's time is defined as the
- * highest leader timestamp in the log up to that entry. Times therefore never decrease, even if leaders'
- * clocks differ, and all nodes with the same log agree on them.
+ * highest leader timestamp up to that entry, since the clock last stepped back.
  */
 export class HistoryTimes {
   readonly #indexes: LogIndex[] = [];
   readonly #times: Milliseconds[] = [];
   /** The end time of each sample, which is the time of the last entry before the next sample begins. */
   readonly #endTimes: Milliseconds[] = [];
+  /** The indexes of the samples at which the clock stepped back. */
+  #steps: LogIndex[] = [];
   readonly #countMax: number;
   #stepMs = STEP_MS_MIN;
   #latestMs = 0;
   /** Entries that are appended but not yet published. */
-  #pending: { readonly index: LogIndex; readonly wallMs: Milliseconds }[] = [];
+  #pending: { readonly index: LogIndex; readonly wallMs: Milliseconds; readonly mayBeOld: boolean }[] = [];
 
   constructor(countMax: number = LIMITS.historyTimesMax) {
     this.#countMax = countMax;
@@ -29,8 +38,9 @@ export class HistoryTimes {
     return this.#latestMs;
   }
 
-  appended(index: LogIndex, wallMs: Milliseconds): void {
-    this.#pending.push({ index, wallMs });
+  /** @param mayBeOld whether the entry may have been stamped long before it was appended */
+  appended(index: LogIndex, wallMs: Milliseconds, mayBeOld = false): void {
+    this.#pending.push({ index, wallMs, mayBeOld });
   }
 
   truncated(from: LogIndex): void {
@@ -39,9 +49,9 @@ export class HistoryTimes {
 
   published(commitIndex: LogIndex): void {
     let count = 0;
-    for (const { index, wallMs } of this.#pending) {
+    for (const { index, wallMs, mayBeOld } of this.#pending) {
       if (index > commitIndex) break;
-      this.#note(index, wallMs);
+      if (!mayBeOld || wallMs > this.#latestMs) this.#note(index, wallMs);
       count++;
     }
     this.#pending.splice(0, count);
@@ -49,16 +59,21 @@ export class HistoryTimes {
 
   clear(): void {
     this.#pending = [];
+    this.#steps = [];
     this.#indexes.length = 0;
     this.#times.length = 0;
     this.#endTimes.length = 0;
   }
 
   #note(index: LogIndex, wallMs: Milliseconds): void {
-    if (wallMs <= this.#latestMs) return;
+    const backMs = this.#latestMs - wallMs;
+    const isStep = backMs > 0 &&
+      backMs > CLOCK_STEP_MS_MIN * 2 ** Math.floor(this.#steps.length / STEPS_PER_DOUBLING);
+    if (backMs >= 0 && !isStep) return;
     const last = this.#times.at(-1);
     this.#latestMs = wallMs;
-    if (last !== undefined && wallMs - last < this.#stepMs) {
+    if (last !== undefined && isStep) this.#steps.push(index);
+    else if (last !== undefined && wallMs - last < this.#stepMs) {
       this.#endTimes[this.#endTimes.length - 1] = wallMs;
       return;
     }
@@ -76,17 +91,40 @@ export class HistoryTimes {
     this.#indexes.splice(0, count);
     this.#times.splice(0, count);
     this.#endTimes.splice(0, count);
+    this.#steps = this.#steps.filter((step) => step > this.#indexes[0]!);
   }
 
   /**
    * Returns the range of indexes that contains the last entry written at or before `wallMs`. Entry `from` was
    * written by that time, and all entries after `to` were written later. If `to` is absent, the range extends
-   * to the published index. Returns undefined if `wallMs` precedes all samples.
+   * to the published index. Returns undefined if `wallMs` precedes all samples. For an ambiguous time, this is
+   * the earliest possible range.
    */
-  around(wallMs: Milliseconds): { readonly from: LogIndex; readonly to: LogIndex | undefined } | undefined {
-    const at = countWhere(this.#times, (each) => each <= wallMs);
-    const from = this.#indexes[at - 1];
-    return from === undefined ? undefined : { from, to: this.#indexes[at] };
+  around(wallMs: Milliseconds, nowMs: Milliseconds = Infinity): IndexRange | undefined {
+    return this.candidates(wallMs, nowMs)[0];
+  }
+
+  /** Like `around`, but returns the earliest and the latest possible range. */
+  candidates(wallMs: Milliseconds, nowMs: Milliseconds): [IndexRange | undefined, IndexRange | undefined] {
+    const [indexes, times, endTimes] = [this.#indexes, this.#times, this.#endTimes];
+    if (indexes.length === 0) return [undefined, undefined];
+    const starts = [0, ...this.#steps.map((step) => countWhere(indexes, (each) => each < step))];
+    const runs = starts.map((first, run) => {
+      const last = (starts[run + 1] ?? indexes.length) - 1;
+      const found = countWhere(times, (each) => each <= wallMs, first, last + 1) - 1;
+      const [startMs, endMs] = found < first ? [-Infinity, -Infinity] : [times[found]!, endTimes[found]!];
+      const nextMs = found < last ? times[found + 1]! : Infinity;
+      const [beforeMs, afterMs] = endMs > wallMs ? [startMs, endMs] : [endMs, nextMs];
+      return { firstMs: times[first]!, lastMs: endTimes[last]!, last, found, beforeMs, afterMs };
+    });
+    const { from, to } = positionsAt(runs, wallMs, nowMs);
+    const rangeOf = (at: number): IndexRange | undefined =>
+      at < 0 ? undefined : { from: indexes[at]!, to: indexes[at + 1] };
+    return [rangeOf(from), rangeOf(to)];
+  }
+
+  stepsBackAfter(index: LogIndex): boolean {
+    return (this.#steps.at(-1) ?? 0) > index;
   }
 
   /** Returns an upper bound on the time at which entry `index` was written, or undefined if none is known. */
@@ -106,20 +144,27 @@ export class HistoryTimes {
   #thinOut(): void {
     this.#stepMs *= 2;
     // Merge the samples in pairs. Each pair keeps the start of its first sample and the end time of its
-    // second.
-    this.#endTimes.forEach((endMs, i, all) => all[i] = all[i + 1] ?? endMs);
-    for (const list of [this.#indexes, this.#times, this.#endTimes]) {
-      const kept = list.filter((_, i) => i % 2 === 0);
-      list.length = 0;
-      for (const value of kept) list.push(value);
+    // second. A pair never spans a clock step.
+    const steps = new Set(this.#steps);
+    let count = 0;
+    for (const [at, index] of this.#indexes.entries()) {
+      if (at % 2 === 0 || steps.has(index)) {
+        this.#indexes[count] = index;
+        this.#times[count++] = this.#times[at]!;
+      }
+      this.#endTimes[count - 1] = this.#endTimes[at]!;
     }
+    this.#indexes.length = this.#times.length = this.#endTimes.length = count;
   }
 }
 
-/** Returns the number of leading values in a sorted list that satisfy `isBelow`. */
-function countWhere(values: readonly number[], isBelow: (value: number) => boolean): number {
-  let low = 0;
-  let high = values.length;
+/** Returns the first position in a sorted range whose value does not satisfy `isBelow`. */
+function countWhere(
+  values: readonly number[],
+  isBelow: (value: number) => boolean,
+  low = 0,
+  high: number = values.length,
+): number {
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (isBelow(values[middle] as number)) low = middle + 1;

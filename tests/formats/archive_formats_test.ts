@@ -138,6 +138,11 @@ Deno.test("a stamped header matches its golden file", () => {
   deepStrictEqual(encodeHeader(header), kept);
   deepStrictEqual(decodeHeader(kept), header);
   deepStrictEqual(stateIdOf(header), 1291362040);
+
+  const stepped = { ...header, clockRun: 5 };
+  const bytes = Uint8Array.fromHex(new TextDecoder().decode(stored("clock_step_header.hex")).trim());
+  deepStrictEqual([encodeHeader(stepped), decodeHeader(bytes)], [bytes, stepped]);
+  deepStrictEqual(stateIdOf(stepped), stateIdOf(header), "older releases must compute the same id");
 });
 
 Deno.test("notes with marks, and a node's local record, match their golden files", async () => {

@@ -177,7 +177,10 @@ export class ArchiveChecker {
         const isAnnounced = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
         await assertRestores(index, {
           clusterHash,
-          asOf: isAnnounced && random.chance(0.5) ? { wallMs: timeMs } : { index },
+          // After a clock step, two states can have the same time.
+          asOf: isAnnounced && random.chance(0.5) && !states.some(({ clockRun }) => clockRun)
+            ? { wallMs: timeMs }
+            : { index },
         });
       }
     }
@@ -209,7 +212,7 @@ export async function restored(
 function assertInOrder(older: CheckedFile, newer: CheckedFile): void {
   const isInOrder = older.last === newer.last
     ? older.index === newer.index
-    : older.index < newer.index && older.timeMs <= newer.timeMs;
+    : older.index < newer.index && (older.timeMs <= newer.timeMs || older.clockRun !== newer.clockRun);
   if (isInOrder) return;
   const [first, second] = [older, newer].map(({ name, index, timeMs }) =>
     `${name} (index ${index}, time ${timeMs})`

@@ -1,3 +1,4 @@
+import { CLOCK_STEP_MS_MIN } from "../../base/clock_runs.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -56,9 +57,6 @@ export interface ArchivedView {
  * writing.
  */
 const LOST_NAMES_MAX = 10;
-
-/** S3 rejects requests with more clock skew than this. */
-const CLOCK_SKEW_MS_MAX = 15 * 60_000;
 
 /** A file to be written and the pages that it contains. */
 interface PlannedFile extends ArchiveFile {
@@ -187,7 +185,7 @@ export class DatabaseArchive {
     lease.requireValid();
     await writeDropNote(store, this.#name, {
       index,
-      timeMs: this.#plausible(timeMs, header.timeMs),
+      timeMs: this.#plausible(timeMs, header.timeMs, header.index),
       last: header.last,
       origin: {
         clusterHash,
@@ -324,7 +322,8 @@ export class DatabaseArchive {
     // After `recover`, this state may be older than the previous cluster's last archived state. In that case,
     // use the current time as the timestamp, because this state replaces the archived one now.
     const isStepBack = !sharesIndexes(newest) && changedMs < leastMs;
-    const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
+    const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs, before?.index ?? 0);
+    const clockRun = timeMs < leastMs ? (before?.clockRun ?? 0) % 255 + 1 : before?.clockRun;
     const next = number + 1;
     const { epoch, hash } = history.markAt(index);
     return {
@@ -333,6 +332,7 @@ export class DatabaseArchive {
       first: next,
       last: next,
       timeMs,
+      ...clockRun !== undefined && { clockRun },
       index,
       clusterHash,
       databaseId: id % 2 ** 32,
@@ -342,14 +342,17 @@ export class DatabaseArchive {
   }
 
   /**
-   * Returns the timestamp for the next file, which is normally the time from the Raft log. Log times never
-   * decrease, so a leader with a fast clock can push them far into the future. Restores would skip a file
-   * with such a timestamp. This method then returns the local time instead, provided that the local time is
-   * later than the previous file's timestamp.
+   * Returns the timestamp for the next file, which is normally the time from the Raft log. If that is in the
+   * future, the local time replaces it. The timestamp is at least `leastMs`, unless the clock has stepped back
+   * since the previous file, which has the index `beforeIndex`.
    */
-  #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
-    const nowMs = this.#deps.clock.wallMs();
-    return loggedMs > nowMs + CLOCK_SKEW_MS_MAX && nowMs >= leastMs ? nowMs : Math.max(loggedMs, leastMs);
+  #plausible(loggedMs: Milliseconds, leastMs: Milliseconds, beforeIndex: LogIndex): Milliseconds {
+    const { clock, pages } = this.#deps;
+    const nowMs = clock.wallMs();
+    if (loggedMs > nowMs + CLOCK_STEP_MS_MIN && nowMs >= leastMs) return nowMs;
+    const stepsBack = (ms: Milliseconds): boolean => ms < leastMs - CLOCK_STEP_MS_MIN;
+    const isStep = stepsBack(loggedMs) && (stepsBack(nowMs) || pages.times.stepsBackAfter(beforeIndex));
+    return isStep ? loggedMs : Math.max(loggedMs, leastMs);
   }
 
   /** Plans the next file. If that file ends any merge windows, also plans a merged file for each window. */
@@ -371,6 +374,8 @@ export class DatabaseArchive {
     // Otherwise, write all pages.
     const changes = standing === "own" ? this.#changedPages(database, before, header) : undefined;
     const pages = changes ?? wholeSet(pageCount);
+    // No merged file spans a clock step, so the files on both sides of it stay restorable.
+    if (timeMs < before.timeMs) this.#windows = undefined;
     this.#windows ??= new MergeWindows(this.#deps.windowsMs);
     return [
       { ...next, pages, base: changes === undefined ? 0 : stateIdOf(before) },

@@ -5,25 +5,29 @@ import { sleep } from "../../base/sleep.ts";
 import { timeText } from "../../base/time_text.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeEntryBody } from "../../pages/entry_body.ts";
+import type { IndexRange } from "../../pages/history_times.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { EntryType } from "../../raft/message.ts";
 
 /** Maximum bytes of entries read per event loop turn. A large transaction can fall between two samples. */
 const SCAN_BYTES = 1024 * 1024;
 
+/** A clock jump leaves several candidates for the state at a time. The archive cannot decide between them either. */
+export class AmbiguousTime extends NodeError {}
+
 /**
- * Returns the index of the last published entry whose time is at most `wallMs`. An entry's time is the
- * highest wall-clock time in that entry or any earlier entry. The search narrows the range with sampled
- * timestamps and then scans the remaining entries.
- * @throws NodeError `view_expired` if the whole log is newer than `wallMs`
+ * Returns the index of the last published entry whose time is at most `wallMs`; see `HistoryTimes`. The search
+ * narrows the range with sampled timestamps and then scans the remaining entries.
+ * @throws NodeError `view_expired` if the whole log is newer than `wallMs`, or the database's state is ambiguous
  */
 export async function indexAt(
+  name: string,
   wallMs: Milliseconds,
   store: PageStore,
   log: Log,
   clock: Clock,
 ): Promise<LogIndex> {
-  const range = store.times.around(wallMs);
+  const [range, latest] = store.times.candidates(wallMs, clock.wallMs());
   if (range === undefined) {
     const oldestMs = store.times.notBefore(0);
     const begin = oldestMs === undefined ? "later" : `at ${timeText(oldestMs)}`;
@@ -34,6 +38,25 @@ export async function indexAt(
       }: this node's history begins ${begin}; raise --retain to keep more history`,
     );
   }
+  const index = await scan(range, wallMs, store, log, clock);
+  if (latest!.from === range.from) return index;
+  const last = (latest!.to ?? store.publishedIndex + 1) - 1;
+  const database = store.findAt(name, index);
+  if (database === store.findAt(name, last) && (database?.changeIndexAt(last) ?? 0) <= index) return index;
+  throw new AmbiguousTime(
+    "view_expired",
+    `Cannot read as of ${timeText(wallMs)}: a clock jump makes that time ambiguous; ` +
+      `specify a log index from ${index} to ${last} instead`,
+  );
+}
+
+async function scan(
+  range: IndexRange,
+  wallMs: Milliseconds,
+  store: PageStore,
+  log: Log,
+  clock: Clock,
+): Promise<LogIndex> {
   const last = range.to === undefined ? store.publishedIndex : range.to - 1;
   let found = range.from;
   for (let from = Math.max(range.from + 1, log.firstIndex()); from <= last;) {

@@ -311,7 +311,7 @@ export class ReadPath {
   async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store, log, clock } = this.#deps;
     if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
-    const index = "index" in asOf ? asOf.index : await indexAt(asOf.wallMs, store, log, clock);
+    const index = "index" in asOf ? asOf.index : await indexAt(name, asOf.wallMs, store, log, clock);
     if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
     return index;
   }

@@ -129,7 +129,9 @@ export class Retention {
   #withGatedEntries(list: readonly SegmentInfo[]): number {
     const { featureGate: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
     if (index === undefined || index > store.publishedIndex) return 0;
-    if (retainMs > 0 && index > (store.times.around(clock.wallMs() - retainMs)?.from ?? 0)) return 0;
+    if (retainMs > 0 && index > (store.times.around(clock.wallMs() - retainMs, clock.wallMs())?.from ?? 0)) {
+      return 0;
+    }
     const count = list.findIndex(({ firstIndex }) => firstIndex > index);
     if (count < 0) this.#beginFile(0);
     return Math.max(count, 0);
@@ -159,7 +161,7 @@ export class Retention {
     const nowMs = clock.nowMs();
     if (nowMs - this.#windowMovedMs < WINDOW_STEP_MS) return;
     this.#windowMovedMs = nowMs;
-    store.retainFrom(store.times.around(clock.wallMs() - retainMs)?.from ?? 0);
+    store.retainFrom(store.times.around(clock.wallMs() - retainMs, clock.wallMs())?.from ?? 0);
   }
 
   #setForced(isForced: boolean): void {

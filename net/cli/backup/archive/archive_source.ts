@@ -82,7 +82,7 @@ export class ArchiveSource implements Disposable {
    * the same error as `fetch`.
    */
   async checkHasState(database: string, asOf: AsOf | undefined): Promise<void> {
-    await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf);
+    await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf, Date.now());
   }
 
   /** @param onBytes receives the size of each downloaded chunk */
@@ -95,6 +95,7 @@ export class ArchiveSource implements Disposable {
     const unpack = (files: { ltx: string; into: string }) => this.#unpack(files.ltx, files.into);
     const deps = { store: this.store, disk: this.#disk, unpack };
     const restored = await restoreDatabase(deps, {
+      nowMs: Date.now(),
       database,
       asOf,
       into,

@@ -31,6 +31,8 @@ export interface LiveRequest extends Omit<QueryRequest, "asOf" | "signal" | "may
    * resumed subscription use a run that is already in progress. Default: the node's index after that wait.
    */
   readonly minIndex?: LogIndex | undefined;
+  /** Whether `index` comes from an earlier subscription. After a restore, it can be beyond the log. */
+  readonly isResumed?: boolean;
   /** The user or token whose subscriptions count toward one limit. If undefined, that limit does not apply. */
   readonly clientId?: string | undefined;
 }

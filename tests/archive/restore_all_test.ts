@@ -56,6 +56,7 @@ Deno.test({
       for (const name of ["shop", ...tenants]) await addItem(client, name, `of ${name}`);
       await client.database("shop").execute("CALL modules.deploy(?)", [JSON.stringify(MODULE)]);
       await client.database("tenant-5").execute("CREATE TABLE large AS SELECT randomblob(100000)");
+      await Array.fromAsync(client.database("shop").changes({ consumer: "search", follow: false }));
       await client.setQuota("tenant-5", { sizeBytes: 8_192 });
       shopToken = (await client.createToken({ grants: [{ database: "shop", right: "schema" }] })).token;
       await archived(client, store);
@@ -83,6 +84,8 @@ Deno.test({
     const shop = clientOf(cluster, shopToken);
     const { rows } = await shop.database("shop").execute("CALL shop.greet()");
     deepStrictEqual(rows, [{ result: '"hello"', printed: null }]);
+    const changes = client.database("shop").changes({ consumer: "search", follow: false });
+    deepStrictEqual(await Array.fromAsync(changes, ({ op }) => op), ["reset"]);
     await rejects(items(shop, "tenant-1"), { code: "forbidden" });
     deepStrictEqual((await client.quotas()).map(({ database, sizeBytes }) => [database, sizeBytes]), [[
       "tenant-5",

@@ -9,24 +9,24 @@ import type { ResetReason } from "../../service/changes.ts";
 import type { Statement } from "../../sql/values.ts";
 
 /** The table name includes the format version. Older releases replicate the table without reading it. */
-const TABLE = "history_holds_1";
+export const HOLDS_TABLE = "history_holds_1";
 const CREATE: Statement = {
   sql:
-    `CREATE TABLE IF NOT EXISTS ${TABLE} (database TEXT, name TEXT, cluster TEXT NOT NULL, position INTEGER,
+    `CREATE TABLE IF NOT EXISTS ${HOLDS_TABLE} (database TEXT, name TEXT, cluster TEXT NOT NULL, position INTEGER,
     updated_ms INTEGER NOT NULL, expires_ms INTEGER, delivered INTEGER, reset TEXT,
     PRIMARY KEY (database, name)) STRICT, WITHOUT ROWID`,
   parameters: [],
 };
-const IS_CONSUMER = "expires_ms IS NULL";
+export const IS_CONSUMER = "expires_ms IS NULL";
 const IS_RETIRED = "cluster = ''";
-const IS_KNOWN = `EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = ?2)`;
+const IS_KNOWN = `EXISTS (SELECT 1 FROM ${HOLDS_TABLE} WHERE database = ?1 AND name = ?2)`;
 /** The name of the lease that all readers of a database's change feed share. It is not a valid consumer name. */
 const READERS = "";
 /** The name of the lease that all embedded replicas of a database share. It is not a valid consumer name either. */
 const REPLICAS = "(replicas)";
 
 const SELECT =
-  `SELECT database, name, cluster, position, updated_ms, expires_ms, delivered, reset FROM ${TABLE}`;
+  `SELECT database, name, cluster, position, updated_ms, expires_ms, delivered, reset FROM ${HOLDS_TABLE}`;
 export const SELECT_HOLDS = `${SELECT} WHERE NOT ${IS_RETIRED}`;
 /** Includes retired consumers. */
 export const SELECT_CONSUMERS = `${SELECT} WHERE database = ? AND ${IS_CONSUMER} ORDER BY name`;
@@ -57,6 +57,8 @@ export interface Hold {
   readonly wasReset?: boolean;
   /** See `retireConsumers`. */
   readonly isRetired?: boolean;
+  /** Whether the row was restored from another cluster, whose log the consumer's positions refer to. */
+  readonly isRestored?: boolean;
 }
 
 /** A response that a consumer may have received: the difference from its position to `index`, or a reset. */
@@ -84,6 +86,7 @@ export function toHold(row: HoldRow, clusterId: string): Hold {
     delivery,
     wasReset: isOwn && reset !== null,
     isRetired: cluster === "",
+    isRestored: !isOwn && cluster !== "",
   };
 }
 
@@ -99,9 +102,9 @@ export function advanceConsumer(
   clusterId: string,
   isNew: boolean,
 ): Statement[] {
-  const count = `SELECT count(*) FROM ${TABLE} WHERE ${IS_CONSUMER}`;
+  const count = `SELECT count(*) FROM ${HOLDS_TABLE} WHERE ${IS_CONSUMER}`;
   const stays = "cluster = ?3 AND delivered > ?4 AND (?7 IS NULL OR reset IS NOT NULL)";
-  const sql = `INSERT INTO ${TABLE} SELECT ?1, ?2, ?3, ?4, ?5, NULL, ?6, ?7 WHERE ${IS_KNOWN} OR
+  const sql = `INSERT INTO ${HOLDS_TABLE} SELECT ?1, ?2, ?3, ?4, ?5, NULL, ?6, ?7 WHERE ${IS_KNOWN} OR
       ((${count} AND database = ?1 AND NOT ${IS_RETIRED}) < ${LIMITS.consumersPerDatabaseMax}
         AND (${count}) < ${LIMITS.historyHoldsMax})
     ON CONFLICT DO UPDATE SET cluster = ?3, position = ?4, updated_ms = iif(position = ?4, updated_ms, ?5),
@@ -115,7 +118,7 @@ export function advanceConsumer(
 }
 
 export function deleteConsumer(database: string, name: string): Statement {
-  const sql = `DELETE FROM ${TABLE} WHERE database = ? AND name = ? AND ${IS_CONSUMER}`;
+  const sql = `DELETE FROM ${HOLDS_TABLE} WHERE database = ? AND name = ? AND ${IS_CONSUMER}`;
   return { sql, parameters: [database, name] };
 }
 
@@ -127,22 +130,25 @@ export function deleteConsumer(database: string, name: string): Statement {
  * A consumer that has read past `index` belongs to a database that was created since then, and is unchanged.
  */
 export function retireConsumers(databases: readonly string[], index: LogIndex, clusterId: string): Statement {
-  const sql = `UPDATE ${TABLE} SET cluster = '' WHERE database IN (SELECT value FROM json_each(?))
+  const sql = `UPDATE ${HOLDS_TABLE} SET cluster = '' WHERE database IN (SELECT value FROM json_each(?))
     AND ${IS_CONSUMER} AND (coalesce(delivered, position) <= ? OR cluster != ?)`;
   return { sql, parameters: [JSON.stringify(databases), index, clusterId] };
 }
 
-export const DELETE_RETIRED: Statement = { sql: `DELETE FROM ${TABLE} WHERE ${IS_RETIRED}`, parameters: [] };
+export const DELETE_RETIRED: Statement = {
+  sql: `DELETE FROM ${HOLDS_TABLE} WHERE ${IS_RETIRED}`,
+  parameters: [],
+};
 
 export function deleteLapsed(wallMs: Milliseconds): Statement {
-  return { sql: `DELETE FROM ${TABLE} WHERE expires_ms < ?`, parameters: [wallMs] };
+  return { sql: `DELETE FROM ${HOLDS_TABLE} WHERE expires_ms < ?`, parameters: [wallMs] };
 }
 
 /** Creates or renews the lease of a database's feed readers, and deletes lapsed leases. */
 export function renewLease(database: string, wallMs: Milliseconds, clusterId: string): Statement[] {
   const sql =
-    `INSERT OR REPLACE INTO ${TABLE} SELECT ?1, ?2, ?3, NULL, ?4, ?5, NULL, NULL WHERE ${IS_KNOWN} OR
-    (SELECT count(expires_ms) FROM ${TABLE}) < ${LIMITS.historyHoldsMax}`;
+    `INSERT OR REPLACE INTO ${HOLDS_TABLE} SELECT ?1, ?2, ?3, NULL, ?4, ?5, NULL, NULL WHERE ${IS_KNOWN} OR
+    (SELECT count(expires_ms) FROM ${HOLDS_TABLE}) < ${LIMITS.historyHoldsMax}`;
   return [
     CREATE,
     deleteLapsed(wallMs),
@@ -157,9 +163,9 @@ export function renewLease(database: string, wallMs: Milliseconds, clusterId: st
  */
 export function holdForReplicas({ sql: range, parameters }: Statement): Statement[] {
   const sql = `WITH held (position, expires_ms) AS (${range})
-    INSERT INTO ${TABLE} SELECT ?1, '${REPLICAS}', ?2, position, ?4, expires_ms, NULL, NULL FROM held
-    WHERE position IS NOT NULL AND (EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = '${REPLICAS}')
-      OR (SELECT count(*) FROM ${TABLE} WHERE expires_ms > ?4) < ${LIMITS.historyHoldsMax})
+    INSERT INTO ${HOLDS_TABLE} SELECT ?1, '${REPLICAS}', ?2, position, ?4, expires_ms, NULL, NULL FROM held
+    WHERE position IS NOT NULL AND (EXISTS (SELECT 1 FROM ${HOLDS_TABLE} WHERE database = ?1 AND name = '${REPLICAS}')
+      OR (SELECT count(*) FROM ${HOLDS_TABLE} WHERE expires_ms > ?4) < ${LIMITS.historyHoldsMax})
     ON CONFLICT DO UPDATE SET cluster = ?2, position = excluded.position, updated_ms = ?4,
       expires_ms = excluded.expires_ms
     WHERE (cluster, position, expires_ms) != (?2, excluded.position, excluded.expires_ms)`;

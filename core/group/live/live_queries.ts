@@ -72,7 +72,7 @@ export class LiveQueries {
       releases.push(this.#admit(request));
       await this.#reach(request);
       if (isEnded) return;
-      const { minIndex = this.#deps.store.publishedIndex } = request;
+      const minIndex = Math.min(request.minIndex ?? Infinity, this.#deps.store.publishedIndex);
       this.#join(request, { minIndex, hash: request.hash, send }, releases);
     };
     start().catch((error) => send(fromErrorRecord(toErrorRecord(error))));
@@ -135,10 +135,12 @@ export class LiveQueries {
     return () => count(-1);
   }
 
-  async #reach({ database, level, index, maxAgeMs, timeoutMs }: LiveRequest): Promise<void> {
+  async #reach({ database, level, index, maxAgeMs, timeoutMs, isResumed }: LiveRequest): Promise<void> {
     const { reads, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
-    await reads.reach(level, index, maxAgeMs, deadlineMs);
+    // The leader's index includes everything that the client has seen, unless a restore discarded it.
+    const isAhead = isResumed === true && (index ?? 0) > this.#deps.store.publishedIndex;
+    await reads.reach(isAhead ? "linearizable" : level, index, maxAgeMs, deadlineMs);
     await reads.age.limit(LIMITS.liveStaleMsMax, deadlineMs);
     await reads.copied(database, deadlineMs);
     this.#deps.requireServing();

@@ -34,7 +34,6 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
   const until = request.until ?? current;
   const { from, partial } = position ?? { from: until };
   const to = partial?.to ?? until;
-  requireOrder(from, to, until, current);
   const nothing = { fields: encodeChanges([], format), hasMore: false, isUnchanged: false };
   const reset = (reason: ResetReason, index = current): ChangesResponse => ({
     ...nothing,
@@ -42,6 +41,9 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
     index,
     reset: reason,
   });
+  // The position comes from a log that a restore has replaced.
+  if (position !== undefined && (partial?.to ?? from) > current) return reset("replaced");
+  requireOrder(from, to, until, current);
   const oldest = from === 0 ? to : from;
   if (oldest < database.namedAt()) return reset("replaced");
   if (oldest < lastChangeAt(database, database.historyFrom)) return reset("expired");
@@ -75,8 +77,8 @@ function requireOrder(from: LogIndex, to: LogIndex, until: LogIndex, current: Lo
   const last = Math.max(from, to, until);
   if (last > current) {
     const message = `Cannot read changes at index ${last}: the log ends at ${current}; ` +
-      "check that the position comes from this cluster";
-    throw new NodeError("bad_request", message, { field: last === until ? "until" : "after" });
+      "check that the index comes from this cluster";
+    throw new NodeError("bad_request", message, { field: "until" });
   }
   if (last > until) {
     const message = `Cannot read changes until index ${until}: the position is already at index ${last}`;

@@ -86,7 +86,7 @@ Deno.test("a table filter hides the rows and the schema changes of other tables"
 Deno.test("the change feed rejects positions that it cannot have returned", () =>
   withCluster(1, async ({ db }, start) => {
     const { index } = await db.execute("INSERT INTO t VALUES (1, 1)");
-    const wrong = [{ after: "now" }, { after: index + 1_000 }, { after: index, until: start }];
+    const wrong = [{ after: "now" }, { until: index + 1_000 }, { after: index, until: start }];
     for (const options of [...wrong, { after: `v1-${start}-${index}-2-1-0.7-0` }]) {
       await rejects(read(db, options), { code: "bad_request" });
     }

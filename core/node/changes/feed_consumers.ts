@@ -23,6 +23,8 @@ import type { SettingsAccess } from "../settings_access.ts";
 
 type StoredConsumer = Hold & { readonly position: LogIndex };
 
+/** This position precedes every database, so it causes a reset. */
+const BEFORE_ALL = 1;
 const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 const NAME_RULE =
   "use 1 to 64 letters, digits, hyphens, underscores or periods, starting with a letter or digit";
@@ -87,7 +89,18 @@ export class FeedConsumers {
   ): Promise<ChangesResponse> {
     const deadlineMs = this.#begin("read changes", request.timeoutMs);
     const wanted = request.after === undefined ? undefined : parsePosition(request.after);
-    const known = await this.#findOrCreate(request.database, name, wanted?.from, deadlineMs);
+    const isLost = await this.#isBeyondLog(wanted?.partial?.to ?? wanted?.from ?? 0, deadlineMs);
+    const known = await this.#findOrCreate(
+      request.database,
+      name,
+      isLost ? BEFORE_ALL : wanted?.from,
+      deadlineMs,
+    );
+    if (isLost || known.isRestored) {
+      const response = await read({ ...request, after: String(BEFORE_ALL), until: undefined });
+      await this.#advance({ ...known, delivery: response }, deadlineMs);
+      return response;
+    }
     const isBehind = wanted !== undefined && wanted.from < known.position;
     if (isBehind) {
       // Acknowledged history can be reread. After a reset, a reader may also clear its copy and start from 0.
@@ -144,7 +157,9 @@ export class FeedConsumers {
   ): Promise<Consumer> {
     const deadlineMs = this.#begin("store a consumer's position", timeoutMs);
     const known = await this.#findOrCreate(database, name, position, deadlineMs);
-    if (position === undefined || !this.#passesChange(known, position)) return this.#describe(known);
+    if (position === undefined || !this.#passesChange(known, position)) {
+      return this.#describe(known);
+    }
     const moved = { ...known, position, delivery: undefined };
     return this.#describe(await this.#advance(moved, deadlineMs) ?? moved);
   }
@@ -156,6 +171,12 @@ export class FeedConsumers {
     if (!(await this.#read(database, deadlineMs)).some((each) => each.name === name)) return false;
     await this.#settings.write([deleteConsumer(database, name)], deadlineMs);
     return true;
+  }
+
+  async #isBeyondLog(index: LogIndex, deadlineMs: Milliseconds): Promise<boolean> {
+    const { reads, options: { store } } = this.#group;
+    if (index > store.publishedIndex) await reads.catchUp(deadlineMs);
+    return index > store.publishedIndex;
   }
 
   /**

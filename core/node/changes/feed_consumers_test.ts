@@ -225,3 +225,28 @@ Deno.test("a spare sends consumers to the leader", async () => {
   await rejects(cluster.finish(node.acknowledge("main", "search", undefined, MS)), redirect);
   await cluster.close();
 });
+
+Deno.test("a position beyond the log or from another cluster causes a reset", async () => {
+  const cluster = await start(1);
+  const read = (after?: LogIndex, consumer?: string) =>
+    cluster.finish(
+      cluster.node(1).readChanges({
+        database: "main",
+        after: after?.toString(),
+        consumer,
+        changesMax: 10,
+        format: "json",
+        timeoutMs: MS,
+      }),
+    );
+  await acknowledge(cluster, await insert(cluster));
+  strictEqual((await read(999)).reset, "replaced");
+  for (const consumer of ["search", "new"]) {
+    strictEqual((await read(999, consumer)).reset, "replaced");
+    const { reset, index } = await read(undefined, consumer);
+    deepStrictEqual([reset, (await read(index, consumer)).reset], ["replaced", undefined]);
+  }
+  const { index } = await cluster.execute("UPDATE history_holds_1 SET cluster = 'other'", SETTINGS_DATABASE);
+  strictEqual((await read(index, "search")).reset, "replaced");
+  await cluster.close();
+});

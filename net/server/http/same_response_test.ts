@@ -67,7 +67,7 @@ const REQUESTS: readonly Request[] = [
   [422, "POST execute", { sql: "UPDATE t SET n = 2" }, KEY],
   [400, "POST execute", { sql: "SELECT 1", unknown: true }],
   [200, "GET changes?after=0&table=t"],
-  [400, "GET changes?after=999999"],
+  [400, "GET changes?until=999999"],
   [200, "GET consumers"],
   [404, "POST /v1/databases/missing/query", { sql: "SELECT 1" }],
   [404, "GET /v1/databases/missing"],

@@ -1,12 +1,13 @@
 /**
  * Copies an archived cluster's settings into a new cluster. The settings are copied row by row, so that the
  * new cluster keeps its existing rows, including the caller's token. Tables that refer to the old cluster's
- * log indexes are skipped.
+ * log indexes are skipped, except for the consumers, which must receive a reset.
  */
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/revoked_tokens.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/first_use.ts";
+import { HOLDS_TABLE, IS_CONSUMER } from "../../../../core/group/holds/hold_table.ts";
 import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -20,6 +21,7 @@ const ROWS_PER_BATCH = {
   tokens: 500,
   [REVOKED_TABLE]: 500,
   [USED_NAMES_TABLE]: 500,
+  [HOLDS_TABLE]: 500,
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,
@@ -49,7 +51,11 @@ export async function copySettings(
   if (found === undefined) return 0;
   const create = String(found.sql).replace(/^CREATE TABLE /, "CREATE TABLE IF NOT EXISTS ");
   const creates = (table === "tokens" ? [CREATE_REVOKED, create] : [create]).map((sql) => ({ sql }));
-  const filter = table === "tokens" ? `WHERE NOT ${IS_REVOKED}` : "";
+  const filter = table === "tokens"
+    ? `WHERE NOT ${IS_REVOKED}`
+    : table === HOLDS_TABLE
+    ? `WHERE ${IS_CONSUMER}`
+    : "";
   const send = async (rows: readonly SqlStatement[]): Promise<void> => {
     await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
     await client.database(SETTINGS_DATABASE).batch([...creates, ...rows], { signal });

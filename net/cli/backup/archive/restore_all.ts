@@ -4,6 +4,7 @@ import { NoState } from "../../../../core/archive/restore_state.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { REVOKED_TABLE } from "../../../../core/base/revoked_tokens.ts";
+import { HOLDS_TABLE } from "../../../../core/group/holds/hold_table.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/first_use.ts";
 import { timeText } from "../../../../core/base/time_text.ts";
 import { isWalraftError } from "../../../client/mod.ts";
@@ -77,6 +78,8 @@ export async function runRestoreAll(
     await copySettings(settings.path, "compatibility_2", { replace }, context);
     await copySettings(settings.path, REVOKED_TABLE, {}, context);
     await copySettings(settings.path, USED_NAMES_TABLE, {}, context);
+    // A consumer that reconnected during the restore was created again, without a reset.
+    await copySettings(settings.path, HOLDS_TABLE, { replace: true }, context);
     const copyTokens = () => copySettings(settings.path, "tokens", { replace }, context);
     const tokens = await withTokenWarning(SETTINGS_DATABASE, context, copyTokens);
     const loss = describeLoss(settings);

@@ -25,7 +25,7 @@ export async function subscribe(exchange: Exchange): Promise<HttpResponse> {
     // A resumed subscription only has to continue where it left off, which needs no quorum round trip.
     ...(each.hash === undefined && each.index === undefined
       ? { level: "linearizable" }
-      : { level: "index", index: Math.max(index, each.index ?? 0) }),
+      : { level: "index", index: Math.max(index, each.index ?? 0), isResumed: true }),
     ...("call" in each
       ? {
         sql: callText(...each.call.split(".") as [string, string]),
@@ -88,5 +88,5 @@ function resumed({ request: { headers } }: Exchange, request: QueryRequest): Liv
   if (id === "" || level === "linearizable" || level === "as_of") return request;
   // Only this level guarantees both a minimum index and a maximum age.
   if (maxAgeMs !== undefined) return { ...request, level: "linearizable", maxAgeMs: undefined };
-  return { ...request, level: "index", index: Math.max(index, Number(id)) };
+  return { ...request, level: "index", index: Math.max(index, Number(id)), isResumed: Number(id) >= index };
 }

@@ -61,8 +61,8 @@ Deno.test("a streamed query or call that cannot start fails with an HTTP status"
       [QUERY, COUNT, { "last-event-id": "abc" }, 400, /"field":"last-event-id"/],
       [
         QUERY,
-        { ...COUNT, level: "stale", timeout_ms: 50 },
-        { "last-event-id": "999" },
+        { ...COUNT, level: "index", index: 999, timeout_ms: 50 },
+        { "last-event-id": "1" },
         503,
         /index_not_reached/,
       ],
@@ -178,4 +178,17 @@ Deno.test("the SQL and values of open streams count toward the node's memory bud
     await close(first);
     await close(await open(fixture, QUERY, query));
     kept.bytes -= heldByOthers;
+  }));
+
+Deno.test("a subscription that resumes beyond the log receives the current result", () =>
+  LiveCluster.with(1, async (fixture) => {
+    const subscriptions = [{ database: "main", ...COUNT, index: 999, hash: "0" }];
+    const responses = [
+      await open(fixture, "/v1/live", { index: 999, subscriptions }),
+      await open(fixture, QUERY, { ...COUNT, level: "stale" }, { "last-event-id": "999" }),
+    ];
+    for (const response of responses) {
+      assert.match((await read(response))!, /"rows":\[\[0\]\]/);
+      await close(response);
+    }
   }));

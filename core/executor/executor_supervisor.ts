@@ -21,6 +21,11 @@ interface SupervisorHooks {
   readonly onStartsResumed: () => void;
 }
 
+/** Starts count as failing after this many consecutive failures, which normally span at least 1.5 s. */
+const FAILING_STARTS_MIN = 6;
+/** An executor that is not ready after this long is replaced, even if no job's time limit applies to it. */
+const START_MS_MAX = 120_000;
+
 /** Starts executors, ends the idle ones, and replaces those that hang, crash or fail to start. */
 export class ExecutorSupervisor {
   readonly executors: ExecutorSlots;
@@ -30,7 +35,13 @@ export class ExecutorSupervisor {
   #cancelRetry: (() => void) | undefined;
   /** The number of consecutive failed starts. */
   #failedStarts = 0;
-  #wasAnyReady = false;
+  /** The executors that are not ready yet, with their start times. */
+  readonly #starting = new Map<ExecutorSlot, Milliseconds>();
+  /** An executor that gets no jobs. It only tests whether starts succeed again. */
+  #probe: ExecutorSlot | undefined;
+  /** How the last start failed, while starts keep failing. */
+  startFailure: string | undefined;
+  wasAnyReady = false;
   /** Set when shutdown begins. Executors then start only on demand. */
   isStopping = false;
   isStopped = false;
@@ -54,6 +65,16 @@ export class ExecutorSupervisor {
     return [...this.executors.all, ...this.files.all];
   }
 
+  /** Whether any SQL executor is running, even a busy one. */
+  get hasExecutor(): boolean {
+    return this.executors.all.some(({ isReady }) => isReady);
+  }
+
+  /** Whether an executor is starting, or a failed start will be retried. */
+  get isStarting(): boolean {
+    return this.#starting.size > 0 || this.executors.isStartPaused;
+  }
+
   /** Starts the minimum set of executors before the first job arrives. */
   warm(): void {
     if (this.isStopped) return;
@@ -62,11 +83,17 @@ export class ExecutorSupervisor {
 
   onReady(slot: ExecutorSlot): void {
     slot.ready(this.#options.clock.nowMs());
+    this.#starting.delete(slot);
     this.#failedStarts = 0;
-    this.#wasAnyReady = true;
+    this.startFailure = undefined;
+    this.wasAnyReady = true;
+    if (slot === this.#probe) this.#end(slot);
   }
 
   endHungAndIdle(now: Milliseconds): void {
+    for (const [slot, startMs] of this.#starting) {
+      if (now - startMs > START_MS_MAX) this.lose(slot, `did not start within ${START_MS_MAX} ms`, "killed");
+    }
     for (const slot of this.#slots) {
       if (slot.isHung(now)) this.lose(slot, "did not stop at its time limit", "hung");
       else if (slot.idleMs(now) > this.#idleMsMax(slot) && slot.copies.size === 0) this.retire(slot);
@@ -94,23 +121,26 @@ export class ExecutorSupervisor {
     this.isStopping = this.isStopped = true;
     this.#cancelRetry?.();
     for (const slot of this.#slots) slot.terminate();
+    this.#probe?.terminate();
   }
 
   #makeSlot(name: string, mayWrite: boolean): ExecutorSlot {
-    const slot: ExecutorSlot = new ExecutorSlot(name, this.#options.segments, () =>
-      this.#options.start({
+    const slot: ExecutorSlot = new ExecutorSlot(name, this.#options.segments, () => {
+      this.#starting.set(slot, this.#options.clock.nowMs());
+      return this.#options.start({
         name,
         mayWrite,
         onMessage: (message) => this.#hooks.onMessage(slot, message),
         onDied: (reason, isCulprit) => {
-          const hasCrashedAtStart = isCulprit && !this.#wasAnyReady && !this.isStopped && !slot.isLost;
+          const hasCrashedAtStart = isCulprit && !this.wasAnyReady && !this.isStopped && !slot.isLost;
           if (hasCrashedAtStart && this.#failedStarts + 1 >= FAILED_STARTS_MAX) {
             return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} executors failed to start`);
           }
           this.lose(slot, reason, isCulprit ? "crashed" : "killed");
           if (isCulprit && slot.lostWork !== undefined) this.#options.quarantine.recordCrash(slot.lostWork);
         },
-      }));
+      });
+    });
     return slot;
   }
 
@@ -122,6 +152,7 @@ export class ExecutorSupervisor {
 
   #end(slot: ExecutorSlot): void {
     slot.isLost = true;
+    this.#starting.delete(slot);
     slot.terminate();
     this.#hooks.onEnded(slot);
   }
@@ -136,17 +167,23 @@ export class ExecutorSupervisor {
     // The kill may be delayed only if the executor is hung and was running a single statement. An executor
     // that copies files must exit before another copy starts.
     slot.terminate(cause === "hung" && slot.lostWork !== undefined);
+    if (this.#starting.delete(slot)) this.#onStartFailed(reason);
+    if (slot === this.#probe) return;
     this.replacedCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });
     if (this.files.leave(slot, reason)) return;
-    // Retry immediately after the first failed start, because the process may simply have been killed.
-    if (!slot.isReady && ++this.#failedStarts > 1) this.#pauseStarts();
     const { isStartPaused } = this.executors;
     if (!isStartPaused || !this.executors.remove(slot)) {
       const next = this.executors.replace(slot);
       if (!this.isStopping && !isStartPaused) void next.executor;
     }
     this.#hooks.onLost(slot, reason, cause);
+  }
+
+  #onStartFailed(reason: string): void {
+    if (++this.#failedStarts >= FAILING_STARTS_MIN) this.startFailure = reason;
+    // Retry immediately after the first failed start, because the process may simply have been killed.
+    if (this.#failedStarts > 1 && !this.executors.isStartPaused) this.#pauseStarts();
   }
 
   /**
@@ -156,12 +193,18 @@ export class ExecutorSupervisor {
   #pauseStarts(): void {
     const delayMs = Math.min(RETRY_MS.first * 2 ** (this.#failedStarts - 2), RETRY_MS.max);
     this.executors.isStartPaused = true;
-    this.#cancelRetry?.();
     this.#cancelRetry = this.#options.clock.after(delayMs, () => {
       this.executors.isStartPaused = false;
-      // Retry even if no work is waiting, so that a broken installation is detected at startup.
-      if (!this.#wasAnyReady) this.warm();
       this.#hooks.onStartsResumed();
+      if (!this.isStopping) this.#retryStart();
     });
+  }
+
+  /** Retries even if no work is waiting, because an unhealthy node may receive none until it has recovered. */
+  #retryStart(): void {
+    if (!this.hasExecutor) return this.warm();
+    if (this.#failedStarts === 0 || this.#starting.size > 0) return;
+    this.#probe = this.#makeSlot("probe", false);
+    void this.#probe.executor;
   }
 }

@@ -226,7 +226,7 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   const [checker, copier] = (["check_file", "checkpoint"] as const).map((kind) => bench.executorOf(kind));
   strictEqual(copier!.messages.length, 1, "the checkpoint is queued behind the check");
   deepStrictEqual(bench.executors.filter(({ mayWrite }) => mayWrite), [copier]);
-  checker!.answer({ kind: "ready" });
+  for (const executor of bench.executors) executor.answer({ kind: "ready" });
   bench.pool.tick();
   bench.clock.advance(LIMITS.requestMsMax + 10_000);
   bench.pool.tick();

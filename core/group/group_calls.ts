@@ -22,6 +22,7 @@ import type {
   SnapshotPagesRequest,
   SnapshotRequest,
 } from "./call_types.ts";
+import type { Fitness } from "./health/fitness.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
 
 /**
@@ -82,6 +83,8 @@ export interface GroupMethods extends WriteMethods {
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
   /** Returns the node's free disk space, or null if it is unknown. */
   free_bytes: { request: Record<string, never>; response: number | null };
+  /** Returns the node's fitness to lead and its Unix time. Nodes older than version 0.6 lack this method. */
+  health: { request: Record<string, never>; response: { fitness: Fitness; wallMs: Milliseconds } };
   /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; response: null };
   /**
@@ -101,7 +104,7 @@ export interface GroupMethods extends WriteMethods {
    * to send a membership update (`news`) to a spare.
    */
   introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipUpdate }; response: null };
-  /** Sent by spares, which have no usable data of their own. */
+  /** Sent by spares, which have no usable data of their own, and by nodes without executors. */
   query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; response: QueryResponse };
   /** Nodes older than version 0.3 ignore the range and return all databases. */
   list_databases: { request: NameRange; response: DatabaseDescription[] };

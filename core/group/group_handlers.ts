@@ -71,6 +71,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     },
     ...readHandlers(group),
     free_bytes: () => Promise.resolve([group.options.reserve.spareBytes].find(Number.isFinite) ?? null),
+    health: () => Promise.resolve({ fitness: group.health.fitnessAsSuccessor, wallMs: clock.wallMs() }),
     log_entry: ({ index }) => Promise.try(() => readEntry(log, index, repair)),
     page: (request) => readPage(store, pool, request),
     archive: (report) => Promise.resolve(group.archive.accept(report)),

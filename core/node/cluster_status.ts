@@ -32,6 +32,7 @@ export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus>
     retainMs,
     changing: raft.status().membershipPending,
     refusedStatements: member.quarantine.rejected(),
+    problems: member.group.health.problems,
     archive: member.group.archive.status,
     members,
   };

@@ -1,7 +1,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 
-Deno.test("an idle cluster sets no timer other than the tick", async () => {
+Deno.test("an idle cluster sets no timer other than the tick between health polls", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY)"));
   await cluster.advance(2_000);

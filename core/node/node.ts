@@ -192,9 +192,7 @@ export class Node implements NodeService {
   }
 
   #query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
-    const { known, reads } = this.#group;
-    if (!known.isSpare) return reads.query(request);
-    // A spare has no usable data, so it forwards even stale reads.
+    if (!this.#group.forwardsReads) return this.#group.reads.query(request);
     const { signal: _signal, ...forwarded } = request;
     return this.#atLeader("query", forwarded, request.timeoutMs);
   }
@@ -551,17 +549,15 @@ export class Node implements NodeService {
    * decides where transactions run.
    */
   runsHere(access: TransactionAccess): boolean {
-    return this.leads() || (access === "read" && !this.#group.known.isSpare && !this.#group.isLeftBehind);
+    return this.leads() || (access === "read" && !this.#group.forwardsReads && !this.#group.isLeftBehind);
   }
 
   leads(): boolean {
     return this.#group.driver.role === "leader";
   }
 
-  /** A node is ready if it knows the leader and has published all but the most recent commits. */
   isReady(): boolean {
-    const { driver, known, reads } = this.#group;
-    return !this.member.isStopped && driver.leader !== 0 && (known.isSpare || reads.age.isReady);
+    return this.member.isReady;
   }
 
   isUpgraded(version?: number): boolean {

@@ -82,6 +82,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     ),
     counter("log_bytes_total", "Bytes written to the Raft log", log.writtenBytes),
     counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
+    ...healthMetrics(runtime),
     ...storageMetrics(group),
     ...resourceMetrics(runtime),
     ...latencyMetrics(runtime),
@@ -133,6 +134,20 @@ function resourceMetrics({ traffic, options: { disk, memoryBytes } }: NodeRuntim
     gauge("database_file_bytes", "Size of the database files on disk", usage?.fileBytes ?? NaN),
     gauge("memory_bytes", "Resident memory of all of the node's processes (Linux)", residentBytes ?? NaN),
     gauge("main_memory_bytes", "Resident memory of the main process", memoryBytes?.() ?? NaN),
+  ];
+}
+
+function healthMetrics({ isReady, group: { health, peerHealth } }: NodeRuntime): Metric[] {
+  return [
+    gauge("ready", "1 while /readyz succeeds", Number(isReady)),
+    gauge("executor_starts_failing", "1 while executors cannot start", Number(health.has("executors"))),
+    gauge("log_sync_stalled", "1 while a sync of the Raft log is overdue", Number(health.has("log_sync"))),
+    gauge("checkpoints_failing", "1 while checkpoints fail or hang", Number(health.has("checkpoints"))),
+    gauge(
+      "clock_skew_seconds",
+      "How far this node's clock is ahead of the majority's; negative if it is behind",
+      peerHealth.clockSkewMs / 1_000,
+    ),
   ];
 }
 

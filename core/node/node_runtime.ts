@@ -153,6 +153,13 @@ export class NodeRuntime implements TransportHandler {
     return this.#isStopped;
   }
 
+  /** A node is ready if it knows the leader, can serve, and has published all but the most recent commits. */
+  get isReady(): boolean {
+    const { driver, known, reads, health } = this.group;
+    return !this.#isStopped && driver.leader !== 0 &&
+      (known.isSpare || (reads.age.isReady && health.canServe));
+  }
+
   /** Starts the groups and the periodic tick. */
   start(): void {
     for (const group of this.groups.values()) group.start();

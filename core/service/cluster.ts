@@ -87,6 +87,15 @@ export interface ArchiveTakeover {
   readonly isContinued: boolean;
 }
 
+export type ProblemKind = "executors" | "log_sync" | "checkpoints" | "clock";
+
+/** A fault that a node found in its own work. */
+export interface Problem {
+  readonly kind: ProblemKind;
+  /** The fault and its fix, as the rest of a sentence that begins with the node's name. */
+  readonly message: string;
+}
+
 export interface ClusterStatus {
   readonly clusterId: string;
   readonly nodeId: NodeId;
@@ -112,6 +121,8 @@ export interface ClusterStatus {
   readonly retainMs?: Milliseconds;
   /** The statements that are quarantined because they crashed executors. Omitted only in protocol tests. */
   readonly refusedStatements?: readonly RefusedStatement[];
+  /** The responding node's problems. Omitted if the client may not see them. */
+  readonly problems?: readonly Problem[] | undefined;
   /** Omitted if archiving is disabled. */
   readonly archive?: ArchiveStatus | undefined;
   readonly members: readonly MemberStatus[];

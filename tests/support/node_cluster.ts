@@ -111,6 +111,8 @@ interface ExecutorSite {
   readonly sessionBytesMax?: number | undefined;
   /** Whether the statement crashes its executor. */
   readonly isDeadly?: ((statement: Statement) => boolean) | undefined;
+  /** Whether an executor that starts now fails before it is ready. */
+  readonly failsToStart?: () => boolean;
   /** Called when an executor receives a transaction that began on the main thread. */
   readonly onHandover?: () => void;
 }
@@ -153,6 +155,8 @@ export class NodeCluster {
   tuningOf: (id: NodeId) => NodeTuning = () => ({});
   /** Selects the statements that crash their executor. */
   isDeadly: (statement: Statement) => boolean = () => false;
+  /** The nodes on which new executors fail to start. */
+  readonly failingStarts = new Set<NodeId>();
   /** The number of transactions that moved from a main thread to an executor. */
   handoverCount = 0;
   readonly events: { readonly name: string; readonly facts: Record<string, unknown> }[] = [];
@@ -270,6 +274,7 @@ export class NodeCluster {
           ...shell,
           sessionBytesMax,
           isDeadly: (statement) => this.isDeadly(statement),
+          failsToStart: () => this.failingStarts.has(id),
           onHandover: () => this.handoverCount++,
         },
         clock,
@@ -423,6 +428,10 @@ export function startExecutor(
   engineFor: EngineFor = enginesOf(),
 ): StartExecutor {
   return ({ onMessage, onDied }): Executor => {
+    if (site.failsToStart?.()) {
+      setImmediate(onDied, "did not start: out of memory", false);
+      return { post: () => {}, stopJob: () => {}, lowerPriority: () => {}, terminate: () => {} };
+    }
     let jobToStop = 0;
     let isAlive = true;
     let isCulprit = false;

@@ -16,6 +16,7 @@ import type { Driver } from "../driver.ts";
 import type { MemberVersions } from "./member_versions.ts";
 import type { FeatureGate } from "./feature_gate.ts";
 import type { WritePath } from "../writes/write_path.ts";
+import type { PeerHealth } from "../health/peer_health.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
 import { planAddMember, planMemberChange, replacedMembers, traitChange } from "./member_plan.ts";
@@ -38,6 +39,7 @@ interface MemberAdminDeps extends
   > {
   readonly driver: Driver;
   readonly log: LogExtent;
+  readonly peers: Pick<PeerHealth, "isUnfit">;
   readonly known: Pick<KnownMembers, "current" | "forked">;
   readonly writes: Pick<WritePath, "barrier" | "isHeld" | "hasLongWrite">;
   readonly versions: Pick<MemberVersions, "readCertificates">;
@@ -254,7 +256,7 @@ export class MemberAdmin {
       throw new NodeError("not_leader", "Cannot transfer leadership: this node is not the leader");
     }
     const self = driver.leader;
-    const target = to ?? this.#successor();
+    const target = to ?? this.successor((id) => !this.#deps.peers.isUnfit(id)) ?? this.successor(() => true);
     if (target === undefined) {
       throw new NodeError(
         "membership_change_refused",
@@ -292,7 +294,10 @@ export class MemberAdmin {
     const { driver: { raft, role, leader }, clock, events, writes, handOverMs } = this.#deps;
     const weight = this.#member(leader)?.weight ?? 0;
     const preferred = role === "leader"
-      ? choosePreferred(this.#candidates(), { tip: raft.lastIndex, weight })
+      ? choosePreferred(this.#candidates().filter(({ id }) => !this.#deps.peers.isUnfit(id)), {
+        tip: raft.lastIndex,
+        weight,
+      })
       : undefined;
     const to = this.#return.next(preferred, writes, clock.nowMs());
     if (to === undefined) return;
@@ -396,10 +401,14 @@ export class MemberAdmin {
     }
   }
 
-  #successor(): NodeId | undefined {
+  /** Chooses the target of a leadership transfer among the reachable, eligible voters. */
+  successor(isEligible: (id: NodeId) => boolean): NodeId | undefined {
     const { raft, leader } = this.#deps.driver;
     const failureDomain = this.#member(leader)?.failureDomain ?? 0;
-    return chooseSuccessor(this.#candidates(), { tip: raft.lastIndex, failureDomain });
+    return chooseSuccessor(this.#candidates().filter(({ id }) => isEligible(id)), {
+      tip: raft.lastIndex,
+      failureDomain,
+    });
   }
 
   /** Returns the voters that have responded to this leader within the last election timeout. */

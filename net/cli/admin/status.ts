@@ -9,7 +9,13 @@ import type {
   Traffic,
 } from "../../client/mod.ts";
 import { diskWarnings } from "../../client/cluster/disk_report.ts";
-import { ASK_MS_MAX, askMembers, findTrouble, newestView } from "../../client/cluster/health.ts";
+import {
+  ASK_MS_MAX,
+  askMembers,
+  certificateWarnings,
+  findTrouble,
+  newestView,
+} from "../../client/cluster/health.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
@@ -48,7 +54,8 @@ export const STATUS = clientCommand({
   notes:
     `Lists at most ${SHOWN_MAX} databases. Exits with code 1 if no node responds or there is no leader. Other problems
 are printed as "trouble:" lines, or in the "trouble" array with --json. They affect the exit code only
-with --check, which also fails if the databases cannot be listed.`,
+with --check, which also fails if the databases cannot be listed. Warnings, such as a certificate that
+expires soon, go to standard error and never affect the exit code.`,
   endsWithReader: true,
   run: (options, context) => runStatus(options, context),
 });
@@ -246,6 +253,7 @@ export async function runStatus(
   );
   if (traffic !== undefined && !options.json) output.stdout(`\n${formatDisks(traffic, output.columns)}`);
   for (const warning of diskWarnings((await disks)?.members ?? [])) output.stderr(`warning: ${warning}\n`);
+  for (const warning of certificateWarnings(cluster, responses)) output.stderr(`warning: ${warning}\n`);
   const isHealthy = trouble.length === 0 && typeof databases !== "string";
   return hasLeader && (isHealthy || !options.check) ? EXIT.ok : EXIT.failure;
 }

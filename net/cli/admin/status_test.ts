@@ -135,3 +135,25 @@ Deno.test("status --disk shows what uses each disk, and reports a nearly full on
   members = [];
   assert.match(await status({ disk: true }, 0), /use an admin or monitor token/);
 });
+
+Deno.test("status --check fails for a node's own problems, but only warns before a certificate expires", async () => {
+  const cases = [
+    [{ problems: [{ kind: "new", message: "is too hot" }] }, 1, /trouble: node 1 .* is too hot/],
+    [{ certificate_left_ms: -1 }, 1, /trouble: node 1 .* expired TLS certificate/],
+    [{ certificate_left_ms: 1 }, 0, /warning: node 1 .* expires within a day/],
+  ] as const;
+  await using node = new SqliteNode();
+  for (const [fields, exitCode, expected] of cases) {
+    const withFields: typeof fetch = async (...request) => {
+      const response = await fetch(...request);
+      if (!response.url.endsWith("/v1/cluster")) return response;
+      return Response.json({ ...await response.json(), ...fields });
+    };
+    const context = capturedContext();
+    assert.equal(
+      await runStatus({ ...options(node.url), check: true }, context, { fetch: withFields }),
+      exitCode,
+    );
+    assert.match(context.output.out + context.output.err, expected);
+  }
+});

@@ -1,4 +1,5 @@
 /** Generates Prometheus alerting rules. */
+import { CLOCK_SKEW_MS_MAX } from "../../../core/group/health/node_health.ts";
 import { LOW_DISK_SHARE } from "../../client/cluster/disk_report.ts";
 import { command, EXIT } from "../command.ts";
 
@@ -56,6 +57,41 @@ const RULES: readonly Alert[] = [
     summary:
       "The leader, {{ $labels.instance }}, has had no response from a member for {{ $value | humanizeDuration }}",
     whatToDo: "Run walraft status to see which member is affected, the cause and the fix.",
+  },
+  {
+    name: "WalraftExecutorsFailing",
+    when: "walraft_executor_starts_failing == 1",
+    lasts: "30s",
+    severity: "critical",
+    summary: "{{ $labels.instance }} cannot start the processes that run SQL",
+    whatToDo:
+      "Run walraft status for the cause. Check the node's limits on memory, processes and open files, or restart it.",
+  },
+  {
+    name: "WalraftSyncStalled",
+    when: "walraft_log_sync_stalled == 1",
+    lasts: "0s",
+    severity: "critical",
+    summary: "The disk on {{ $labels.instance }} is not completing syncs",
+    whatToDo: "Check the disk and the kernel log. The node resumes when the sync completes.",
+  },
+  {
+    name: "WalraftCheckpointsFailing",
+    when: "walraft_checkpoints_failing == 1",
+    lasts: "1m",
+    severity: "warning",
+    summary: "{{ $labels.instance }} cannot complete checkpoints, so its Raft log keeps growing",
+    whatToDo: "Run walraft status for the cause, and fix it before the disk fills.",
+  },
+  {
+    name: "WalraftClockSkew",
+    when: `abs(walraft_clock_skew_seconds) > ${CLOCK_SKEW_MS_MAX / 1_000}`,
+    lasts: "1m",
+    severity: "warning",
+    summary:
+      "The clock on {{ $labels.instance }} differs from other nodes by {{ $value | humanizeDuration }}",
+    whatToDo:
+      "Synchronize the clocks, for example with NTP. Point-in-time recovery, timers and token expiry depend on them.",
   },
   {
     name: "WalraftDiskLow",

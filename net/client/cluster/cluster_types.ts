@@ -85,6 +85,10 @@ export interface ClusterInfo {
   readonly retainMs?: number | undefined;
   /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
   readonly refusedStatements?: readonly RefusedStatement[];
+  /** The responding node's problems. Absent on older nodes, or if the token is limited to specific databases. */
+  readonly problems?: readonly { readonly kind: string; readonly message: string }[];
+  /** The time until the responding node's first TLS certificate or issuer expires; negative afterward. */
+  readonly certificateLeftMs?: number;
   /**
    * The state of the archive. It is absent if the cluster has no archive or if the token is limited to
    * specific databases.
@@ -238,9 +242,16 @@ export function toClusterInfo(value: unknown): ClusterInfo {
     ...(json.refused_statements === undefined
       ? {}
       : { refusedStatements: asArray(json.refused_statements).map(toRejectedStatement) }),
+    ...(json.problems === undefined ? {} : { problems: asArray(json.problems).map(toProblem) }),
+    ...(typeof json.certificate_left_ms === "number" ? { certificateLeftMs: json.certificate_left_ms } : {}),
     ...(json.archive === undefined ? {} : { archive: toArchiveInfo(json.archive) }),
     members: asArray(json.members).map(toMemberInfo),
   };
+}
+
+function toProblem(value: unknown): { kind: string; message: string } {
+  const json = asObject(value);
+  return { kind: asString(json.kind), message: asString(json.message) };
 }
 
 function toArchiveInfo(value: unknown): ArchiveInfo {

@@ -35,6 +35,10 @@ const AGE_MS_MAX = 5_000;
  */
 const LAG_MAX = 1_000;
 
+/** The server log begins its warnings at the same time. */
+const CERTIFICATE_WARNING_DAYS = 30;
+const RENEWAL_ADVICE = "renew it and replace the files, which needs no restart";
+
 /** Maps each node's ID to its view of the cluster, or to the error message if the request failed. */
 export type MemberResponses = ReadonlyMap<number, ClusterInfo | string>;
 
@@ -65,11 +69,10 @@ export function newestView(first: ClusterInfo, responses: MemberResponses): Clus
  */
 export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, url: string): Trouble[] {
   const ofMembers = cluster.members.flatMap((member) => {
-    const trouble = troubleOf(member, responses.get(member.id), cluster.leaderId !== undefined, url);
-    if (trouble === undefined) return [];
-    const { id, name, httpAddress } = member;
-    const details = name === undefined ? httpAddress : `${name}, ${httpAddress}`;
-    return [{ memberId: id, text: `node ${id} (${details}) ${trouble}` }];
+    const response = responses.get(member.id);
+    const trouble = troubleOf(member, response, cluster.leaderId !== undefined, url);
+    return [...ownProblems(response), ...trouble === undefined ? [] : [trouble]]
+      .map((text) => ({ memberId: member.id, text: `${describeMember(member)} ${text}` }));
   });
   const rejected = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
     memberId: undefined,
@@ -79,6 +82,34 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
       } min because it crashed ` + `${endedExecutors} executors; change the statement or its values: ${sql}`,
   }));
   return [...ofMembers, ...rejected, ...archiveTrouble(cluster, responses)];
+}
+
+function describeMember({ id, name, httpAddress }: MemberInfo): string {
+  return `node ${id} (${name === undefined ? httpAddress : `${name}, ${httpAddress}`})`;
+}
+
+/** Returns the problems that a node reports about itself. */
+function ownProblems(response: ClusterInfo | string | undefined): string[] {
+  if (typeof response !== "object") return [];
+  const { problems = [], certificateLeftMs = Infinity } = response;
+  const expired = `has an expired TLS certificate or CA, so new connections fail; ${RENEWAL_ADVICE}`;
+  return [...problems.map(({ message }) => message), ...certificateLeftMs <= 0 ? [expired] : []];
+}
+
+/** Returns a warning for each node whose certificate is still valid but expires soon. */
+export function certificateWarnings({ members }: ClusterInfo, responses: MemberResponses): string[] {
+  return members.flatMap((member) => {
+    const response = responses.get(member.id);
+    if (typeof response !== "object") return [];
+    const days = Math.ceil((response.certificateLeftMs ?? Infinity) / 86_400_000);
+    if (days <= 0 || days > CERTIFICATE_WARNING_DAYS) return [];
+    const period = days === 1 ? "a day" : `${days} days`;
+    return [
+      `${
+        describeMember(member)
+      } has a TLS certificate or CA that expires within ${period}; ${RENEWAL_ADVICE}`,
+    ];
+  });
 }
 
 /**
@@ -113,6 +144,10 @@ function troubleOf(
   }
   if (trouble === "too_old") {
     return "receives no more entries because its walraft version cannot read a rollback or branch in the Raft log; upgrade it";
+  }
+  // A stalled disk, which the node reports itself, explains both missing responses and lag.
+  if (typeof response === "object" && response.problems?.some(({ kind }) => kind === "log_sync")) {
+    return undefined;
   }
   if (role !== "leader" && (lastContactMs ?? 0) > UNRESPONSIVE_MS) {
     if (typeof response === "object") {

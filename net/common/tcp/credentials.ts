@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import { expiryMs } from "./certificate_expiry.ts";
 
 export interface TlsFiles {
   /** The file with this node's certificate and any intermediate certificates. */
@@ -80,15 +81,15 @@ export class CredentialFiles {
     this.#warnInTime();
   }
 
-  /** Returns the time left before the current certificate expires. New connections use this certificate. */
+  /** Returns the time left before the credentials that new connections use expire. */
   leftMs(): Milliseconds {
-    return this.current.certificate.validToDate.getTime() - this.#options.clock.wallMs();
+    return this.current.expiresMs - this.#options.clock.wallMs();
   }
 
   /** Logs a daily warning while the certificate is close to expiry. A single warning would be easy to miss. */
   #warnInTime(): void {
     const { clock, events, files } = this.#options;
-    const until = this.#inUse.certificate.validToDate;
+    const until = new Date(this.#inUse.expiresMs);
     const nowMs = clock.nowMs();
     if (nowMs - this.#warnedMs < DAY_MS || until.getTime() - clock.wallMs() > WARN_MS) return;
     this.#warnedMs = nowMs;
@@ -108,6 +109,8 @@ export interface Credentials {
   readonly context: SecureContext;
   readonly certificate: X509Certificate;
   readonly authority: X509Certificate | undefined;
+  /** See `expiryMs`. */
+  readonly expiresMs: Milliseconds;
 }
 
 function readPems({ certificate, key, authority }: TlsFiles): PemStrings {
@@ -156,6 +159,7 @@ function openCredentials(options: TlsOptions, pems: PemStrings): Credentials {
     context: createSecureContext(pem),
     certificate,
     authority,
+    expiresMs: expiryMs(certificate, cert!, ca!),
   };
 }
 

@@ -316,6 +316,13 @@ export const Cluster = z.strictObject({
     /** The time until the statement may run again. */
     again_in_ms: z.number(),
   })).optional(),
+  /**
+   * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints` and `clock`.
+   * Omitted if the token is limited to specific databases.
+   */
+  problems: z.array(z.strictObject({ kind: z.string(), message: z.string() })).optional(),
+  /** The time until the node's first TLS certificate or issuer expires; negative afterward. Omitted without TLS. */
+  certificate_left_ms: z.number().optional(),
   /** The archive status. Omitted if no archive is configured or the token is limited to specific databases. */
   archive: z.strictObject({
     url: z.string(),

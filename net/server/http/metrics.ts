@@ -70,6 +70,11 @@ export class HttpMetrics {
     this.memory = memory;
   }
 
+  /** The time until the first certificate expires, or Infinity if there is none. */
+  get certificateLeftMs(): number {
+    return this.certificates.reduce((least, each) => Math.min(least, each.leftMs()), Infinity);
+  }
+
   get responses(): PendingResponses {
     return this.memory.responses;
   }
@@ -148,8 +153,8 @@ export class HttpMetrics {
     text += single(
       "certificate_left_seconds",
       "gauge",
-      "Time until this node's earliest TLS certificate expiry; +Inf if it has no certificate",
-      this.certificates.reduce((least, each) => Math.min(least, each.leftMs()), Infinity) / 1_000,
+      "Time until this node's first TLS certificate or issuer expires; +Inf if it has no certificate",
+      this.certificateLeftMs / 1_000,
     );
     text += single(
       "write_parse_seconds_total",

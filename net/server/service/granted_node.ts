@@ -147,13 +147,14 @@ const OVERRIDES: {
     return [...known.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
   },
   async cluster(client) {
-    const { refusedStatements = [], archive, ...status } = await client.node.cluster();
+    const { refusedStatements = [], archive, problems, ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));
-    // Hide the archive status from the `client` role, because archive errors can mention any database.
+    // Hide the archive status and problems from the `client` role, because they can mention any database.
     return {
       ...status,
       refusedStatements: seen,
       archive: client.principal.role === "client" ? undefined : archive,
+      problems: client.principal.role === "client" ? undefined : problems,
     };
   },
   /** Clients see traffic only for the databases that they may read. */

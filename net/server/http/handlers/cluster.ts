@@ -23,13 +23,14 @@ type MemberTrafficBody = ResponseBody<"Traffic">["members"][number];
 /** `GET /v1/cluster` */
 export async function cluster(exchange: Exchange): Promise<HttpResponse> {
   const status = await exchange.node.cluster();
+  const { certificateLeftMs } = exchange.deps.metrics;
   const { role, grants } = exchange.principal;
   if (role !== "client" || grants.some(({ right }) => right !== "call")) {
-    return exchange.respond(200, toClusterBody(status));
+    return exchange.respond(200, toClusterBody(status, certificateLeftMs));
   }
   // A call-only client needs the HTTP addresses for failover, but not the addresses that nodes use internally.
   const members = status.members.map((member) => ({ ...member, raftAddress: "" }));
-  return exchange.respond(200, toClusterBody({ ...status, members }));
+  return exchange.respond(200, toClusterBody({ ...status, members }, certificateLeftMs));
 }
 
 /** `GET /v1/cluster/traffic` */
@@ -114,7 +115,7 @@ function toMemberChange(
   };
 }
 
-function toClusterBody(status: ClusterStatus): ResponseBody<"Cluster"> {
+function toClusterBody(status: ClusterStatus, certificateLeftMs: Milliseconds): ResponseBody<"Cluster"> {
   return {
     cluster_id: status.clusterId,
     node_id: status.nodeId,
@@ -134,6 +135,8 @@ function toClusterBody(status: ClusterStatus): ResponseBody<"Cluster"> {
       ended_executors: rejected.endedExecutors,
       again_in_ms: Math.round(rejected.againInMs),
     })),
+    problems: status.problems?.map(({ kind, message }) => ({ kind, message })),
+    certificate_left_ms: certificateLeftMs === Infinity ? undefined : certificateLeftMs,
     archive: status.archive && toArchiveBody(status.archive),
     members: status.members.map(toMemberBody),
   };

@@ -1,17 +1,23 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { DiskRelief } from "./disk_relief.ts";
+import { FITNESS, type Fitness } from "./fitness.ts";
+import { LeaderRelief } from "./leader_relief.ts";
 
-Deno.test("DiskRelief backs off exponentially while a leader with a full disk keeps being re-elected", () => {
+Deno.test("LeaderRelief backs off exponentially while a leader with a full disk keeps being re-elected", () => {
   const clock = new ManualClock();
-  const reserve = { isFull: true };
+  const health = { fitness: FITNESS.diskFull as Fitness };
   const handedOver: number[] = [];
-  const relief = new DiskRelief({
-    reserve,
+  const relief = new LeaderRelief({
+    health,
+    peers: { isFitter: () => true },
+    writes: { hasLongWrite: false },
     clock,
     // This node wins every subsequent election.
     driver: { role: "leader" },
-    admin: { transfer: () => Promise.resolve({ leaderId: handedOver.push(clock.nowMs()) }) },
+    admin: {
+      successor: () => 2,
+      transfer: () => Promise.resolve({ leaderId: handedOver.push(clock.nowMs()) }),
+    },
     handOverMs: 1_000,
   });
   const tickUntil = (endMs: number) => {
@@ -19,9 +25,9 @@ Deno.test("DiskRelief backs off exponentially while a leader with a full disk ke
   };
   tickUntil(40_000);
   deepStrictEqual(handedOver.splice(0), [0, 500, 1_500, 3_500, 7_500, 15_500, 25_500, 35_500]);
-  reserve.isFull = false;
+  health.fitness = FITNESS.healthy;
   tickUntil(50_000);
-  reserve.isFull = true;
+  health.fitness = FITNESS.diskFull;
   tickUntil(51_000);
   deepStrictEqual(handedOver, [50_000, 50_500]);
 });

@@ -1,0 +1,164 @@
+import type { Milliseconds } from "../../base/ids.ts";
+import type { ExecutorSupervisor } from "../../executor/executor_supervisor.ts";
+import type { Log } from "../../log/log.ts";
+import type { Problem, ProblemKind } from "../../service/cluster.ts";
+import type { GroupOptions } from "../group_options.ts";
+import type { DataAge } from "../reads/data_age.ts";
+import type { Checkpoints } from "../storage/checkpoints.ts";
+import type { DiskReserve } from "../storage/disk_reserve.ts";
+import type { WritePath } from "../writes/write_path.ts";
+import { FITNESS, type Fitness } from "./fitness.ts";
+import type { PeerHealth } from "./peer_health.ts";
+
+interface NodeHealthDeps extends Pick<GroupOptions, "clock" | "events" | "tickMs" | "electionTimeoutMs"> {
+  readonly supervisor: Pick<
+    ExecutorSupervisor,
+    "startFailure" | "hasExecutor" | "wasAnyReady" | "isStarting"
+  >;
+  readonly log: Pick<Log, "syncedIndex" | "lastIndex" | "bytes">;
+  readonly checkpoints: Pick<Checkpoints, "repeatedFailure" | "isCopying" | "count">;
+  readonly reserve: Pick<DiskReserve, "isFull">;
+  readonly writes: Pick<WritePath, "hasLongWrite">;
+  readonly age: Pick<DataAge, "isReady">;
+  readonly peers: Pick<PeerHealth, "clockSkewMs">;
+}
+
+/** How long a node may wait for its only executor, which normally starts in 0.3 s. The first start has cold caches. */
+const START_MS_MAX = { first: 30_000, later: 10_000 };
+/** How long one sync may take, unless the election timeout is longer. A long write can saturate the disk. */
+const SYNC_MS_MAX = { usual: 5_000, duringLongWrite: 60_000 };
+/** A checkpoint may take a minute, plus the time to copy the whole Raft log at 1 MB/s. */
+const CHECKPOINT = { msMax: 60_000, bytesPerMsMin: 1_000 };
+/** Synchronized clocks differ by milliseconds, so this much skew means that synchronization has failed. */
+export const CLOCK_SKEW_MS_MAX = 5_000;
+/** Skew must outlast a few polls, because the other nodes' clocks may have jumped too. */
+const SKEW_CONFIRM_MS = 1_500;
+/**
+ * How long a node counts as an impaired successor after its executors failed to start. A shortage of memory
+ * or processes may appear only under a leader's load, and would otherwise move leadership in circles.
+ */
+const PROBATION_MS = 3_600_000;
+
+/**
+ * Decides whether this node's work completes. Readiness, status, metrics and leadership all use this verdict.
+ * Queue lengths and latencies are ignored, because an overloaded node still completes work.
+ */
+export class NodeHealth {
+  readonly #deps: NodeHealthDeps;
+  readonly #problems = new Map<ProblemKind, string>();
+  readonly #stalls = new Map<ProblemKind, { readonly progress: number; readonly ms: Milliseconds }>();
+  #probationEndMs: Milliseconds = -Infinity;
+
+  constructor(deps: NodeHealthDeps) {
+    this.#deps = deps;
+  }
+
+  get problems(): Problem[] {
+    return Array.from(this.#problems, ([kind, message]) => ({ kind, message }));
+  }
+
+  has(kind: ProblemKind): boolean {
+    return this.#problems.has(kind);
+  }
+
+  get lacksExecutors(): boolean {
+    return this.has("executors") && !this.#deps.supervisor.hasExecutor;
+  }
+
+  get canServe(): boolean {
+    return !this.has("log_sync") && !this.lacksExecutors;
+  }
+
+  /** Checkpoints and clock skew do not count, because a leadership transfer would fix neither. */
+  get fitness(): Fitness {
+    if (!this.canServe) return FITNESS.unable;
+    if (this.#deps.reserve.isFull) return FITNESS.diskFull;
+    return this.has("executors") ? FITNESS.impaired : FITNESS.healthy;
+  }
+
+  /** The fitness that this node reports to the others. It also counts problems that are only suspected. */
+  get fitnessAsSuccessor(): Fitness {
+    const { clock, age, supervisor } = this.#deps;
+    if (!supervisor.hasExecutor && supervisor.isStarting) return FITNESS.unable;
+    const isDoubtful = clock.nowMs() < this.#probationEndMs || !age.isReady;
+    return this.fitness === FITNESS.healthy && isDoubtful ? FITNESS.impaired : this.fitness;
+  }
+
+  get suspectsClock(): boolean {
+    return this.#stalls.has("clock");
+  }
+
+  tick(): void {
+    this.#record("executors", this.#checkExecutors());
+    this.#record("log_sync", this.#checkSync());
+    this.#record("checkpoints", this.#checkCheckpoints());
+    this.#record("clock", this.#checkClock());
+    if (this.has("executors")) this.#probationEndMs = this.#deps.clock.nowMs() + PROBATION_MS;
+  }
+
+  #record(kind: ProblemKind, message: string | undefined): void {
+    const { events } = this.#deps;
+    if (message === undefined) {
+      if (this.#problems.delete(kind)) events.event("problem_resolved", { kind });
+      return;
+    }
+    if (!this.has(kind)) events.event("problem_found", { kind, reason: `this node ${message}` });
+    this.#problems.set(kind, message);
+  }
+
+  /**
+   * Returns how long a condition has held without a change in `progress`. It counts ticks, so a pause of the
+   * whole process does not count.
+   */
+  #lastedMs(kind: ProblemKind, holds: boolean, progress = 0): Milliseconds {
+    const before = this.#stalls.get(kind);
+    const ms = holds && before?.progress === progress ? before.ms + this.#deps.tickMs : 0;
+    if (holds) this.#stalls.set(kind, { progress, ms });
+    else this.#stalls.delete(kind);
+    return ms;
+  }
+
+  #checkExecutors(): string | undefined {
+    const { startFailure, hasExecutor, wasAnyReady, isStarting } = this.#deps.supervisor;
+    const waitedMs = this.#lastedMs("executors", !hasExecutor && isStarting);
+    const isOverdue = waitedMs >= (wasAnyReady ? START_MS_MAX.later : START_MS_MAX.first);
+    if (startFailure === undefined && !isOverdue) return undefined;
+    const cause = startFailure ?? `has been starting for ${seconds(waitedMs)}`;
+    return `cannot start executors${
+      hasExecutor ? "" : " and has none left to run SQL"
+    } (the last one ${cause}); ` +
+      "check its server log and its limits on memory, processes and open files, or restart it";
+  }
+
+  #checkSync(): string | undefined {
+    const { log, reserve, writes, electionTimeoutMs } = this.#deps;
+    const isPending = log.syncedIndex < log.lastIndex() && !reserve.isFull;
+    const waitedMs = this.#lastedMs("log_sync", isPending, log.syncedIndex);
+    if (waitedMs < Math.max(SYNC_MS_MAX.usual, electionTimeoutMs)) return undefined;
+    if (waitedMs < SYNC_MS_MAX.duringLongWrite && writes.hasLongWrite) return undefined;
+    return `has waited ${seconds(waitedMs)} for a sync of its Raft log; check its disk`;
+  }
+
+  #checkCheckpoints(): string | undefined {
+    const { checkpoints: { repeatedFailure, isCopying, count }, log } = this.#deps;
+    const waitedMs = this.#lastedMs("checkpoints", isCopying, count);
+    const isOverdue = isCopying && waitedMs >= CHECKPOINT.msMax + log.bytes / CHECKPOINT.bytesPerMsMin;
+    if (repeatedFailure === undefined && !isOverdue) return undefined;
+    const cause = repeatedFailure ?? `one has been running for ${seconds(waitedMs)}`;
+    return `cannot complete checkpoints, so its Raft log keeps growing (${cause}); check its disk and server log`;
+  }
+
+  #checkClock(): string | undefined {
+    const { clockSkewMs } = this.#deps.peers;
+    const distanceMs = Math.abs(clockSkewMs);
+    if (this.#lastedMs("clock", distanceMs > CLOCK_SKEW_MS_MAX) < SKEW_CONFIRM_MS) return undefined;
+    return `has clock skew: it is ${seconds(distanceMs)} ${
+      clockSkewMs > 0 ? "ahead of" : "behind"
+    } other nodes; ` +
+      "synchronize the clocks, for example with NTP";
+  }
+}
+
+function seconds(durationMs: Milliseconds): string {
+  return `${Math.round(durationMs / 1_000)} s`;
+}

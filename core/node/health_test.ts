@@ -1,0 +1,72 @@
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
+
+function loseExecutors(cluster: NodeCluster, ...ids: number[]): void {
+  for (const id of ids) {
+    cluster.failingStarts.add(id);
+    const { supervisor } = cluster.node(id).member.pool;
+    for (const slot of [...supervisor.executors.all]) supervisor.lose(slot, "was killed", "killed");
+  }
+}
+
+const readiness = ({ members }: NodeCluster): boolean[] => members.map(({ node }) => node.isReady());
+
+Deno.test("a leader without executors yields to a node that has them, and recovers without traffic", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.execute("CREATE TABLE t (id)");
+  loseExecutors(cluster, 1, 2);
+  await cluster.execute("INSERT INTO t VALUES (1)");
+  await cluster.advance(2_000, 50);
+  deepStrictEqual([cluster.leaderId, readiness(cluster)], [3, [false, false, true]]);
+  deepStrictEqual(await cluster.rows(1, "SELECT id FROM t"), [[1]]);
+  const { problems } = await cluster.finish(cluster.node(1).cluster());
+  match(problems![0]!.message, /cannot start executors.*out of memory/);
+  strictEqual(metric(cluster.node(1), "executor_starts_failing"), 1);
+  cluster.failingStarts.clear();
+  await cluster.advance(3_000, 50);
+  deepStrictEqual([cluster.leaderId, readiness(cluster)], [3, [true, true, true]]);
+  await cluster.close();
+});
+
+Deno.test("leadership stays while no node has executors, and moves to the first that recovers", async () => {
+  const cluster = await NodeCluster.start(3);
+  const term = metric(cluster.node(1), "raft_term");
+  loseExecutors(cluster, 1);
+  await cluster.advance(500);
+  loseExecutors(cluster, 2, 3);
+  await cluster.advance(30_000, 50);
+  strictEqual(metric(cluster.node(1), "raft_term"), term);
+  cluster.failingStarts.delete(3);
+  await cluster.execute("CREATE TABLE t (id)");
+  strictEqual(cluster.leaderId, 3);
+  await cluster.close();
+});
+
+Deno.test("a node with one executor left stays ready and reports its failing checkpoints", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  const problems = () => node.member.group.health.problems.map(({ kind }) => kind).sort();
+  await cluster.execute("CREATE TABLE t (id)");
+  cluster.failingStarts.add(1);
+  await rejects(cluster.checkpoint(1), { code: "timeout" });
+  deepStrictEqual(problems(), ["checkpoints", "executors"]);
+  ok(node.isReady());
+  await cluster.execute("INSERT INTO t VALUES (1)");
+  cluster.failingStarts.clear();
+  await cluster.advance(3_000, 50);
+  deepStrictEqual(problems(), []);
+  await cluster.close();
+});
+
+Deno.test("leadership does not return to a preferred node that has no executors", async () => {
+  const cluster = await NodeCluster.start(3, { leadershipReturnMs: 15_000 });
+  const term = metric(cluster.node(1), "raft_term");
+  for (const id of [1, 3]) await cluster.finish(cluster.node(1).changeMember(id, { weight: 1 }, 10_000));
+  loseExecutors(cluster, 2);
+  await cluster.advance(20_000, 50);
+  strictEqual(metric(cluster.node(1), "raft_term"), term);
+  deepStrictEqual(await cluster.finish(cluster.node(1).transferLeadership(undefined, 10_000)), {
+    leaderId: 3,
+  });
+  await cluster.close();
+});

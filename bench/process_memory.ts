@@ -62,6 +62,11 @@ export function childrenRunning(processId: number, command: "serving" | "executo
   return childProcessIds(processId).filter((id) => textOf(`/proc/${id}/cmdline`).includes(`\0${command}\0{`));
 }
 
+/** Returns the number of open file descriptors of one process. Linux only. */
+export function descriptorCount(processId: number): number {
+  return [...Deno.readDirSync(`/proc/${processId}/fd`)].length;
+}
+
 function family(processId: number): number[] {
   return [processId, ...childProcessIds(processId).flatMap(family)];
 }

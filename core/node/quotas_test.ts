@@ -69,14 +69,27 @@ Deno.test("a database at its size quota rejects growth but allows DELETE and VAC
   await setQuota(cluster, "full", { size: MIB / 8 });
   await rejection(run(cluster, "full", fill(5_000)));
   for (let i = 0; i < 200; i++) await run(cluster, "full", "DELETE FROM t WHERE v = 'none'", 1, `key ${i}`);
-  // The returned rows are stored with the idempotency key, so they count toward the quota.
+  // The returned rows are stored with the idempotency key, so they do not count toward the quota.
   const returning = "DELETE FROM t WHERE v = 'small' RETURNING hex(zeroblob(100000))";
-  strictEqual((await rejection(run(cluster, "full", returning, 1, "large"))).code, "database_full");
+  await run(cluster, "full", returning, 1, "large");
   await run(cluster, "full", "DELETE FROM t");
   await run(cluster, "full", "VACUUM");
   await run(cluster, "full", fill(5_000));
   const { limit } = await rejection(run(cluster, "full", fill(MIB / 8)));
   deepStrictEqual(limit, { name: "size_bytes", value: MIB / 8 });
+  await cluster.close();
+});
+
+Deno.test("a database whose idempotency keys exceed its quota can be restored from its backup", async () => {
+  const cluster = await NodeCluster.start(1);
+  await run(cluster, "main", "CREATE TABLE t AS SELECT zeroblob(50000) AS v");
+  await setQuota(cluster, "main", { size: MIB / 8 });
+  for (let i = 0; i < 5; i++) await run(cluster, "main", "UPDATE t SET v = v RETURNING v", 1, `key ${i}`);
+  const { chunks } = await cluster.finish(cluster.node(1).backup("main", 10_000));
+  await cluster.finish(cluster.node(1).restore("main", chunks, 10_000));
+  await cluster.untilInline(1, "writes", () => run(cluster, "main", "INSERT INTO t VALUES (1)"));
+  await run(cluster, "main", fill(20_000));
+  strictEqual((await rejection(run(cluster, "main", fill(MIB / 8)))).code, "database_full");
   await cluster.close();
 });
 

@@ -1,6 +1,7 @@
 import { isSince05 } from "../base/cluster_lineage.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
+import { expiredKeyTime, nextKeyTime } from "../base/key_age.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, EventSink } from "../base/ports.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../base/settings.ts";
@@ -38,13 +39,13 @@ const CREATE: readonly Statement[] = [
   `CREATE INDEX IF NOT EXISTS ${TABLE}_created ON ${TABLE} (created_ms)`,
 ].map((sql) => ({ sql, parameters: [] }));
 const INSERT = `INSERT INTO ${TABLE} (database, key, request, created_ms, plan, response)
-  VALUES (?1, ?2, ?3, ?4, ?5, ?6)`;
+  VALUES (?1, ?2, ?3, ${nextKeyTime(TABLE, "created_ms", "?4")}, ?5, ?6)`;
 const THIS_KEY = "database = ?1 AND key = ?2";
+const EXPIRED_MS = expiredKeyTime(TABLE, "created_ms", `(SELECT max(created_ms) FROM ${TABLE})`, "?1");
 const REMOVE_EXPIRED = `DELETE FROM ${TABLE} WHERE rowid IN
-  (SELECT rowid FROM ${TABLE} WHERE created_ms < ? LIMIT ${LIMITS.idempotencyKeysPerRemoval})`;
+  (SELECT rowid FROM ${TABLE} WHERE created_ms <= ${EXPIRED_MS} LIMIT ${LIMITS.idempotencyKeysPerRemoval})`;
 const REMOVE_EXCESS = `DELETE FROM ${TABLE} WHERE rowid IN
   (SELECT rowid FROM ${TABLE} WHERE database = ? ORDER BY rowid DESC LIMIT -1 OFFSET ${LIMITS.requestKeysMax})`;
-const KEPT_MS = LIMITS.idempotencyKeyHours * 3_600_000;
 /**
  * The time limit for storing a response. It is long enough to outlast an election. A node that has just
  * removed itself from the cluster cannot store the response, and always waits this long.
@@ -197,7 +198,7 @@ export class RequestKeys {
     await this.#node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
     await this.#write([
       { sql: `${INSERT} ${onConflict}`, parameters: [database, key, request, nowMs, plan, response] },
-      { sql: REMOVE_EXPIRED, parameters: [nowMs - KEPT_MS] },
+      { sql: REMOVE_EXPIRED, parameters: [LIMITS.idempotencyKeyHours] },
       { sql: REMOVE_EXCESS, parameters: [database] },
       ...statements,
     ], timeoutMs);

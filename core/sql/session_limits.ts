@@ -17,6 +17,7 @@ export interface SessionLimits {
   readonly resultRowsMax: number;
   readonly resultBytesMax: number;
   readonly idempotencyAnswerBytesMax: number;
+  readonly idempotencyKeyBytesMin: number;
   /**
    * The maximum expression depth. If this is Infinity, the check is disabled and only the stack size limits
    * the depth. See expression_depth.ts.
@@ -50,6 +51,7 @@ export const DEFAULT_SESSION_LIMITS: SessionLimits = {
   resultRowsMax: LIMITS.resultRowsMax,
   resultBytesMax: LIMITS.resultBytesMax,
   idempotencyAnswerBytesMax: LIMITS.idempotencyAnswerBytesMax,
+  idempotencyKeyBytesMin: LIMITS.idempotencyKeyBytesMin,
   expressionDepthMax: LIMITS.expressionDepthMax,
   cachedStatementCountMax: LIMITS.cachedStatementCountMax,
   reindexedAtOnceBytesMax: LIMITS.reindexedAtOnceBytesMax,

@@ -24,6 +24,11 @@ export function parsePragma(sql: string): Pragma | undefined {
   return isWhole ? { name, value } : undefined;
 }
 
+/** Whether `sql` is PRAGMA optimize. Send it as a write if permitted, because as a query it can succeed without effect. */
+export function isOptimize(sql: string): boolean {
+  return parsePragma(sql)?.name === "optimize";
+}
+
 function readValue(reader: TokenReader): string | undefined {
   const { text = "" } = reader.peek() ?? {};
   if (reader.take("on", "delete", "default") || reader.takeIdentifier() !== undefined) return unquote(text);

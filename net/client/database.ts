@@ -1,3 +1,4 @@
+import { isOptimize } from "../../core/sql_text/pragma.ts";
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
 import { type AnyTables, ChangeFeed, type ChangesOptions } from "./changes.ts";
 import { type ChunkSink, downloadStream } from "./calls/bounded_body.ts";
@@ -238,7 +239,15 @@ export class Database {
   ): Promise<ExecuteResult<Row>> {
     checkOptions("run", options);
     const isPast = options.asOf !== undefined;
-    if (isPast || mayRead(toStatement(text, params).sql)) {
+    const { sql } = toStatement(text, params);
+    if (!isPast && isOptimize(sql)) {
+      try {
+        return await this.execute<Row>(text, params, options);
+      } catch (error) {
+        if (!isWalraftError(error, "forbidden")) throw error;
+      }
+    }
+    if (isPast || mayRead(sql)) {
       try {
         const { rows, columns, types, index, timeMs } = await this.query<Row>(text, params, options);
         return { rows, columns, types, index, timeMs, changes: 0, lastInsertRowid: 0, replayed: false };

@@ -25,6 +25,15 @@ for (const version of ["v1", "v2"]) {
   });
 }
 
+Deno.test("request_keys/page_count_1.db: the stored page count of the keys is used as it is", async () => {
+  const pages = MemoryPages.fromFile(golden("request_keys/page_count_1.db"), 1);
+  const database = await SqlDatabase.open({ pages });
+  database.writer.limitSize(3 * pages.pageSize);
+  const { results, pages: written } = database.runBatch([job("INSERT INTO t VALUES (zeroblob(5000))")]);
+  ok(results[0]!.ok);
+  equal(written.length, 3, "only the header, the row and its overflow page change");
+});
+
 Deno.test("v2/settings.db: tokens and quotas can be read", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);

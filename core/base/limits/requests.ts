@@ -118,6 +118,10 @@ export const REQUEST_LIMITS = {
    * the clock jumps forward twice.
    */
   idempotencyKeyHours: 26,
+  /** Storage for a database's idempotency keys, as a multiple of its size quota. Keys do not count toward the quota. */
+  idempotencyQuotaFactor: 2,
+  /** Storage for idempotency keys under a small quota. It holds a day of four small writes per second. */
+  idempotencyKeyBytesMin: 64 * MIB,
   /** Number of writes with an idempotency key between two cleanups of expired keys. */
   idempotencyWritesPerRemoval: 16,
   /** Maximum number of expired idempotency keys removed per cleanup. It exceeds the number added between cleanups. */

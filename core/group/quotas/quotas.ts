@@ -1,4 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { ALL_DATABASES, type QuotaRow, SELECT_QUOTAS } from "../../service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
@@ -19,12 +20,14 @@ const NONE: Quota = {};
 /** Caches the `quotas` table of the settings database, so that writes and queries never have to read it. */
 export class Quotas {
   readonly #clock: Clock;
+  readonly #store: SettingsReaderDeps["store"];
   #rows: ReadonlyMap<string, QuotaRow> = new Map();
   readonly #buckets = new WeakMap<Database, TokenBucket>();
   readonly #reader: SettingsReader<QuotaRow>;
 
   constructor(deps: SettingsReaderDeps) {
     this.#clock = deps.clock;
+    this.#store = deps.store;
     this.#reader = new SettingsReader(deps, {
       sql: SELECT_QUOTAS,
       onFailed: (facts) => deps.events.event("quotas_unreadable", facts),
@@ -81,6 +84,10 @@ export class Quotas {
   requireWithinQuota(name: string, bytes: number): void {
     const { sizeBytes = Infinity } = this.of(name);
     if (bytes <= sizeBytes) return;
+    // Idempotency keys can take a file beyond its quota. That must not prevent restoring its earlier states.
+    const { pageCount = 0, pageSize = 0 } = this.#store.find(name) ?? {};
+    const keyBytes = Math.max(sizeBytes * LIMITS.idempotencyQuotaFactor, LIMITS.idempotencyKeyBytesMin);
+    if (bytes <= Math.min(pageCount * pageSize, sizeBytes + keyBytes)) return;
     throw new NodeError(
       "database_full",
       `Cannot store ${bytes} bytes as database ${name}: this exceeds its quota of ${sizeBytes} bytes`,

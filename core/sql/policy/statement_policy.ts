@@ -28,6 +28,7 @@ const Action = {
   attach: 24,
   detach: 25,
   alterTable: 26,
+  analyze: 28,
   createVirtualTable: 29,
   dropVirtualTable: 30,
   function: 31,
@@ -181,6 +182,8 @@ export class StatementPolicy {
    * each time it runs. `data_version` does not count, because FTS5 uses it internally.
    */
   pragmaCount = 0;
+  /** The number of permanent tables for which ANALYZE has been compiled. */
+  analyzedCount = 0;
   /** Whether a statement may have written to the temporary database. The writer clears this flag. */
   usesTemporary = false;
   skippedTriggers: SkippedTriggers | undefined;
@@ -208,6 +211,7 @@ export class StatementPolicy {
     if (event !== undefined && !first.startsWith("sqlite_")) {
       (this.#writes ??= []).push({ event, table: first, column: second, trigger: inner });
     }
+    if (action === Action.analyze && !isTemporary) this.analyzedCount++;
     this.#hasInner ||= inner !== "";
     this.#isPragma ||= action === Action.pragma;
     if (action === Action.pragma && first !== "data_version") this.pragmaCount++;

@@ -1,4 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
+import { expiredKeyTime, HOUR_MS, nextKeyTime } from "../../base/key_age.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -7,7 +8,8 @@ import type { SqlParameters } from "../values.ts";
 import { KEY_TABLES, type KeyTable, type KeyTableName, renameKeyTable } from "./key_table.ts";
 import type { SqlSession } from "../sql_session.ts";
 
-const HOUR_MS = 3_600_000;
+/** A smaller difference between the two clocks is drift. */
+const JUMP_MS_MIN = 1_000;
 
 const FIND_TABLE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?`;
 
@@ -28,7 +30,8 @@ export class IdempotencyStore {
   #tables: readonly KeyTable[] = [];
   #writes = 0;
   /** The newest key's timestamp, and the monotonic clock reading at that time. */
-  #newest: { readonly createdMs: number; readonly atMs: Milliseconds } | undefined;
+  #newest: { readonly table: string; readonly createdMs: number; readonly atMs: Milliseconds } | undefined;
+  #jumps = { totalMs: 0, lastMs: -Infinity };
 
   constructor(session: SqlSession, clock: Clock) {
     this.#session = session;
@@ -49,7 +52,7 @@ export class IdempotencyStore {
         { field: "idempotency_key" },
       );
     }
-    for (const { name } of this.#findTables()) {
+    for (const { name } of this.tables) {
       const find = `SELECT request_hash, answer FROM ${name} WHERE key = ?`;
       const stored = this.#session.internal(find, [key], (row) => ({
         hash: row.columnBlob(0).slice(),
@@ -73,47 +76,55 @@ export class IdempotencyStore {
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
     const createdMs = this.#nextTime(name);
-    if (this.#writes % LIMITS.idempotencyWritesPerRemoval === 0) this.#removeOld(name, createdMs);
+    if (this.#writes % LIMITS.idempotencyWritesPerRemoval === 0) this.removeExpired();
     this.#writes += 1;
     const add = `INSERT INTO ${name}(key, request_hash, answer, created_at_ms) VALUES (?, ?, ?, ?)`;
     this.#session.internal(add, [key, requestHash, response, createdMs]);
   }
 
-  /**
-   * Returns the timestamp for a new key. Timestamps never decrease. If the wall clock steps back or is behind
-   * the previous leader's clock, the result is the newest key's timestamp plus the elapsed monotonic time.
-   */
+  /** Whether the key that was just added is the only one of the last hour. */
+  isFirstInHour(): boolean {
+    const { table, createdMs } = this.#newest!;
+    const second = `SELECT created_at_ms FROM ${table} WHERE created_at_ms > ? LIMIT 1 OFFSET 1`;
+    return this.#time(second, [Math.floor(createdMs) - HOUR_MS]) === undefined;
+  }
+
+  /** Returns the timestamp for a new key. Within a session, timestamps advance at least as fast as monotonic time. */
   #nextTime(table: string): number {
-    const atMs = this.#clock.nowMs();
-    const newest = this.#newest ??
-      { createdMs: this.#time(`SELECT max(created_at_ms) FROM ${table}`) ?? 0, atMs };
-    const createdMs = Math.floor(
-      Math.max(this.#clock.wallMs(), newest.createdMs + atMs - newest.atMs),
-    );
-    this.#newest = { createdMs, atMs };
-    return createdMs;
+    const [atMs, wallMs] = [this.#clock.nowMs(), Math.floor(this.#clock.wallMs())];
+    const expectedMs = this.#newest === undefined
+      ? this.#time(`SELECT ${nextKeyTime(table, "created_at_ms", "?1")}`, [wallMs]) ?? wallMs
+      : this.#newest.createdMs + atMs - this.#newest.atMs;
+    this.#newest = { table, createdMs: Math.max(wallMs, expectedMs), atMs };
+    if (wallMs - expectedMs > JUMP_MS_MIN) {
+      const totalMs = this.#jumpedMs(atMs) + Math.min(wallMs - expectedMs, HOUR_MS);
+      this.#jumps = { totalMs, lastMs: atMs };
+    }
+    return Math.floor(this.#newest.createdMs);
+  }
+
+  /** Returns how much older recent clock jumps have made the keys appear. */
+  #jumpedMs(nowMs: Milliseconds): Milliseconds {
+    return nowMs - this.#jumps.lastMs < LIMITS.idempotencyKeyHours * HOUR_MS ? this.#jumps.totalMs : 0;
   }
 
   /**
-   * Deletes expired keys. When a key's age is computed, any gap between two consecutive keys counts as at
-   * most one hour. A long gap could be a forward clock jump rather than an idle period, and a clock jump must
-   * not expire keys early.
+   * Deletes some of the keys that had expired at the last call to `add`.
+   * @returns false if there were none
    */
-  #removeOld(table: string, nowMs: number): void {
-    const newestMs =
-      `SELECT max(created_at_ms) FROM ${table} WHERE created_at_ms <= walraft_hour.ms - ${HOUR_MS}`;
-    const untilMs = this.#time(
-      `WITH RECURSIVE walraft_hour(count, ms) AS (SELECT 0, ? UNION ALL
-        SELECT count + 1, (${newestMs}) FROM walraft_hour WHERE count < ${LIMITS.idempotencyKeyHours} AND ms IS NOT NULL)
-        SELECT ms FROM walraft_hour WHERE count = ${LIMITS.idempotencyKeyHours}`,
-      [nowMs],
-    );
-    if (untilMs === undefined) return;
+  removeExpired(): boolean {
+    const { table, createdMs, atMs } = this.#newest!;
+    const hours = LIMITS.idempotencyKeyHours + Math.floor(this.#jumpedMs(atMs) / HOUR_MS);
+    const expired = `SELECT ${expiredKeyTime(table, "created_at_ms", "?1", "?2")}`;
+    const untilMs = this.#time(expired, [Math.floor(createdMs), hours]);
+    // The row with the keys' page count has the time 0.
+    if (untilMs === undefined || untilMs === 0) return false;
     for (const { name } of this.#tables) {
       const remove = `DELETE FROM ${name} WHERE key IN
         (SELECT key FROM ${name} WHERE created_at_ms <= ? ORDER BY created_at_ms LIMIT ${LIMITS.idempotencyKeysPerRemoval})`;
       this.#session.internal(remove, [untilMs]);
     }
+    return true;
   }
 
   /** Runs a query for a timestamp, and returns undefined if no key matches. */
@@ -124,10 +135,10 @@ export class IdempotencyStore {
   }
 
   /**
-   * Finds the existing key tables. The result is cached, because user statements cannot drop a key table. A
+   * The existing key tables. The result is cached, because user statements cannot drop a key table. A
    * table disappears only if its creation is rolled back; see `forget`.
    */
-  #findTables(): readonly KeyTable[] {
+  get tables(): readonly KeyTable[] {
     if (this.#tables.length > 0) return this.#tables;
     const { hidden, plain } = KEY_TABLES;
     const exists = ({ name }: KeyTable) => this.#session.internal(FIND_TABLE, [name], () => true) === true;
@@ -137,7 +148,7 @@ export class IdempotencyStore {
   /** Returns the table to write to, creating or renaming it if necessary. */
   #openTable(tableName: KeyTableName | undefined): KeyTable {
     const { plain } = KEY_TABLES;
-    const [present] = this.#findTables();
+    const [present] = this.tables;
     const table = tableName === undefined ? present ?? plain : KEY_TABLES[tableName];
     if (this.#tables.includes(table)) return table;
     if (present === undefined) {

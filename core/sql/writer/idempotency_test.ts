@@ -312,6 +312,33 @@ for (const step of [-25, 25, -24 * 365 * 30, 24 * 365 * 30]) {
   });
 }
 
+Deno.test("keys are kept for a day when the clock jumps forward again and again", async () => {
+  const days = new KeyedDays(await openTable());
+  for (let hour = 0; hour < 24; hour++) {
+    days.pass(1);
+    for (let jump = 0; jump < 3; jump++) {
+      days.database.clock.stepWall(2 * HOUR_MS);
+      insertOnce(days.database, `jump ${hour}, ${jump}`);
+    }
+  }
+  assert.equal(days.hoursKnown, 24);
+});
+
+Deno.test("keys expire after a fast clock was corrected, even if every write has a new session", async () => {
+  const database = await openTable();
+  database.clock.stepWall(9_000.7 * HOUR_MS);
+  insertOnce(database, "first");
+  database.clock.stepWall(-9_000.7 * HOUR_MS);
+  for (let third = 1; third <= 3 * 29; third++) {
+    database.clock.advance(HOUR_MS / 3);
+    database.writer.close();
+    await database.reopenWriter();
+    insertOnce(database, `key ${third}`);
+    if (third === 3 * 24) assert.ok(insertOnce(database, "first"));
+  }
+  assert.ok(!insertOnce(database, "first"));
+});
+
 Deno.test("expired keys are deleted in bounded batches", async () => {
   const count = LIMITS.idempotencyKeysPerRemoval + LIMITS.idempotencyWritesPerRemoval;
   const days = new KeyedDays(await openTable(), count);

@@ -1,8 +1,19 @@
 import { EngineOption, type EngineStatement } from "../engine.ts";
-import type { SqlSession } from "../sql_session.ts";
+import { finishing, type SqlSession } from "../sql_session.ts";
 import type { SqlParameters } from "../values.ts";
 
 const version = (row: EngineStatement): number => Number(row.columnInteger(0));
+
+/** Makes every connection on every node reload the schema. Must be called inside a transaction. */
+export function reloadSchema(session: SqlSession): void {
+  const { connection } = session;
+  const [before = 0] = session.examine("PRAGMA schema_version", [], version);
+  connection.setOption(EngineOption.defensive, false);
+  finishing(
+    () => session.examine(`PRAGMA schema_version = ${before + 1}`, [], () => undefined),
+    () => connection.setOption(EngineOption.defensive, true),
+  );
+}
 
 /**
  * Runs an internal statement that modifies `sqlite_schema`. Must be called inside a transaction.
@@ -15,9 +26,7 @@ export function changeSchemaText(session: SqlSession, sql: string, parameters: S
   connection.setOption(EngineOption.writableSchema, true);
   try {
     session.examine(sql, parameters, () => undefined);
-    // Incrementing the schema version makes every connection reload the schema.
-    const [before = 0] = session.examine("PRAGMA schema_version", [], version);
-    session.examine(`PRAGMA schema_version = ${before + 1}`, [], () => undefined);
+    reloadSchema(session);
   } finally {
     connection.setOption(EngineOption.writableSchema, false);
     connection.setOption(EngineOption.defensive, true);

@@ -72,6 +72,8 @@ export class WalMemory implements EngineFile {
   exceeded: "transaction_bytes" | "size_bytes" | undefined;
   /** The database quota. A commit is rejected if it would grow the database beyond this size. */
   pageCountMax = Infinity;
+  /** If set, it replaces that check, which cannot distinguish data from idempotency keys. */
+  isWithinQuota: boolean | undefined;
   /**
    * If true, the WAL rejects every commit frame, so that the transaction is a dry run. The commit frame is
    * written last, so the dry run still detects any other error in the transaction.
@@ -79,10 +81,7 @@ export class WalMemory implements EngineFile {
   isDry = false;
   /** Whether a commit frame was rejected because of `isDry`. The code that sets `isDry` resets this. */
   hasRejectedCommit = false;
-  /**
-   * Whether the transaction has so far only deleted data. Such a transaction is exempt from the quota. It may
-   * need to grow the database to store its idempotency key before the deletes free any space.
-   */
+  /** Whether the transaction has so far only deleted data. Such a transaction is exempt from the quota. */
   onlyDeletes = false;
 
   /**
@@ -197,7 +196,9 @@ export class WalMemory implements EngineFile {
       return false;
     }
     const pageCount = readUint32(header, 4);
-    if (!this.onlyDeletes && pageCount > Math.max(this.pageCountMax, this.#pageCount)) {
+    const fits = this.isWithinQuota ??
+      (this.onlyDeletes || pageCount <= Math.max(this.pageCountMax, this.#pageCount));
+    if (pageCount !== 0 && !fits) {
       this.exceeded = "size_bytes";
       return false;
     }

@@ -19,6 +19,8 @@ import { isOutdatedIndexError, rebuildIndexes } from "./outdated_indexes.ts";
 import { newReservedName, reservedNames } from "./key_table.ts";
 import { hashRequest } from "./request_hash.ts";
 import { type SchemaChange, schemaChangeOf } from "./schema_changes.ts";
+import { reloadSchema } from "./schema_text.ts";
+import { SizeQuota } from "./size_quota.ts";
 import { withTableChanges } from "../results/table_changes.ts";
 import { type ResponseTarget, writeRows } from "../results/result_encoder.ts";
 import type { SessionLimits } from "../session_limits.ts";
@@ -39,11 +41,6 @@ interface Response {
 
 const MSGPACK_FIXED_MAP = 0x80;
 
-/**
- * A delete-only request is exempt from the quota, unless its stored response exceeds this size. The limit
- * allows a batch of about 100 statements, but not a large RETURNING result.
- */
-const DELETE_RESPONSE_BYTES_MAX = 4 * 1024;
 /** The savepoint for statements that could fail after they have made changes. */
 const STATEMENT_SAVEPOINT = "walraft_statement";
 
@@ -52,6 +49,7 @@ export class WriteRunner {
   readonly #session: SqlSession;
   readonly #wal: WalMemory;
   readonly #keys: IdempotencyStore;
+  readonly #quota: SizeQuota;
   readonly #limits: SessionLimits;
   readonly #clock: Clock;
   readonly #writers: ResultWriters;
@@ -91,6 +89,7 @@ export class WriteRunner {
     this.systemTables = new SystemTableChanges(session);
     this.#wal = wal;
     this.#keys = keys;
+    this.#quota = new SizeQuota(session, wal, keys, limits.idempotencyKeyBytesMin);
     this.#limits = limits;
     this.#clock = clock;
   }
@@ -102,6 +101,7 @@ export class WriteRunner {
       this.#forgetOutdated();
       this.#isReadOnly = this.#mayUndoSchema = true;
       this.#wal.onlyDeletes = true;
+      this.#wal.isWithinQuota = undefined;
       this.#caller = job.caller;
       this.#loadClientState(job.client);
       this.#keepsCounters ||= job.statements.length === 1 && !isCall(job.statements[0]!.sql);
@@ -198,6 +198,7 @@ export class WriteRunner {
     this.#wal.onlyDeletes = true;
     this.#loadClientState(client);
     this.#session.internal("BEGIN IMMEDIATE");
+    this.#quota.onBegin();
   }
 
   /**
@@ -337,7 +338,12 @@ export class WriteRunner {
 
   /** Deferred foreign keys are checked here. If the check fails, the transaction stays open. */
   commit(): void {
-    finishing(() => this.#temporary.commit(), this.#temporary.discard);
+    const commit = (): void => {
+      // With a deadline, counting a large key table on the main thread hands the commit to an executor.
+      this.#session.withDeadline(this.#clock.nowMs() + LIMITS.statementMsMax, () => this.#quota.checkData());
+      this.#temporary.commit();
+    };
+    finishing(commit, this.#temporary.discard);
   }
 
   rollBack(): void {
@@ -394,7 +400,8 @@ export class WriteRunner {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
-      if (compiled.needsTransaction || this.foreignKeys.isGuarded) return this.#inTransaction(run);
+      const needsCheck = this.foreignKeys.isGuarded || (this.#quota.isSet && compiled.facts.adds);
+      if (compiled.needsTransaction || needsCheck) return this.#inTransaction(run);
       return this.#checked(() => {
         const fields = run();
         if (compiled.facts.isPragma) this.#endPragma();
@@ -488,6 +495,7 @@ export class WriteRunner {
     this.#temporary.beforeStatement(compiled.facts);
     const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
+    const { analyzedCount } = this.#session.policy;
     let hasRow = false;
     if (compiled.columnChange === undefined) hasRow = this.#legacyAlter.step(compiled);
     else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
@@ -511,6 +519,16 @@ export class WriteRunner {
     const isCounted = !compiled.facts.changesSchema && connection.totalChanges() !== totalBefore;
     const changes = isCounted ? connection.changes() : 0;
     const lastInsertRowid = connection.lastInsertRowid();
+    // PRAGMA optimize compiles its ANALYZE statements while it runs.
+    if (
+      compiled.isOptimize ? this.#session.policy.analyzedCount > analyzedCount : compiled.changesStatistics
+    ) {
+      // SQLite loads planner statistics only together with the schema.
+      reloadSchema(this.#session);
+      // EXPLAIN does not check the schema version, so load the schema now.
+      this.#session.internal("SELECT 1 FROM sqlite_schema LIMIT 0");
+      this.#changedSchema = true;
+    }
     writer.outcome(changes, lastInsertRowid);
     return { rowCount, changes, lastInsertRowid };
   }
@@ -545,10 +563,9 @@ export class WriteRunner {
     const response = new Uint8Array(bytes.length + 1);
     response[0] = MSGPACK_FIXED_MAP | count;
     response.set(bytes, 1);
-    if (response.length > DELETE_RESPONSE_BYTES_MAX) this.#wal.onlyDeletes = false;
     // Responses to read-only requests are not stored, because rerunning such a request is harmless and
     // returns fresher data.
-    if (!this.#isReadOnly) this.#keys.add(key, hash, response, job.keyTable);
+    if (!this.#isReadOnly) this.#quota.addKey(key, hash, response, job.keyTable);
     return response;
   }
 
@@ -581,7 +598,10 @@ export class WriteRunner {
   #inTransaction<T>(work: () => T): T {
     return this.#checked(() => {
       this.#session.internal("BEGIN IMMEDIATE");
+      this.#quota.onBegin();
       const result = work();
+      // A request with a key was checked before the key was added.
+      if (this.#wal.isWithinQuota === undefined) this.#quota.checkData();
       this.#end();
       return result;
     });

@@ -1,3 +1,4 @@
+import { isOptimize } from "../../../core/sql_text/pragma.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex } from "../../../core/base/ids.ts";
 import type { Sql } from "../../../core/service/sql.ts";
@@ -79,6 +80,12 @@ async function run(
   };
   if (kind === "call") return await calls.run(database, statement.sql, query, write);
   if (kind === "write") return await write();
+  if (isOptimize(statement.sql)) {
+    return await write().catch((error) => {
+      if (error instanceof NodeError && error.code === "forbidden") return query();
+      throw error;
+    });
+  }
   try {
     return await query();
   } catch (error) {

@@ -23,7 +23,7 @@ import { type StatementDescription, toDescription } from "./statement_descriptio
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
-import { parsePragma } from "../../../core/sql_text/pragma.ts";
+import { isOptimize, parsePragma } from "../../../core/sql_text/pragma.ts";
 import { legacyAlterPragma } from "../../../core/sql_text/legacy_alter_table.ts";
 import { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import { callsOneOf, COUNTS_CHANGES, type StatementText } from "../../../core/sql_text/statements.ts";
@@ -216,6 +216,7 @@ export class Session {
           return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
         }
         if (this.#asksForState(text)) return this.#write(text, parameters);
+        if (keyword === "PRAGMA" && isOptimize(text)) return this.#optimize(text, signal);
         return andThen(this.#query(text, parameters, signal), this.#withSpace);
       case "call":
         if (this.hasTransaction) return this.#runInTransaction(statement, parameters, signal);
@@ -415,6 +416,13 @@ export class Session {
     return response.catch((error) => {
       // Some statements, such as certain PRAGMAs, turn out to be writes only when they run.
       if (error instanceof NodeError && error.code === "read_only") return this.#write(sql, parameters);
+      throw error;
+    });
+  }
+
+  #optimize(sql: string, signal?: CancelSignal): Promise<EncodedFields> {
+    return this.#write(sql, []).catch((error) => {
+      if (error instanceof NodeError && error.code === "forbidden") return this.#query(sql, [], signal);
       throw error;
     });
   }

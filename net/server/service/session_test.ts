@@ -416,3 +416,12 @@ Deno.test("Session: failed writes and outermost savepoints leave the same counte
       );
     }
   }));
+
+Deno.test("PRAGMA optimize analyzes a table that has grown", async () => {
+  const cluster = await NodeCluster.start(1);
+  const rows = await new Client(cluster, 1).run(`CREATE TABLE t (v UNIQUE); INSERT INTO t VALUES (0); ANALYZE;
+    WITH n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 99) INSERT INTO t SELECT i FROM n;
+    PRAGMA optimize; SELECT stat FROM sqlite_stat1`);
+  deepStrictEqual(rows, [["100 1"]]);
+  await cluster.close();
+});

@@ -1,0 +1,50 @@
+import { deepStrictEqual, match } from "node:assert/strict";
+import { job, SqlDatabase } from "../../tests/support/sql_database.ts";
+import { ENGINE_NAMES } from "./engine.ts";
+
+const PLAN = "EXPLAIN QUERY PLAN SELECT note FROM sale WHERE customer = 7 AND status = 'done'";
+const numbers = (count: number): string =>
+  `WITH n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
+
+const STATEMENTS = [
+  "ANALYZE",
+  "/* one table */ analyze main.sale",
+  "PRAGMA optimize",
+  "pragma main.OPTIMIZE(2);",
+  "UPDATE sqlite_stat1 SET stat = iif(idx = 'by_status', '3000 3000', '3000 5')",
+];
+
+const WAYS: Record<string, (database: SqlDatabase, sql: string) => unknown> = {
+  alone: (database, sql) => database.execute(sql),
+  "in a keyed batch": (database, sql) => database.batch([sql], { idempotencyKey: "second" }),
+  "in a transaction": (database, sql) => {
+    database.writer.beginTransaction();
+    database.writer.runInTransaction({ ...job(sql), statement: { sql, parameters: [] } });
+    database.commitTransaction();
+  },
+};
+
+for (const engine of ENGINE_NAMES) {
+  for (const [way, run] of Object.entries(WAYS)) {
+    Deno.test(`${engine}: statistics that change ${way} reach open connections`, async () => {
+      for (const sql of STATEMENTS) {
+        const database = await SqlDatabase.open({ engine });
+        database.batch([
+          "CREATE TABLE sale (customer, status, note)",
+          "CREATE INDEX by_customer ON sale (customer)",
+          "CREATE INDEX by_status ON sale (status)",
+          `${numbers(20)} INSERT INTO sale SELECT 1, i, '' FROM n`,
+          "ANALYZE",
+          `${numbers(3_000)} INSERT INTO sale SELECT i / 5, 'done', '' FROM n`,
+        ], { idempotencyKey: "first", keyTable: "hidden" });
+        database.execute(sql, [], { isDry: true });
+        match(String(await database.rows(PLAN)), /by_status/, sql);
+        run(database, sql);
+        match(String(await database.rows(PLAN)), /by_customer/, sql);
+        match(String(database.execute(PLAN).rows), /by_customer/, sql);
+        deepStrictEqual(database.runBatch([job("PRAGMA optimize")]).pages, [], sql);
+        database.close();
+      }
+    });
+  }
+}

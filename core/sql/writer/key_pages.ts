@@ -1,0 +1,66 @@
+/**
+ * Counts the pages that idempotency keys occupy. Counting reads all of them, so the result is stored in a row of
+ * the key table. See "Idempotency keys" in ../README.md. All functions must run inside a transaction.
+ */
+import type { EngineStatement } from "../engine.ts";
+import { finishing, type SqlSession } from "../sql_session.ts";
+import type { KeyTable } from "./key_table.ts";
+
+/** The key of that row is its format version. A blob never equals a client's key. */
+const ROW_KEY = "x'01'";
+
+const firstNumber = (row: EngineStatement): number => Number(row.columnInteger(0));
+
+export function pragmaNumber(
+  session: SqlSession,
+  name: "page_count" | "freelist_count" | "schema_version",
+): number {
+  return session.internal(`PRAGMA ${name}`, [], firstNumber)!;
+}
+
+export function usedPages(session: SqlSession): number {
+  return pragmaNumber(session, "page_count") - pragmaNumber(session, "freelist_count");
+}
+
+export function keyPages(session: SqlSession, tables: readonly KeyTable[]): number {
+  if (tables[0] === undefined) return 0;
+  const find = `SELECT answer FROM ${tables[0].name} WHERE key = ${ROW_KEY} AND request_hash = ?`;
+  return session.internal(find, [stampOf(session, tables)], firstNumber) ??
+    storeKeyPages(session, tables, countPages(session, tables));
+}
+
+/** @returns the count, including any page that its own row needed */
+export function storeKeyPages(session: SqlSession, tables: readonly KeyTable[], count: number): number {
+  const store = `INSERT INTO ${tables[0]!.name} VALUES (${ROW_KEY}, ?1, format('%010d', ?2), 0)
+    ON CONFLICT (key) DO UPDATE SET request_hash = ?1, answer = excluded.answer`;
+  const stamp = stampOf(session, tables);
+  const before = usedPages(session);
+  session.internal(store, [stamp, count]);
+  const total = count + usedPages(session) - before;
+  if (total !== count) session.internal(store, [stamp, total]);
+  return total;
+}
+
+/** Returns a value that changes when a key is added, or when VACUUM may have repacked the tables. */
+function stampOf(session: SqlSession, tables: readonly KeyTable[]): string {
+  const newest = tables.map(({ name }) =>
+    session.internal(`SELECT max(created_at_ms) FROM ${name}`, [], firstNumber)
+  );
+  return [pragmaNumber(session, "schema_version"), ...newest].join(" ");
+}
+
+/** Measures what deleting all keys would free, because only one of the SQLite builds has `dbstat`. */
+function countPages(session: SqlSession, tables: readonly KeyTable[]): number {
+  const before = usedPages(session);
+  session.internal("SAVEPOINT walraft_keys");
+  const count = (): number => {
+    for (const { name } of tables) session.examine(`DELETE FROM ${name}`, [], () => undefined);
+    // Each table and its index keep their root pages.
+    return before - usedPages(session) + 2 * tables.length;
+  };
+  return finishing(count, () => {
+    if (session.connection.failure !== undefined || session.connection.isAutocommit()) return;
+    session.internal("ROLLBACK TO walraft_keys");
+    session.internal("RELEASE walraft_keys");
+  });
+}

@@ -6,15 +6,28 @@ import { memorySharesOf } from "../server/node_memory.ts";
 import type { ServeOptions } from "../server/serve_options.ts";
 
 /**
+ * Under a memory budget, overload uses up the connections before any request times out. HTTP gets this many more,
+ * so that clients can receive `queue_full`. Their buffers take less than 1% of the budget.
+ */
+const SPARE_SHARE = 1 / 2;
+
+interface ConnectionLimits {
+  readonly each: { readonly connectionCountMax: number };
+  readonly http: { readonly connectionCountMax: number; readonly spareCount: number };
+}
+
+/**
  * Returns the connection limit for each client listener. The limit leaves enough file descriptors for the
  * Raft log, and fits in the memory budget.
  */
-export function connectionsOfEach(options: ServeOptions, events: ConsoleEvents): number {
+export function connectionsOfEach(options: ServeOptions, events: ConsoleEvents): ConnectionLimits {
   const { dataDirectory, listeners } = options;
   const { connectionCountMax, filesReserved } = LIMITS;
   const count = 1 + listeners.length;
   const files = countFreeFiles(count * connectionCountMax + filesReserved, dataDirectory);
   const connections = Math.floor(Math.max(files - filesReserved, files / 2) / count);
   if (connections < connectionCountMax) events.event("few_files", { files, connections });
-  return Math.min(connections, Math.floor(connectionCountOf(memorySharesOf(options)) / count));
+  const each = Math.min(connections, Math.floor(connectionCountOf(memorySharesOf(options)) / count));
+  const spareCount = Math.min(connections - each, Math.floor(each * SPARE_SHARE));
+  return { each: { connectionCountMax: each }, http: { connectionCountMax: each + spareCount, spareCount } };
 }

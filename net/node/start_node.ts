@@ -67,7 +67,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const lock = DataDirLock.take(options.dataDirectory);
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
-  const limits = { connectionCountMax: connectionsOfEach(options, events) };
+  const { each, http: limits } = connectionsOfEach(options, events);
   const metrics = new HttpMetrics(clock.delays, clientMemoryOf(options));
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
@@ -88,8 +88,8 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     requestBudget: options.memory === undefined ? undefined : metrics.memory.requests,
     onWait: (reason) => void (waitsFor = reason),
   });
-  server.onFull = () => node.admission.onConnectionsFull(addressLimitOf(limits.connectionCountMax));
-  const { createDatabases, mysqlSnapshotIsolation } = options;
+  server.onFull = () => node.admission.onConnectionsFull(addressLimitOf(each.connectionCountMax));
+  const [{ createDatabases, mysqlSnapshotIsolation }, { memory }] = [options, metrics];
   const access = openAccess(node, options, { clock, random, events, ...verifiers });
   keepLastRelease(node, access, options, isFrom04);
   const [waits, pages] = [newWaits(clock, events), forPages(node, access, options)];
@@ -108,9 +108,9 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     });
   const parts = { node, access, app: handler, metrics, clock, onFatal: fatal(events, options) };
   const pool = sharedPort.pool(server, children, version, parts);
-  const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };
+  const shared = { node, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
   const servers = protocols.map(({ Server, protocol }, at) =>
-    new Server({ ...shared, mysqlSnapshotIsolation, listener: listeners[at]!, tls: tlsOf(protocol) })
+    new Server({ ...shared, limits: each, memory, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
   await pool.start();
   app = appFor(access);

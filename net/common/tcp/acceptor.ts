@@ -37,7 +37,9 @@ export interface AcceptorOptions extends TlsDemands {
    * returns undefined, the socket is closed without a response.
    */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
-  /** Called when a new connection is rejected or evicts another. */
+  /** The part of `connectionCountMax` that keeps the port open while `onFull` takes effect. */
+  readonly spareCount?: number | undefined;
+  /** Called when a new connection finds only spare slots, or none. */
   readonly onFull?: () => void;
   readonly onAcceptFailed: (error: unknown) => void;
   /** Called each time the deadlines are checked. If set, the checks continue while there are no connections. */
@@ -190,7 +192,9 @@ export class Acceptor {
 
   #place(socket: Deno.TcpConn): ServedConnection | undefined {
     const { hostname } = socket.remoteAddr;
-    if (!this.#places.makeSpaceFor(hostname, this.#options.onFull)) return this.#reject(socket);
+    const { connectionCountMax, spareCount = 0, onFull } = this.#options;
+    if (this.#places.isFullAt(connectionCountMax - spareCount, hostname)) onFull?.();
+    if (!this.#places.makeSpaceFor(hostname)) return this.#reject(socket);
     const connection = this.#open(socket, this.#options);
     this.#places.take(connection, hostname);
     return connection;

@@ -32,12 +32,17 @@ export class Places {
     return Math.ceil((this.#taken.size + 1) / SOURCE_SHARE_MAX);
   }
 
+  /** Whether a limit of `countMax` would leave no free slot for this address. */
+  isFullAt(countMax: number, address: string): boolean {
+    return this.taken >= countMax ||
+      (this.#countBySource.get(sourceOf(address)) ?? 0) >= addressLimitOf(countMax);
+  }
+
   /** Returns whether a slot is available for this address, evicting another connection if necessary. */
-  makeSpaceFor(address: string, onFull?: () => void): boolean {
+  makeSpaceFor(address: string): boolean {
     const source = sourceOf(address);
     const isShareTaken = (this.#countBySource.get(source) ?? 0) >= addressLimitOf(this.countMax);
     if (!isShareTaken && this.#taken.size < this.countMax) return true;
-    onFull?.();
     for (const [connection, other] of this.#taken) {
       if (!connection.isEvictable || isShareTaken && other !== source) continue;
       this.leave(connection);

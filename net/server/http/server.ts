@@ -17,6 +17,8 @@ import { writeResponse } from "./response_writer.ts";
 
 export interface HttpServerLimits extends ConnectionLimits {
   readonly connectionCountMax: number;
+  /** See `AcceptorOptions`. */
+  readonly spareCount?: number;
 }
 
 export interface HttpServerOptions {
@@ -90,6 +92,7 @@ export class HttpServer implements HttpConnectionDeps {
       open: (stream) => new HttpConnection(this.#io(stream), this),
       refuse: (stream, limit) => this.#rejectOneTooMany(stream, limit),
       rejectUnencrypted: (stream) => this.#rejected(stream, needsTls()),
+      spareCount: this.limits.spareCount,
       onFull: () => this.onFull?.(),
       onAcceptFailed: (error) => this.#events?.event("http_accept_failed", { error: String(error) }),
     });

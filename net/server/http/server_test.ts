@@ -598,3 +598,18 @@ Deno.test("a write is timed from its head to the write path, and from the commit
     assert.match(text, /\nwalraft_write_parse_seconds_total 0.005\n/);
     assert.match(text, /\nwalraft_write_answer_seconds_total 0.007\n/);
   }));
+
+Deno.test("a connection that takes a spare slot is served, and reports that the port is full", () =>
+  withServer(
+    async ({ connect, server }) => {
+      let fullCount = 0;
+      server.onFull = () => fullCount++;
+      for (const expected of [0, 0, 1]) {
+        const client = await connect();
+        await client.send(GET);
+        assert.deepEqual([(await client.response()).status, fullCount], [200, expected]);
+      }
+    },
+    undefined,
+    { connectionCountMax: 3, spareCount: 1 },
+  ));

@@ -171,7 +171,7 @@ export class ExecutorSupervisor {
     if (slot === this.#probe) return;
     this.replacedCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });
-    if (this.files.leave(slot, reason)) return;
+    if (this.files.leave(slot, reason)) return this.#retryStart();
     const { isStartPaused } = this.executors;
     if (!isStartPaused || !this.executors.remove(slot)) {
       const next = this.executors.replace(slot);
@@ -196,12 +196,13 @@ export class ExecutorSupervisor {
     this.#cancelRetry = this.#options.clock.after(delayMs, () => {
       this.executors.isStartPaused = false;
       this.#hooks.onStartsResumed();
-      if (!this.isStopping) this.#retryStart();
+      this.#retryStart();
     });
   }
 
   /** Retries even if no work is waiting, because an unhealthy node may receive none until it has recovered. */
   #retryStart(): void {
+    if (this.isStopping || this.executors.isStartPaused) return;
     if (!this.hasExecutor) return this.warm();
     if (this.#failedStarts === 0 || this.#starting.size > 0) return;
     this.#probe = this.#makeSlot("probe", false);

@@ -4,6 +4,9 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { IS_COMPILED } from "./compiled.ts";
 
+/** Read once, because Linux appends " (deleted)" after the file is removed, even if it is then restored. */
+export const RUNTIME_PATH: string = Deno.execPath();
+
 /** The node's own score may already be high: Kubernetes gives a pod up to 1000, which is the maximum. */
 const RAISE_SCORE =
   "read -r score </proc/self/oom_score_adj; echo $((score > 0 ? 1000 : 500)) >/proc/self/oom_score_adj";
@@ -33,7 +36,7 @@ export function childCommand(
 ): string[] {
   // `spawn` rewrites the arguments after `Deno.execPath()` as if they were meant for Node.js, unless they start
   // with a Deno subcommand. A different spelling of the path prevents this.
-  if (IS_COMPILED) return [`/.${Deno.execPath()}`];
+  if (IS_COMPILED) return [`/.${RUNTIME_PATH}`];
   const path = fileURLToPath(program);
   const heap = heapBytesMax === undefined ? "" : `,--max-old-space-size=${Math.ceil(heapBytesMax / 2 ** 20)}`;
   const flags = [`--v8-flags=--max-semi-space-size=2${heap}`, "--no-prompt", "--cached-only"];
@@ -41,7 +44,7 @@ export function childCommand(
   if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
   // Make the child use the same package versions as the node. By default, Deno would look for newer ones.
   else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
-  return [Deno.execPath(), "run", ...flags, ...permissions, path];
+  return [RUNTIME_PATH, "run", ...flags, ...permissions, path];
 }
 
 /** Whether there is a lock file next to the nearest configuration file, which is where Deno looks for it. */

@@ -1,5 +1,6 @@
 import type { EventSink } from "../base/ports.ts";
 import { truncateStrings } from "../base/truncate.ts";
+import { writeLogLine } from "./server_log.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 export type LogFormat = "text" | "json";
@@ -128,6 +129,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   pages_request_failed: "error",
   archive_conflict: "error",
   archive_lost: "error",
+  log_lines_dropped: "error",
   problem_found: "error",
   quorum_lost: "error",
   fork_detected: "error",
@@ -178,10 +180,10 @@ export class ConsoleEvents implements EventSink {
   #write(level: LogLevel, name: string, facts: Record<string, unknown>): void {
     const time = new Date().toISOString();
     if (this.#format === "json") {
-      console.error(JSON.stringify({ time, level, event: name, ...facts }));
+      writeLogLine(JSON.stringify({ time, level, event: name, ...facts }));
     } else {
       const words = Object.entries(facts).map(([key, value]) => `${key}=${text(value)}`);
-      console.error([time, name, ...words, `level=${level}`].join(" "));
+      writeLogLine([time, name, ...words, `level=${level}`].join(" "));
     }
   }
 }

@@ -1,7 +1,8 @@
 import { existsSync, statfsSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { NodeError } from "../base/errors.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
+import { blockBytesOf } from "./block_size.ts";
 
 /**
  * Thrown when a write runs out of disk space. The write may have been partly applied, but the file is
@@ -106,20 +107,29 @@ export function makeDirectory(path: string): void {
  * Whether Deno allows this process to read the path. The process may have read permission for the data
  * directory only.
  */
-function mayRead(path: string): boolean {
+export function mayRead(path: string): boolean {
   return Deno.permissions.querySync({ name: "read", path }).state === "granted";
+}
+
+/** Unlike `resolve`, keeps a `..` that follows a name, because the name may be a symbolic link. */
+function absolute(path: string): string {
+  if (path.startsWith("/")) return path;
+  return path.replace(/^(?:\.\.?(?:\/+|$))*/, (dots) => join(resolve(dots), "/"));
 }
 
 /** The `Disk` implementation for a data directory on the real file system. */
 export class DenoDisk implements Disk {
-  readonly #root: string;
+  /** An absolute path, because the working directory may be removed. */
+  readonly root: string;
+  #blockBytes: number | undefined;
 
   /** @param root the data directory, which is created with its parents if missing */
-  constructor(root: string) {
-    this.#root = root.endsWith("/") ? root.slice(0, -1) : root;
+  constructor(root: string, blockBytes?: number) {
+    this.root = absolute(root).replace(/\/+$/, "");
+    this.#blockBytes = blockBytes;
     // Executors without write permission can make this call too, because it does nothing if the directory
     // exists.
-    makeDirectory(this.#root);
+    makeDirectory(this.root);
   }
 
   openFile(path: string, mode: "read" | "write"): DenoFile {
@@ -193,20 +203,24 @@ export class DenoDisk implements Disk {
     }
   }
 
+  /** The unit in which the file system counts space, or undefined without permission to query it. */
+  get blockBytes(): number | undefined {
+    if (Deno.permissions.querySync(STATFS).state !== "granted") return undefined;
+    return this.#blockBytes ??= blockBytesOf(this.root, statfsSync(this.root));
+  }
+
   freeBytes(): number {
-    if (Deno.permissions.querySync(STATFS).state !== "granted") return Infinity;
-    const { bavail, bsize } = statfsSync(this.#root);
-    return bavail * bsize;
+    const { blockBytes } = this;
+    return blockBytes === undefined ? Infinity : statfsSync(this.root).bavail * blockBytes;
   }
 
   totalBytes(): number | undefined {
-    if (Deno.permissions.querySync(STATFS).state !== "granted") return undefined;
-    const { blocks, bsize } = statfsSync(this.#root);
-    return blocks * bsize;
+    const { blockBytes } = this;
+    return blockBytes === undefined ? undefined : statfsSync(this.root).blocks * blockBytes;
   }
 
   #at(path: string): string {
-    return path === "" ? this.#root : `${this.#root}/${path}`;
+    return path === "" ? this.root : `${this.root}/${path}`;
   }
 }
 

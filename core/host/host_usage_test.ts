@@ -22,5 +22,5 @@ Deno.test("measureHost() counts every file and process", { ignore: Deno.build.os
   Deno.removeSync(cwd, { recursive: true });
   deepStrictEqual(Object.values(directory!).map((bytes) => Math.round(bytes / MIB)), [1, 2, 4, 3]);
   ok(residentBytes! > 500 * 8e6, `${residentBytes}`);
-  strictEqual((await measureHost(cwd, [])).directory, undefined);
+  strictEqual((await measureHost(cwd, [])).directory?.fileBytes, 0);
 });

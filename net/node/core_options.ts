@@ -81,6 +81,7 @@ export async function nodeOptions(
       engineFiles: engineFiles(),
       scriptFile: scriptFile(),
       log: [options.logLevel, options.logFormat],
+      onFatal: fatal(events, options),
     }),
     inlineWork: { ...inlineWork(engine, cacheKib), sessionBytesMax },
     readerCount,
@@ -95,7 +96,7 @@ export async function nodeOptions(
     createDatabases: options.createDatabases,
     slowMs: options.slowMs,
     memoryBytes: () => Deno.memoryUsage().rss,
-    measureHost: () => measureHost(options.dataDirectory, file.processIds),
+    measureHost: () => measureHost(disk.root, file.processIds),
     onFatal: fatal(events, options),
   };
 }

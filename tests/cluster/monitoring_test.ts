@@ -58,10 +58,13 @@ const CASES: readonly (readonly [name: string, metric: string, values: string, a
   ["an error every minute", ERRORS, "0+1x120", "WalraftProceduresFailing"],
   ["one burst of errors", ERRORS, "0+0x60 50+0x60"],
   ["a restart after old errors", ERRORS, "50+0x60 0+0x60"],
+  ["failing starts", "walraft_executor_starts_failing", "1+0x120", "WalraftExecutorsFailing"],
+  ["a slow clock", "walraft_clock_skew_seconds", "-60+0x120", "WalraftClockSkew"],
+  ["a slightly fast clock", "walraft_clock_skew_seconds", "1+0x120"],
   ["deliberate errors", "walraft_procedure_calls_failed_total", "0+9x120"],
 ];
 
-Deno.test("the disk and procedure alerts fire only when they should", { ignore }, async () => {
+Deno.test("the disk, procedure and health alerts fire only when they should", { ignore }, async () => {
   const tests = CASES.map(([name, metric, values, alert]) => ({
     name,
     interval: "1m",

@@ -1,7 +1,6 @@
-import { type ChildProcessByStdio, execFile, spawn } from "node:child_process";
 import { setPriority } from "node:os";
-import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers";
+import { fileURLToPath } from "node:url";
 import { messageOf } from "../../base/thrown.ts";
 import type { EngineName } from "../../sql/engine.ts";
 import type { ExecutorBudget } from "../../executor/executor_memory.ts";
@@ -10,16 +9,21 @@ import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
 import type { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
-import { allow, childCommand, FIRST_TO_END } from "../child_command.ts";
+import { allow, childCommand } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { bufferCollector } from "../process_memory.ts";
 import { ProcessPipe } from "../process_pipe.ts";
 import { DenoDisk } from "../deno_disk.ts";
+import { type ChildProcess, spawnChild } from "../spawn_child.ts";
+import { endHung } from "./end_hung.ts";
+import { programFilesCheck } from "./program_files.ts";
 import { makeTemporaryDirectory, spillPath } from "./temporary_disk.ts";
 
 /** An executor's startup settings, passed as a JSON argument to the `executor` command. */
 export interface ExecutorSettings {
   readonly dataDirectory: string;
+  /** See `DenoDisk.blockBytes`. An executor has no permission to measure it. */
+  readonly blockBytes?: number | undefined;
   /** Index of this executor's record in the `executors` file. */
   readonly record: number;
   readonly nodeProcessId: number;
@@ -53,13 +57,15 @@ export interface ExecutorOptions
   readonly program: string;
   /** It needs two records for each executor, because an executor can outlive the start of its replacement by seconds. */
   readonly file: ExecutorFile;
+  /** Called if the program's files are gone, so that no executor can start until the node restarts. */
+  readonly onFatal: (error: Error) => void;
 }
 
 /**
  * Starts executors as processes that can read the data directory and the engine files. With `mayWrite`, a
  * process can also write to the data directory. Otherwise, it can write only its temporary files.
  */
-export function executorProcesses({ program, file, ...settings }: ExecutorOptions): StartExecutor {
+export function executorProcesses({ program, file, onFatal, ...settings }: ExecutorOptions): StartExecutor {
   // A compiled binary can only start itself. If it is another program that embeds walraft, it would start that
   // program again instead of an executor.
   if (IS_COMPILED && program !== Deno.mainModule) {
@@ -76,15 +82,16 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
   const dataDirectory = Deno.realPathSync(settings.dataDirectory);
   const collect = settings.budget && bufferCollector("results");
   const disk = new DenoDisk(dataDirectory);
+  const assets = [settings.scriptFile, ...Object.values(settings.engineFiles)];
+  const requireProgramFiles = programFilesCheck([fileURLToPath(program), ...assets], onFatal);
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
     let record: number | undefined;
     try {
+      requireProgramFiles();
       record = file.take();
       if (record === undefined) throw new Error(`${file.recordCount} executors are running or still exiting`);
-      const permissions = [
-        allow("read", dataDirectory, settings.scriptFile, ...Object.values(settings.engineFiles)),
-      ];
+      const permissions = [allow("read", dataDirectory, ...assets)];
       const writable = options.mayWrite ? dataDirectory : `${dataDirectory}/${spillPath(record)}`;
       permissions.push(allow("write", writable), "--allow-sys=statfs");
       makeTemporaryDirectory(disk);
@@ -93,6 +100,7 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
         ...settings,
         engine,
         dataDirectory,
+        blockBytes: disk.blockBytes,
         record,
         nodeProcessId: Deno.pid,
         mayWrite: options.mayWrite,
@@ -102,8 +110,7 @@ export function executorProcesses({ program, file, ...settings }: ExecutorOption
         "executor",
         JSON.stringify(given),
       ];
-      const [starter = "", ...words] = [...FIRST_TO_END, ...(given.budget ? RETURNS_MEMORY : []), ...command];
-      const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
+      const child = spawnChild(command, given.budget && RETURNS_MEMORY);
       child.on("error", (error) => fail(error.message));
       if (collect !== undefined) child.stdout?.on("data", collect);
       if (child.pid !== undefined) return connect(child, file, record, options);
@@ -127,7 +134,7 @@ const NOT_STARTED: Executor = {
 };
 
 function connect(
-  child: ChildProcessByStdio<Writable, Readable, null>,
+  child: ChildProcess,
   file: ExecutorFile,
   record: number,
   { onMessage, onDied }: Parameters<StartExecutor>[0],
@@ -149,12 +156,7 @@ function connect(
     lowerPriority: () => lowerPriority(child.pid),
     terminate: (isHung) => {
       if (!isHung) return void child.kill("SIGKILL");
-      wasComputing = new Promise((resolve) =>
-        void execFile("/bin/sh", ["-c", END_HUNG, String(child.pid)], (error) => {
-          child.kill("SIGKILL");
-          resolve(error === null);
-        })
-      );
+      wasComputing = endHung(child.pid!).finally(() => child.kill("SIGKILL"));
     },
   };
 }
@@ -163,30 +165,10 @@ function connect(
 const FAULTS: ReadonlySet<string> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /**
- * A shell script that kills the hung executor whose process ID is `$0`. The exit status indicates whether the
- * executor's SQL was at fault. The script first watches the process for up to 5 s. If the process uses
- * another 0.2 s of CPU time, the SQL is at fault and the script exits with 0. An interruptible statement
- * would have noticed its timeout by then, even on a busy machine. A suspended or I/O-blocked process uses
- * less CPU time. If /proc is unavailable, the script exits with 1. A shell is needed because Deno cannot read
- * /proc without `--allow-all`.
+ * Makes glibc return large freed blocks to the operating system immediately. By default, it keeps much of the
+ * peak size of the temporary files.
  */
-const END_HUNG = `first=
-for look in $(seq 50); do
-  read -r line <"/proc/$0/stat" || exit 1
-  set -- \${line##*) }
-  ticks=$((\${12} + \${13}))
-  if [ $((ticks - \${first:=$ticks})) -ge 20 ]; then kill -9 "$0"; exit 0; fi
-  sleep 0.1
-done
-kill -9 "$0"; exit 1`;
-
-/**
- * A command prefix that makes glibc return large freed blocks to the operating system immediately. By default,
- * it keeps much of the peak size of the temporary files.
- */
-const RETURNS_MEMORY: readonly string[] = Deno.build.os === "linux"
-  ? ["/bin/sh", "-c", 'MALLOC_MMAP_THRESHOLD_=65536 MALLOC_ARENA_MAX=1 exec "$0" "$@"']
-  : [];
+const RETURNS_MEMORY = { MALLOC_MMAP_THRESHOLD_: "65536", MALLOC_ARENA_MAX: "1" };
 
 /** The nice value for low-priority work. The maximum, 19, would starve the process on a busy machine. */
 const LOW_PRIORITY = 10;

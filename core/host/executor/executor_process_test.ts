@@ -101,6 +101,7 @@ async function withDirectory(
         scriptFile: scriptFile(),
         log: ["info", "text"],
         limits: {},
+        onFatal: () => {},
         file: new ExecutorFile(dataDirectory, 2 * countMax),
         ...options,
       }),
@@ -182,6 +183,21 @@ Deno.test("a process that cannot be created is reported, and its record is reuse
   }, { countMax: 1, scriptFile });
 });
 
+Deno.test("a start names a removed program file, and succeeds once the file is back", async () => {
+  const scriptFile = Deno.makeTempFileSync();
+  await withDirectory(async (_folder, start) => {
+    Deno.removeSync(scriptFile);
+    strictEqual(
+      await new Reader(start).death.promise,
+      `did not start: ${scriptFile} was removed or replaced`,
+    );
+    Deno.writeTextFileSync(scriptFile, "");
+    await using executor = new Reader(start);
+    match(await executor.read(["SELECT 7"])[0]!, /\[\[7\]\]/);
+  }, { scriptFile });
+  Deno.removeSync(scriptFile);
+});
+
 Deno.test("locking the data directory kills the orphaned executors of a previous node", async () => {
   await withDirectory(async (directory, start) => {
     const executor = new Reader(start);
@@ -191,13 +207,13 @@ Deno.test("locking the data directory kills the orphaned executors of a previous
   });
 });
 
-Deno.test("executors ignore SIGINT and SIGTERM", async () => {
+Deno.test("executors ignore SIGINT, SIGTERM and SIGHUP", async () => {
   await withDirectory(async (directory, start) => {
     await using executor = new Reader(start);
     await executor.read(["SELECT 1"])[0];
     const [, processId = 0] = new Uint32Array(Deno.readFileSync(`${directory}/executors`).buffer);
     ok(processId > 0);
-    for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.kill(processId, signal);
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.kill(processId, signal);
     deepStrictEqual(
       await executor.read([COUNT, [10_000]])[0]?.then((response) => /10000/.test(response)),
       true,

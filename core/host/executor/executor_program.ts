@@ -37,9 +37,9 @@ export async function runExecutor(
 ): Promise<void> {
   // Ignore these signals. They are meant for the node, and the node waits for running work to finish before
   // it stops.
-  for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
-  const disk = new DenoDisk(given.dataDirectory);
+  const disk = new DenoDisk(given.dataDirectory, given.blockBytes);
   let spills = temporaryDisk(disk, spillPath(given.record));
   // A compiled binary, or a path with a comma, gives permission to write anywhere.
   if (!given.mayWrite && Deno.permissions.querySync({ name: "write" }).state === "granted") {

@@ -10,7 +10,7 @@ export function formatDisks({ members, silentMembers }: Traffic, columns: number
     .map((member) => [String(member.id), ...diskFigures(member)]);
   let text = alignTable(head, rows, head.map(() => true), columns);
   if (members.some(({ disk }) => disk === undefined)) {
-    text += "A node that reports only free space is still measuring, lacks du, or runs an older release.\n";
+    text += "A node that reports only free space is still measuring or runs an older release.\n";
   }
   const largest = largestDatabases(members).map(({ name, bytes }) => [name, formatBytes(bytes)]);
   if (largest.length === 0) return text;

@@ -1,4 +1,6 @@
 /** Defines the options of `walraft serve` and validates their combinations. */
+import { ConsoleEvents } from "../../../core/host/console_events.ts";
+import { queueServerLog } from "../../../core/host/server_log.ts";
 import {
   formatHostPort,
   type HostPort,
@@ -135,17 +137,24 @@ Listening on an address other than 127.0.0.1, localhost or ::1 requires encrypti
 needs a cluster secret or --raft-tls. Client listeners need --tls-cert and --tls-key, plus a token (or --tls-ca
 for dqlite). --insecure relaxes the rules for client listeners.
 
-Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
+Ctrl-C or SIGTERM stops the node cleanly (exit code 0). SIGHUP is ignored.`,
   endsBySignal: true,
   read: readServeOptions,
   async run(options, { entry, signal }) {
+    // A closed terminal or a log rotation sends this signal, and Deno's other listeners undo `nohup`.
+    Deno.addSignalListener("SIGHUP", () => {});
+    const log = queueServerLog(new ConsoleEvents(options.logLevel, options.logFormat));
     const { startNode } = await import("../../node/start_node.ts");
     const ending = endOf(signal, options.exitWithParent);
-    // Race startup against shutdown, so that a node can be stopped while it is still waiting for its cluster.
-    const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);
-    node?.events.event("stopping", { reason: await ending });
-    await node?.stop();
-    return EXIT.ok;
+    try {
+      // Race startup against shutdown, so that a node can be stopped while it is still waiting for its cluster.
+      const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);
+      node?.events.event("stopping", { reason: await ending });
+      await node?.stop();
+      return EXIT.ok;
+    } finally {
+      await log?.flush();
+    }
   },
 });
 

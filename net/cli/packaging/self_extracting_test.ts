@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { toolDirectory } from "../../../tests/build/tool_directory.ts";
+import { REQUIRED_TOOLS, toolDirectory } from "../../../tests/build/tool_directory.ts";
 import { selfExtracting } from "./self_extracting.ts";
 import { ownTarget } from "./targets.ts";
 
@@ -274,6 +274,19 @@ Deno.test("stub.sh does not follow a symlink in place of its cache directory", a
     const run = await machine.run({ XDG_CACHE_HOME: cache, TMPDIR: machine.directory });
     assert.equal(run.code, 7);
     assert.deepEqual(unpackedDirectories(`${machine.directory}/elsewhere`), []);
+  });
+});
+
+Deno.test("the first run names a program that is missing", async () => {
+  await withMachine(async (machine) => {
+    await machine.install();
+    for (const missing of ["uname", "tail", "cksum", "gzip", "tar", "mktemp", "mkdir"]) {
+      const others = REQUIRED_TOOLS.filter((tool) => tool !== missing);
+      const PATH = await toolDirectory(`${machine.directory}/without-${missing}`, others);
+      const { code, error } = await machine.run({ PATH, XDG_CACHE_HOME: machine.directory });
+      assert.equal(code, 70);
+      assert.match(error, new RegExp(`the program ${missing} is missing`));
+    }
   });
 });
 

@@ -1,7 +1,6 @@
 #!/bin/sh
 # walraft: this script is followed by a compressed archive of the Deno runtime, the program and its assets.
-# The first run unpacks it; later runs reuse the files. Needs sh, uname, tail, gzip, tar, cksum, sync, mktemp, mkdir, ln,
-# mv, rm; id for TMPDIR, sed for a path with quotes.
+# The first run unpacks it; later runs reuse the files. The calls of `require` list the programs that it needs.
 set -u
 target=@TARGET@
 hash=@HASH@
@@ -24,6 +23,12 @@ fail() {
   exit 70
 }
 
+require() {
+  for tool; do
+    command -v "$tool" >/dev/null || fail "Cannot run $self: the program $tool is missing; install it or add it to PATH"
+  done
+}
+
 # Files are moved into place only when complete and synced, so any file that exists is valid.
 is_unpacked() {
   [ -x "$1/deno" ] || return 1
@@ -36,6 +41,8 @@ is_ours() {
 }
 
 verify_machine() {
+  require uname tail cksum gzip tar mktemp mkdir
+  command -v ln >/dev/null || require mv
   machine=$(uname -s)/$(uname -m)
   case $target:$machine in
     linux-x64:Linux/x86_64 | linux-arm64:Linux/aarch64 | macos-arm64:Darwin/arm64) ;;
@@ -82,7 +89,7 @@ start() {
   home=$1/$hash
   shift
   case $self in
-    *[\"\\]*) escaped=$(printf '%s' "$self" | sed 's/["\\]/\\&/g') ;;
+    *[\"\\]*) require sed; escaped=$(printf '%s' "$self" | sed 's/["\\]/\\&/g') ;;
     *) escaped=$self ;;
   esac
   # The program uses this to start more copies of itself.

@@ -34,7 +34,7 @@ type SqlAdditions = Pick<ExecutorCoreOptions, "formats" | "functions">;
  */
 export async function runServing(json: string, protocols: SqlAdditions): Promise<never> {
   // These signals are meant for the node, which drains this process before it stops.
-  for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
   const settings = JSON.parse(json) as ServingSettings;
   if (IS_COMPILED) revokePermissions("net");
   const { read: readNotice } = new StopWord(settings.dataDirectory, settings.record, settings.nodeProcessId);

@@ -1,9 +1,8 @@
-import { type ChildProcessByStdio, spawn } from "node:child_process";
-import type { Readable, Writable } from "node:stream";
 import type { MessagePipe } from "../../../core/base/ports.ts";
-import { allow, childCommand, FIRST_TO_END } from "../../../core/host/child_command.ts";
+import { allow, childCommand } from "../../../core/host/child_command.ts";
 import type { ExecutorFile } from "../../../core/host/executor/executor_file.ts";
 import { ProcessPipe } from "../../../core/host/process_pipe.ts";
+import { type ChildProcess, spawnChild } from "../../../core/host/spawn_child.ts";
 import type { Notice } from "../../../core/node/serving/view_messages.ts";
 import { formatHostPort } from "../../common/host_port.ts";
 import type { ServingSettings } from "./calls.ts";
@@ -43,9 +42,7 @@ export function startServing(
   }
   try {
     const given: ServingSettings = { ...settings, record, nodeProcessId: Deno.pid };
-    const [starter = "", ...words] = [...FIRST_TO_END, ...command, "serving", JSON.stringify(given)];
-    const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
-    child.on("error", () => {});
+    const child = spawnChild([...command, "serving", JSON.stringify(given)]);
     if (child.pid === undefined) throw new Error("the operating system cannot create another process");
     file.started(record, child.pid);
     return connect(child, file, record);
@@ -56,7 +53,7 @@ export function startServing(
 }
 
 function connect(
-  child: ChildProcessByStdio<Writable, Readable, null>,
+  child: ChildProcess,
   file: ExecutorFile,
   record: number,
 ): Child {

@@ -1,0 +1,37 @@
+import { RUNTIME_PATH } from "../child_command.ts";
+import { IS_COMPILED } from "../compiled.ts";
+import { mayRead } from "../deno_disk.ts";
+
+/** An installer can remove files briefly. The node retries a start at least every 2 s. */
+const MISSING_MS_MAX = 5_000;
+
+/**
+ * Returns a function that throws if a file that executors need is gone. If it stays gone, the function calls
+ * `onFatal`, because only a restart unpacks the files again.
+ * @param paths the program and its assets
+ */
+export function programFilesCheck(paths: readonly string[], onFatal: (error: Error) => void): () => void {
+  const needed = [RUNTIME_PATH, ...paths].filter((path) => mayRead(path) && sizeOf(path) !== undefined);
+  // A compiled binary contains the program, so another version of it cannot serve as an executor.
+  const binaryBytes = IS_COMPILED ? sizeOf(RUNTIME_PATH) : undefined;
+  let missingSinceMs: number | undefined;
+  return () => {
+    const isReplaced = IS_COMPILED && sizeOf(RUNTIME_PATH) !== binaryBytes;
+    const missing = isReplaced ? RUNTIME_PATH : needed.find((path) => sizeOf(path) === undefined);
+    missingSinceMs = missing === undefined ? undefined : missingSinceMs ?? performance.now();
+    if (missingSinceMs === undefined) return;
+    const reason = `${missing} was removed or replaced`;
+    if (performance.now() - missingSinceMs > MISSING_MS_MAX) {
+      onFatal(new Error(`Cannot start executors: ${reason}; start the node again`));
+    }
+    throw new Error(reason);
+  };
+}
+
+function sizeOf(path: string): number | undefined {
+  try {
+    return Deno.statSync(path).size;
+  } catch {
+    return undefined;
+  }
+}

@@ -89,7 +89,7 @@ export function mayBeLong({ deadlineMs, queuedMs }: Pending): boolean {
 
 export function noExecutor(): NodeError {
   const message = "Write timed out while waiting for an executor; nothing was logged; " +
-    "try again when the slow statements of other databases have finished";
+    "try again, and check walraft activity for slow statements and walraft status for failing executors";
   return new NodeError("timeout", message);
 }
 

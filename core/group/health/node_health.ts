@@ -79,7 +79,7 @@ export class NodeHealth {
   /** The fitness that this node reports to the others. It also counts problems that are only suspected. */
   get fitnessAsSuccessor(): Fitness {
     const { clock, age, supervisor } = this.#deps;
-    if (!supervisor.hasExecutor && supervisor.isStarting) return FITNESS.unable;
+    if (supervisor.wasAnyReady && !supervisor.hasExecutor && supervisor.isStarting) return FITNESS.unable;
     const isDoubtful = clock.nowMs() < this.#probationEndMs || !age.isReady;
     return this.fitness === FITNESS.healthy && isDoubtful ? FITNESS.impaired : this.fitness;
   }

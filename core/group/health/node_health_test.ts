@@ -54,6 +54,12 @@ Deno.test("NodeHealth reports a hanging executor start, and then remains a doubt
   strictEqual(health.fitnessAsSuccessor, FITNESS.healthy);
 });
 
+Deno.test("NodeHealth offers a node as a successor while its first executor starts", () => {
+  const { health, supervisor, problemsAfter } = fixture();
+  Object.assign(supervisor, { hasExecutor: false, isStarting: true, wasAnyReady: false });
+  deepStrictEqual([problemsAfter(20_000), health.fitnessAsSuccessor], [[], FITNESS.healthy]);
+});
+
 Deno.test("NodeHealth reports lasting clock skew and keeps serving", () => {
   const { health, peers, problemsAfter } = fixture();
   peers.clockSkewMs = -7_200_000;

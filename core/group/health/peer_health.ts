@@ -37,8 +37,10 @@ export class PeerHealth {
   tick(isUrgent: boolean): void {
     const { clock, known: { others } } = this.#deps;
     this.#peers = new Map(others.map(({ id }) => [id, this.#peers.get(id) ?? { polledMs: -Infinity }]));
-    const dueMs = clock.nowMs() - (isUrgent ? POLL_MS.urgent : POLL_MS.routine);
-    for (const [id, peer] of this.#peers) if (peer.polledMs <= dueMs) void this.#poll(id, peer);
+    for (const [id, peer] of this.#peers) {
+      const intervalMs = isUrgent || this.isUnfit(id) ? POLL_MS.urgent : POLL_MS.routine;
+      if (clock.nowMs() >= peer.polledMs + intervalMs) void this.#poll(id, peer);
+    }
   }
 
   /** Discards a node's report, because the node may have restarted. The next tick polls it. */

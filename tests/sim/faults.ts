@@ -4,7 +4,7 @@ import type { MemoryLink } from "../support/memory_transport.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { SimDisk } from "../support/sim_disk.ts";
 import type { Machine, SimCluster } from "./sim_cluster.ts";
-import { draw, type Fault, type Plan, spoilsDisks } from "./swarm.ts";
+import { draw, type Fault, type Plan, type Sickness, spoilsDisks } from "./swarm.ts";
 
 /** A scheduled power failure occurs within this many disk operations. */
 const CRASH_WITHIN_OPERATIONS = 150;
@@ -12,6 +12,8 @@ const PAGE_BYTES = 4_096;
 const HOUR_MS = 3_600_000;
 /** The probability that a fault targets the leader, where most bugs show up. */
 const LEADER_CHANCE = 0.3;
+/** A leader keeps its role on a slow link, so a lasting limit must leave enough bandwidth for the workload. */
+const SICK_BYTES_PER_SECOND = 1_000_000;
 
 /** Injects faults and ends them. Every fault except bit rot ends automatically after a while. */
 export class Faults {
@@ -75,6 +77,34 @@ export class Faults {
     this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
     this.onFault(fault, machine.slot);
     this.#begin(fault, machine);
+  }
+
+  /** Starts a fault that lasts until the returned function is called. */
+  sicken(sickness: Sickness, machine: Machine): () => void {
+    this.onFault(sickness, machine.slot);
+    switch (sickness) {
+      case "slow_link":
+        return this.#throttle(machine, SICK_BYTES_PER_SECOND);
+      case "slow_disk":
+      case "stalled_disk":
+        machine.mood = sickness === "slow_disk" ? "slow" : "stalled";
+        return () => (machine.mood = "fast");
+      case "failing_starts":
+        machine.failsStarts = true;
+        return () => (machine.failsStarts = false);
+      case "clock_jump":
+        this.#begin(sickness, machine);
+        return () => (machine.wallSkewMs = 0);
+    }
+  }
+
+  /** Limits the bandwidth of all of the machine's links until the returned function is called. */
+  #throttle(machine: Machine, bytesPerSecond: number): () => void {
+    const links = this.#cluster.machines.flatMap((
+      other,
+    ) => [this.#link(machine, other), this.#link(other, machine)]);
+    for (const { throttle } of links) throttle.bytesPerSecond = bytesPerSecond;
+    return () => links.forEach(({ throttle }) => (throttle.bytesPerSecond = Infinity));
   }
 
   /** Ends all active faults. */
@@ -143,6 +173,27 @@ export class Faults {
       case "store_away":
         this.#cluster.store.faults.add(fault);
         return this.#after(random.integer(200, 6_000), () => this.#cluster.store.faults.delete(fault));
+      default:
+        return this.#limitCapacity(fault, machine);
+    }
+  }
+
+  #limitCapacity(fault: Fault, machine: Machine): void {
+    const random = this.#random;
+    switch (fault) {
+      case "slow_link":
+        return this.#after(
+          random.integer(200, 4_000),
+          this.#throttle(machine, random.pick([20_000, 200_000])),
+        );
+      case "failing_starts":
+        machine.failsStarts = true;
+        return this.#after(random.integer(200, 4_000), () => (machine.failsStarts = false));
+      case "slow_executors":
+      case "overload":
+        // An overload is a burst of requests, which `onFault` starts. Longer delays cause preemption.
+        machine.executorDelayMs = fault === "overload" ? random.integer(10, 100) : random.integer(200, 2_500);
+        return this.#after(random.integer(500, 3_000), () => (machine.executorDelayMs = 0));
       default:
         return this.#administer(fault, machine);
     }

@@ -48,7 +48,7 @@ export class PastClients {
     this.#cluster = cluster;
     this.#model = model;
     this.#sources = [...others, ...CHANGING];
-    this.#clocksJump = plan.faults.clock_jump > 0;
+    this.#clocksJump = plan.faults.clock_jump > 0 || plan.sicknesses?.includes("clock_jump") === true;
   }
 
   /**

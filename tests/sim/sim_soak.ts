@@ -2,7 +2,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { isRotating, rotatingSeeds } from "../support/rotation.ts";
 import { simulateClones } from "./clone_simulation.ts";
 import { simulate, simulateAll } from "./simulation.ts";
-import { FAULTS, OPERATIONS } from "./swarm.ts";
+import { FAULTS, OPERATIONS, SICKNESSES } from "./swarm.ts";
 
 /** The seeds of a full run. A rotating run tries new ones. */
 const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
@@ -12,6 +12,7 @@ const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
  * succeed at least once.
  */
 const FEATURES = [
+  ...SICKNESSES.map((name) => `progress despite ${name}`),
   "older member",
   "remote transaction",
   "provisional result confirmed",

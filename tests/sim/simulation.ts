@@ -9,6 +9,7 @@ import { SeededRandom } from "../support/seeded_random.ts";
 import { ArchiveChecker } from "./check_archive.ts";
 import { checkList } from "./check_list.ts";
 import { PageChecker } from "./check_pages.ts";
+import { checkProgress } from "./check_progress.ts";
 import { checkRegister } from "./check_register.ts";
 import { readList } from "./database_bytes.ts";
 import { Faults, isExpected, wasRemoved } from "./faults.ts";
@@ -42,6 +43,9 @@ const IN_PARTS = "transaction in parts";
 
 /** Slightly more than the timeout of the administrative requests that are sent during faults. */
 const ADMIN_MS_MAX: Milliseconds = 2_500;
+
+/** While a minority is sick, the workload runs once in this many steps, so that it cannot overload the rest. */
+const SICK_WORKLOAD_STEPS = 8;
 
 const SETTLED_MS: Milliseconds = 500;
 
@@ -137,7 +141,10 @@ class Simulation {
     this.#faults = new Faults(cluster, random.fork(), plan, (what, action) => {
       action.then(() => this.#history.count(`${what} ok`), () => this.#history.count(`${what} refused`));
     });
-    this.#faults.onFault = (fault, slot) => this.#note(`machine ${slot}: fault ${fault}`);
+    this.#faults.onFault = (fault, slot) => {
+      this.#note(`machine ${slot}: fault ${fault}`);
+      if (fault === "overload") this.#workload.burst(cluster.up.find((each) => each.slot === slot)!);
+    };
   }
 
   #watchStore(checker: ArchiveChecker): ArchiveChecker {
@@ -160,6 +167,7 @@ class Simulation {
   async run(): Promise<SimReport> {
     try {
       await this.#start();
+      await this.#serveWhileSick();
       this.#cluster.isHealthy = false;
       for (let i = 0; i < this.#plan.steps; i++) {
         this.#faults.step();
@@ -193,6 +201,23 @@ class Simulation {
     // Use a separate generator, so that the subscribers do not change the other random choices.
     const random = new SeededRandom(this.#seed + 1);
     this.#live = new LiveClients(this.#cluster, this.#history, this.#model, random, this.#plan);
+  }
+
+  /** Makes a minority sick, usually including the leader, until every other node has served requests. */
+  async #serveWhileSick(): Promise<void> {
+    const { sicknesses = [] } = this.#plan;
+    if (sicknesses.length === 0) return;
+    const cluster = this.#cluster;
+    await this.#until("promote all nodes", () => cluster.isWhole);
+    // The first machine bootstrapped the cluster, and still leads it.
+    const healthy = this.#random.chance(0.7) ? [...cluster.machines] : cluster.machines.toReversed();
+    const cures = sicknesses.map((sickness) => this.#faults.sicken(sickness, healthy.shift()!));
+    const checks = healthy.map((machine) => checkProgress(this.#workload.clients, cluster.clock, machine));
+    await this.#until(`serve requests despite ${sicknesses.join(" and ")}`, Promise.all(checks), () => {
+      if (this.#steps % SICK_WORKLOAD_STEPS === 0) this.#workload.step();
+    });
+    for (const cure of cures) cure();
+    for (const sickness of sicknesses) this.#history.count(`progress despite ${sickness}`);
   }
 
   /** Advances the clock by one step and restarts stopped machines, as an operator would. */
@@ -358,7 +383,7 @@ class Simulation {
    * Runs steps until the condition holds or the promise settles. On a healthy cluster, this must always
    * happen eventually.
    */
-  async #until<T>(what: string, goal: (() => boolean) | Promise<T>): Promise<void> {
+  async #until<T>(what: string, goal: (() => boolean) | Promise<T>, onStep?: () => void): Promise<void> {
     let isDone = false;
     let failure: unknown;
     if (typeof goal !== "function") {
@@ -369,6 +394,7 @@ class Simulation {
     }
     for (let step = 0; typeof goal === "function" ? !goal() : !isDone; step++) {
       if (step === LIVE_STEPS_MAX) throw new Error(`The cluster failed to ${what}: ${this.#describe()}`);
+      onStep?.();
       await this.#step();
     }
     if (failure !== undefined) {

@@ -1,5 +1,6 @@
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/memory_budget.ts";
 import type { NodeTuning } from "../support/node_cluster.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import { STORE_FAULTS } from "./sim_store.ts";
@@ -31,9 +32,21 @@ const CLUSTER_FAULTS = [
   "change_role",
 ] as const;
 type ClusterFault = (typeof CLUSTER_FAULTS)[number];
+/** Faults that leave a node short of bandwidth or executors. */
+const CAPACITY_FAULTS = ["slow_link", "failing_starts", "slow_executors", "overload"] as const;
 /** The faults that a step can inject. */
-export const FAULTS = [...CLUSTER_FAULTS, ...STORE_FAULTS] as const;
+export const FAULTS = [...CLUSTER_FAULTS, ...STORE_FAULTS, ...CAPACITY_FAULTS] as const;
 export type Fault = (typeof FAULTS)[number];
+
+/** The faults that a minority may have indefinitely, while the other nodes must keep serving requests. */
+export const SICKNESSES = [
+  "slow_link",
+  "slow_disk",
+  "stalled_disk",
+  "failing_starts",
+  "clock_jump",
+] as const satisfies readonly Fault[];
+export type Sickness = (typeof SICKNESSES)[number];
 
 const FIRST_OPERATIONS = [
   "put",
@@ -141,6 +154,8 @@ export interface Plan {
   readonly hasLiveQueries?: boolean;
   /** Whether a client runs short transactions in its own database, and sessions move to the main thread eagerly. */
   readonly hasShortTransactions?: boolean;
+  /** The run begins with one node for each of these faults, and checks that the other nodes make progress. */
+  readonly sicknesses?: readonly Sickness[];
   /** If omitted, the run has no archive. */
   readonly archive?: ArchivePlan;
 }
@@ -194,9 +209,7 @@ export function drawPlan(random: SeededRandom): Plan {
   const later = drawWeights(random, PROCEDURE_OPERATIONS);
   for (const name of PROCEDURE_OPERATIONS) if (!hasProcedures) later[name] = 0;
   const { archive, storeFaults, operations } = drawPast(random);
-  return {
-    ...plan,
-    faults: { ...plan.faults, ...storeFaults },
+  const features = {
     operations: { ...first, ...later, ...operations, ...drawWeights(random, ["write_first"]) },
     ...archive === undefined ? {} : { archive },
     hasLiveQueries: random.chance(0.3),
@@ -204,6 +217,24 @@ export function drawPlan(random: SeededRandom): Plan {
     interruptChance: random.pick([0, 0.2, 0.5]),
     hasShortTransactions: random.chance(0.8),
   };
+  const capacityFaults = drawWeights(random, CAPACITY_FAULTS, 0.25);
+  // A burst takes long to simulate.
+  capacityFaults.overload = Math.min(capacityFaults.overload, 2);
+  const budget = random.chance(0.3) ? { memory: divideMemory(MEMORY_BYTES_MIN, 2) } : {};
+  // A crash after a vote would leave no healthy majority.
+  const sickCount = random.chance(0.4) && plan.crashAfterVoteChance === 0 ? (machines - 1) / 2 : 0;
+  return {
+    ...plan,
+    ...features,
+    faults: { ...plan.faults, ...storeFaults, ...capacityFaults },
+    tuning: { ...plan.tuning, ...budget },
+    sicknesses: Array.from({ length: sickCount }, () => random.pick(SICKNESSES)),
+  };
+}
+
+/** Whether the run may delay or kill executors. */
+export function disturbsExecutors({ hasExecutorTrouble, faults, sicknesses = [] }: Plan): boolean {
+  return hasExecutorTrouble || sicknesses.length > 0 || CAPACITY_FAULTS.some((fault) => faults[fault] > 0);
 }
 
 /** Generates the part of the plan that covers branches, point-in-time recovery and the archive. */

@@ -12,6 +12,8 @@ Deno.test("drawPlan() enables each fault, operation and feature in some runs but
     "executor trouble": (plan) => plan.hasExecutorTrouble,
     "older members": (plan) => plan.hasOlderMembers,
     "live queries": (plan) => plan.hasLiveQueries === true,
+    "a memory budget": (plan) => plan.tuning.memory !== undefined,
+    "a sick minority": (plan) => (plan.sicknesses?.length ?? 0) > 0,
     "an archive": (plan) => plan.archive !== undefined,
     "leadership that returns soon": (plan) => (plan.tuning.leadershipReturnMs ?? Infinity) < 1_000,
   };

@@ -60,6 +60,8 @@ const LEASES_END_MS = 3 * 3_600_000;
  * times, blocked operations may already fill the ordinary limit.
  */
 const DISPUTE_OPERATIONS_MAX = 40;
+/** A burst raises the number of open operations to this. */
+const BURST_OPERATIONS = 100;
 
 /** Independent clients that send requests to random nodes and record the responses. */
 export class Workload {
@@ -153,6 +155,13 @@ export class Workload {
     const operation = draw(this.#random, operations);
     const machine = this.#anyone();
     if (operation !== undefined && machine !== undefined) this.#begin(operation, machine);
+  }
+
+  /** Sends many requests at once. It avoids puts, because checking many concurrent ones takes exponential time. */
+  burst(machine: Machine): void {
+    for (let count = this.#open.size; count < BURST_OPERATIONS; count++) {
+      this.#begin(this.#random.pick(["append", "once", "list"] as const), machine);
+    }
   }
 
   /**

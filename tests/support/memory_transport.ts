@@ -21,6 +21,7 @@ import { readFrames } from "../../net/peer/wire/frame_reader.ts";
 import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 import { ManualClock } from "./manual_clock.ts";
+import { Throttle } from "./throttle.ts";
 
 /**
  * The first protocol version whose handshake includes the node's address. Older nodes send their address with
@@ -43,6 +44,8 @@ export interface MemoryLink {
   duplicate: (message: Message) => boolean;
   /** Whether the link silently drops everything, including messages in flight. */
   cut: boolean;
+  /** Limits appends and the responses to calls. Other messages overtake them, as on their own connection. */
+  readonly throttle: Throttle;
 }
 
 export class MemoryNetwork {
@@ -75,7 +78,13 @@ export class MemoryNetwork {
   link(from: NodeId, to: NodeId): MemoryLink {
     const key = `${from} ${to}`;
     const link = this.#links.get(key) ??
-      { delayMs: 0, drop: () => false, duplicate: () => false, cut: false };
+      {
+        delayMs: 0,
+        drop: () => false,
+        duplicate: () => false,
+        cut: false,
+        throttle: new Throttle(this.clock),
+      };
     this.#links.set(key, link);
     return link;
   }
@@ -120,6 +129,16 @@ export class MemoryNetwork {
     this.clock.after(this.link(from, to).delayMs, () => {
       const receiver = this.reach(from, to);
       if (receiver !== undefined) then(receiver);
+    });
+  }
+
+  /** Like `carry`, but first waits for the link's bandwidth. The data is lost if either node stops meanwhile. */
+  carryBulk(from: NodeId, to: NodeId, bytes: number, then: (receiver: MemoryTransport) => void): void {
+    const [sender, receiver] = [this.#members.get(from), this.#members.get(to)];
+    this.link(from, to).throttle.pass(bytes, () => {
+      if (this.#members.get(from) === sender && this.#members.get(to) === receiver) {
+        this.carry(from, to, then);
+      }
     });
   }
 
@@ -196,7 +215,9 @@ export class MemoryTransport implements Transport {
     const bytes = frameBytes(encodeMessage(message));
     for (let copies = link.duplicate(message) ? 2 : 1; copies > 0; copies--) {
       this.traffic.sentBytes += bytes.length;
-      this.#network.carry(this.#id, message.to, (receiver) => receiver.receive(bytes));
+      const deliver = (receiver: MemoryTransport): void => receiver.receive(bytes);
+      if (message.kind === "append") this.#network.carryBulk(this.#id, message.to, bytes.length, deliver);
+      else this.#network.carry(this.#id, message.to, deliver);
     }
   }
 
@@ -227,7 +248,7 @@ export class MemoryTransport implements Transport {
         receiver.serve(this.#id, method, sent).then(
           (response) => {
             receiver.traffic.sentBytes += response.length;
-            this.#network.carry(to, this.#id, () => {
+            this.#network.carryBulk(to, this.#id, response.length, () => {
               this.traffic.receivedBytes += response.length;
               finish(() => resolve(response));
             });

@@ -290,6 +290,7 @@ class Simulation {
     if (hasProcedures(this.#plan)) {
       const [first] = this.#cluster.machines;
       await this.#again("run timers and do jobs", () => this.#workload.endProcedures(first as Machine));
+      await this.#again("remove its modules", () => this.#workload.removeModules(first as Machine));
       // Wait until the list of databases that have procedures is up to date.
       await this.#pass(SETTLED_MS);
     }

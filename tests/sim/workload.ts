@@ -136,6 +136,10 @@ export class Workload {
       await this.procedures.finishAll(machine, database);
       await this.procedures.check(machine, database);
     }
+  }
+
+  /** Stops all timers. Unlike `endProcedures`, this can be retried after some modules were removed. */
+  async removeModules(machine: Machine): Promise<void> {
     const all = await this.clients.ask(machine, (node) => node.listDatabases());
     const copies = all.filter(({ name }) => ["copy", ...CHANGING].includes(name));
     for (const name of [...DATABASES, ...copies.map(({ name }) => name)]) {

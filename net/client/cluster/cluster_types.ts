@@ -40,6 +40,8 @@ export interface MemberInfo {
   readonly matchIndex: number | undefined;
   /** The number of log entries by which this node trails the leader. */
   readonly lag: number | undefined;
+  /** The size of those entries, if known. */
+  readonly lagBytes?: number | undefined;
   readonly lastContactMs: number | undefined;
   /** Nodes with a lower weight are preferred as leader. Values above 2^53 - 1 are bigints. */
   readonly weight: number | bigint;
@@ -205,6 +207,7 @@ function toMemberInfo(value: unknown): MemberInfo {
     raftAddress: asString(json.raft_address),
     matchIndex: asOptionalNumber(json.match_index),
     lag: asOptionalNumber(json.lag),
+    lagBytes: asOptionalNumber(json.lag_bytes),
     lastContactMs: asOptionalNumber(json.last_contact_ms),
     weight: asUnsigned(json.weight),
     failureDomain: asUnsigned(json.failure_domain),

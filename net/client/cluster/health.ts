@@ -34,6 +34,8 @@ const AGE_MS_MAX = 5_000;
  * in flight to a node.
  */
 const LAG_MAX = 1_000;
+/** The same in bytes, because entries can be large. This is four times the data that can be in flight to a node. */
+const LAG_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The server log begins its warnings at the same time. */
 const CERTIFICATE_WARNING_DAYS = 30;
@@ -130,7 +132,7 @@ function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Troub
  * secret also appears unreachable, but only the secret is reported.
  */
 function troubleOf(
-  { id, role, trouble, lag, lastContactMs }: MemberInfo,
+  { id, role, trouble, lag, lagBytes, lastContactMs }: MemberInfo,
   response: ClusterInfo | string | undefined,
   hasLeader: boolean,
   url: string,
@@ -160,7 +162,7 @@ function troubleOf(
     return "has a full disk and is rejecting writes; free up space, and it will resume automatically";
   }
   const ageMs = typeof response === "object" && hasLeader ? response.ageMs ?? 0 : 0;
-  if (ageMs > AGE_MS_MAX || (lag ?? 0) > LAG_MAX) {
+  if (ageMs > AGE_MS_MAX || (lag ?? 0) > LAG_MAX || (lagBytes ?? 0) > LAG_BYTES_MAX) {
     return "is lagging; it will catch up automatically unless its disk or network is too slow for the write load";
   }
   // Report an unreachable node only if there is a leader. A missing leader is the larger problem, and it is

@@ -7,6 +7,7 @@ import { ArchivingCluster, failStore, TABLE } from "../../../tests/support/archi
 import { fetchOf, statusOf, troubleOf } from "../../../tests/support/cluster_trouble.ts";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { connect } from "../client.ts";
+import { findTrouble } from "./health.ts";
 
 Deno.test("Client.health() reports the same problems as status, with the affected nodes", async () => {
   const cluster = await NodeCluster.start(3);
@@ -131,4 +132,21 @@ Deno.test("status reports the archive's lag and problems", async () => {
   deepStrictEqual(await troubleOf(cluster, 2), [
     "trouble: changes are not being archived: Cannot write to memory: it is full",
   ]);
+});
+
+Deno.test("status reports a node that lags by few entries but many bytes", async () => {
+  const cluster = await NodeCluster.start(3);
+  cluster.network.link(1, 3).drop = ({ kind }) => kind === "append";
+  await cluster.execute("CREATE TABLE t AS SELECT randomblob(1000000)");
+  const url = "http://127.0.0.1:8002";
+  const { trouble, cluster: info } = await cluster.finish(
+    connect(url, { fetch: fetchOf(cluster, []) }).health(),
+  );
+  deepStrictEqual([trouble, info.members.map(({ lagBytes }) => Math.round(lagBytes! / 1e6))], [[], [
+    0,
+    0,
+    1,
+  ]]);
+  const members = info.members.map((member) => ({ ...member, lagBytes: 100 * member.lagBytes! }));
+  match(findTrouble({ ...info, members }, new Map(), url)[0]!.text, /^node 3 .* is lagging/);
 });

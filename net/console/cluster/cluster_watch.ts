@@ -204,7 +204,11 @@ function troubleOf(
     [...replies].filter((entry): entry is [number, ClusterInfo] => typeof entry[1] === "object"),
   );
   // A new leader does not yet know its followers' lag, so use the lag that this page observed.
-  const known = members.map((member) => ({ ...member.info, lag: member.behind }));
+  const known = members.map((member) => ({
+    ...member.info,
+    lag: member.behind,
+    lagBytes: member.info.matchIndex === 0 ? undefined : member.info.lagBytes,
+  }));
   return findTrouble({ ...info, members: known }, responses, origin);
 }
 

@@ -274,6 +274,8 @@ export const Member = z.strictObject({
   match_index: Index.nullable(),
   /** The number of entries by which the member lags behind the end of the leader's log. */
   lag: Count.nullable(),
+  /** The size of the entries in the leader's Raft log that the member lacks. Omitted if unknown. */
+  lag_bytes: Count.optional(),
   last_contact_ms: z.number().nullable(),
   weight: Unsigned,
   failure_domain: Unsigned,

@@ -165,6 +165,7 @@ function toMemberBody(member: MemberStatus): ResponseBody<"Member"> {
     role: member.role,
     match_index: member.matchIndex ?? null,
     lag: member.lag ?? null,
+    ...(member.lagBytes === undefined ? {} : { lag_bytes: member.lagBytes }),
     last_contact_ms: member.lastContactMs ?? null,
     weight: toUnsignedJson(member.weight),
     failure_domain: toUnsignedJson(member.failureDomain),

@@ -82,3 +82,15 @@ Deno.test("the present includes a write under a fast clock, even before the next
   deepStrictEqual(await history.count(archiving.wallMs + 1_000), [[2]]);
   await history.assertAmbiguous(archiving.wallMs - 500);
 });
+
+Deno.test("a drop under a slow clock keeps the earlier states restorable", async () => {
+  await using archiving = await start();
+  const history = await History.of(archiving);
+  await history.insert(0, 2);
+  await history.insert(-HOUR_MS, 0);
+  await archiving.cluster.finish(archiving.leader.dropDatabase("main", 10_000));
+  await archiving.settle();
+  await history.insert(HOUR_MS, 0);
+  const { wallMs, bytes } = history.states[0]!;
+  assertSameBytes(await archiving.restored("main", { wallMs }), bytes);
+});

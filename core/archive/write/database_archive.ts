@@ -185,7 +185,8 @@ export class DatabaseArchive {
     lease.requireValid();
     await writeDropNote(store, this.#name, {
       index,
-      timeMs: this.#plausible(timeMs, header.timeMs, header.index),
+      // A drop under a slow clock must not hide the states before it.
+      timeMs: Math.max(header.timeMs, this.#plausible(timeMs, header.timeMs, header.index)),
       last: header.last,
       origin: {
         clusterHash,

@@ -147,6 +147,7 @@ Deno.test("a write fails if its BEFORE trigger would not run as in MySQL", async
       "CREATE TABLE log (n INT)",
       "CREATE TABLE t (n INT NOT NULL UNIQUE, p INT, FOREIGN KEY (p) REFERENCES p (id))",
       "CREATE TRIGGER logged BEFORE INSERT ON t FOR EACH ROW INSERT INTO log VALUES (NEW.n)",
+      "INSERT INTO t (n) VALUES (5), (6)",
     );
     const results = [
       await client.query("INSERT IGNORE INTO t VALUES (1, 9)"),
@@ -154,6 +155,8 @@ Deno.test("a write fails if its BEFORE trigger would not run as in MySQL", async
       await client.query("UPDATE t SET n = n + 1 ORDER BY n DESC"),
     ];
     deepStrictEqual(results.map(printed), ["error 1452", "error 1048", "error 1235"]);
+    // Without a duplicate, the order does not matter.
+    await client.run("UPDATE t SET n = n + 10 ORDER BY n DESC");
   });
 });
 

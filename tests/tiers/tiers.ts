@@ -34,6 +34,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
     CI_TOGETHER,
   ],
   [/^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/, CI_TOGETHER],
+  [/^(tests\/(scripts\/commands|mysql\/scan)|core\/node\/overload)_test\.ts$/, CI_TOGETHER],
   [/^net\/server\/service\/tenant_faults_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],

@@ -12,9 +12,11 @@ function recordingDatabase(): Database {
     migrate: Database.prototype.migrate,
     first: () => Promise.resolve(rows[0]),
     query: () => Promise.resolve({ rows: [...rows] }),
-    batch([, { params: [, sql] }]: [string, { params: [number, string] }]) {
+    batch(statements: [object, { params: [number, string] }]) {
+      const [, sql] = statements[1].params;
       if (sql.includes("BROKEN")) return Promise.reject(invalidArgument("syntax error"));
-      return Promise.resolve(rows.push({ sql }));
+      rows.push({ sql });
+      return Promise.resolve({ results: statements.map(() => ({ changes: 0, lastInsertRowid: 0 })) });
     },
   } as unknown as Database;
 }

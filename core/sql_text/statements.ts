@@ -264,12 +264,13 @@ export function keywordOf(sql: string): string {
 export function callsOneOf(...functions: readonly string[]): (sql: string) => boolean {
   const mention = new RegExp(functions.join("|"), "i");
   return (sql) => {
+    if (!mention.test(sql)) return false;
     let name = "";
-    return mention.test(sql) && tokensOf(sql).some(({ text }) => {
+    for (const { text } of tokensOf(sql)) {
       if (text === "(" && functions.includes(unquote(name).toLowerCase())) return true;
       name = text.startsWith("'") ? "" : text;
-      return false;
-    });
+    }
+    return false;
   };
 }
 

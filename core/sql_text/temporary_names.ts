@@ -29,7 +29,9 @@ export function mentionsTemporary(sql: string): boolean {
 
 /** Whether the SQL has several statements, which may share temporary objects. */
 export function mayShareTemporary(sql: string): boolean {
-  return mentionsTemporary(sql) && statementsOf(sql).drop(1).next().done !== true;
+  if (!mentionsTemporary(sql)) return false;
+  const [, second] = statementsOf(sql);
+  return second !== undefined;
 }
 
 export function schemaStatementOf(sql: string): SchemaStatement | undefined {
@@ -98,7 +100,9 @@ export class TemporaryNames {
 
   /** The name of one table or view that the server holds. */
   get liveTable(): string | undefined {
-    return this.#objects.values().find(({ table, scope }) => table === undefined && scope === this.#scope)
+    return [...this.#objects.values()].find(({ table, scope }) =>
+      table === undefined && scope === this.#scope
+    )
       ?.name;
   }
 

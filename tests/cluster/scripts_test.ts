@@ -236,13 +236,7 @@ Deno.test("SQL scripts", async (test) => {
     COMMIT;`;
     const query = "SELECT count(*), sum(length(data)), typeof(max(data)) FROM t";
     for await (const { way, db, code, printed } of scene.ways(sql)) {
-      // If the database already has tables, the shell rejects this script. The shell would otherwise have to
-      // send the whole transaction as one request.
-      if (/^(?:standard input|\.read), full/.test(way)) {
-        deepStrictEqual([code, /because d\w+ has tables; .*Use walraft load/.test(printed)], [1, true], way);
-        continue;
-      }
-      strictEqual(code, 0, way);
+      strictEqual(code, 0, `${way}: ${printed}`);
       deepStrictEqual(await rowsOf(db, query), [[6, 9 * mebi, "blob"]], way);
     }
   });

@@ -132,7 +132,8 @@ Deno.test("a search for a time reads a bounded number of parts per event loop tu
   const { reads, options: { log, clock } } = groupOf(cluster);
   // The parts get no time samples of their own, as on a node that has run for long.
   const wallMs = clock.wallMs();
-  cluster.network.clock.stepWall(-MS);
+  // A larger step would count as a clock jump.
+  cluster.network.clock.stepWall(-900);
   const { index } = await cluster.execute(FILL);
   const entries = log.entries.bind(log);
   let readCount = 0;

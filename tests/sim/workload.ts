@@ -161,7 +161,7 @@ export class Workload {
     if (operation !== undefined && machine !== undefined) this.#begin(operation, machine);
   }
 
-  /** Sends many requests at once. It avoids puts, because checking many concurrent ones takes exponential time. */
+  /** Sends a burst of requests. It avoids puts, because checking many concurrent ones takes exponential time. */
   burst(machine: Machine): void {
     for (let count = this.#open.size; count < BURST_OPERATIONS; count++) {
       this.#begin(this.#random.pick(["append", "once", "list"] as const), machine);

@@ -1,7 +1,7 @@
 /** The differences between the commands that run scripts. `docs/reference/scripts.md` describes them for users. */
 export interface ScriptRules {
   /**
-   * What is committed at once: each of the script's transactions, a batch of a fixed size, or the whole script.
+   * The unit of each commit: each of the script's transactions, a batch of a fixed size, or the whole script.
    * Only with `transaction` must BEGIN and COMMIT be paired.
    */
   readonly unit: "transaction" | "batch" | "script";

@@ -90,7 +90,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
 
   /**
    * Takes the script's next statement, and sends whatever is then due.
-   * @param isTyped whether the statement was entered by itself, and must not wait for later ones
+   * @param isTyped whether the statement was entered interactively, and must not wait for later ones
    * @returns a status message, if the statement has no result yet
    * @throws ScriptFailure if a request fails
    */

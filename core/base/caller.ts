@@ -2,7 +2,7 @@
 export interface Identity {
   /** The token's `sub` claim. */
   readonly subject: string;
-  /** All of the token's claims as a JSON object, at most `LIMITS.claimsLengthMax` characters long. */
+  /** All of the token's claims as a JSON object, at most `LIMITS.filteredClaimsLengthMax` characters long. */
   readonly claims: string;
   /** The claim value that selected the called database. Older nodes ignore it. */
   readonly tenant?: string;

@@ -15,8 +15,13 @@ export interface ProviderOptions {
   readonly ignoredDatabases?: readonly string[];
 }
 
-/** Selects or converts a claim's values, as in `{groups|prefix:/}`. No filter maps two values to one name. */
-export type ClaimFilter = "keys" | "hash" | `prefix:${string}`;
+/**
+ * Selects or converts a claim's values, as in `{groups|prefix:/}`. No filter maps two IDs to one name.
+ *
+ * Every filter also enables higher limits and fields of URL-namespaced claims, and `all` does nothing else.
+ * They are opt-in so that an upgrade never widens an existing grant.
+ */
+export type ClaimFilter = "all" | "keys" | "hash" | `prefix:${string}`;
 
 /** The number of hexadecimal digits that the `hash` filter keeps. It determines the names of stored databases. */
 export const HASH_LENGTH = 40;

@@ -39,7 +39,9 @@ Deno.test("the Auth0 recipe", async () => {
   assert.deepEqual(await granted({ org_id: "org_W3kq8Zr1" }), ["team-org_W3kq8Zr1"]);
   assert.deepEqual(await granted({}), []);
   const metadata = { "https://app.example/app_metadata": { teams: ["red"] } };
-  assert.deepEqual(await granted(metadata, "team-{https://app.example/app_metadata.teams}"), ["team-red"]);
+  assert.deepEqual(await granted(metadata, "team-{https://app.example/app_metadata.teams|all}"), [
+    "team-red",
+  ]);
   const digest = createHash("sha256").update("auth0|123").digest("hex");
   assert.deepEqual(await granted({}, "user-{sub|hash}"), [`user-${digest.slice(0, 40)}`]);
   await assert.rejects(granted({ aud: "CLIENT_ID" }), /--jwks-audience/);

@@ -91,10 +91,14 @@ export const REQUEST_LIMITS = {
   /** Maximum number of databases in one node's report of its busiest databases. This many take 40 KiB. */
   databasesToldMax: 1_000,
 
-  /** Maximum length of a token's claims as JSON. The claims accompany every procedure call, and 200 group IDs take 8 KiB. */
-  claimsLengthMax: 16 * KIB,
-  /** Maximum number of values in an array claim that selects databases. Every call searches the resulting grants. Microsoft Entra ID sends up to 200 groups. */
-  claimValuesMax: 256,
+  /** Maximum length of a token's claims as JSON. The claims accompany every procedure call. */
+  claimsLengthMax: 8 * KIB,
+  /** Maximum length of a provider token's claims if any `--jwks-grant` has a filter. 200 group IDs take 8 KiB. */
+  filteredClaimsLengthMax: 16 * KIB,
+  /** Maximum number of values in an array claim that selects databases. Every call searches the resulting grants. */
+  claimValuesMax: 100,
+  /** Maximum number of claim values that pass a grant's filter. Microsoft Entra ID sends up to 200 groups. */
+  filteredClaimValuesMax: 256,
   /** Maximum size of an identity provider's key set. A key with its certificate takes about 2 KiB. */
   jwksBytesMax: 256 * KIB,
   /** Time limit for fetching an identity provider's keys. Requests may be waiting for them. */

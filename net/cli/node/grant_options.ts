@@ -33,7 +33,7 @@ export const GRANTS = [
     value: "NAME=MODULE",
     help:
       "let end users call modules in a database, as in directory=people, or in each database that a claim " +
-      "or array claim selects, as in team-{teams}=desk+chat; a claim may end in |prefix:TEXT, |keys or " +
+      "or array claim selects, as in team-{teams}=desk+chat; a claim may end in |all, |prefix:TEXT, |keys or " +
       "|hash; repeatable",
   },
   {
@@ -128,12 +128,14 @@ function withTemplates(rules: readonly GrantRule[], reader: OptionReader): Grant
 /** Whether two different claim values could produce the same name. */
 function overlap(a: NamePattern, b: NamePattern): boolean {
   if (a.claim === undefined || b.claim === undefined) return false;
-  if (a.prefix === b.prefix && a.suffix === b.suffix) {
-    // The keys filter does not change values, so it is equivalent to no filter.
-    return (a.filter ?? "keys") !== (b.filter ?? "keys");
-  }
+  if (a.prefix === b.prefix && a.suffix === b.suffix) return conversionOf(a) !== conversionOf(b);
   return (a.prefix.startsWith(b.prefix) || b.prefix.startsWith(a.prefix)) &&
     (a.suffix.endsWith(b.suffix) || b.suffix.endsWith(a.suffix));
+}
+
+/** Returns the pattern's filter if it changes values. */
+function conversionOf({ filter }: NamePattern): ClaimFilter | undefined {
+  return filter === "all" || filter === "keys" ? undefined : filter;
 }
 
 function textOf({ prefix, claim, filter, suffix }: NamePattern): string {
@@ -158,9 +160,9 @@ function readPattern(text: string, origin: string): NamePattern {
     );
   }
   if (selector === undefined) return { prefix, claim: undefined, suffix };
-  const [claim = "", filter, extra] = selector.split(/\|(?=(?:keys|hash|prefix)\b)/);
+  const [claim = "", filter, extra] = selector.split(/\|(?=(?:all|keys|hash|prefix)(?:$|[|:]))/);
   if (filter !== undefined && (claim === "" || extra !== undefined || !isFilter(filter))) {
-    throw unusable(text, origin, "a claim may have one filter: |prefix:TEXT, |keys or |hash");
+    throw unusable(text, origin, "a claim may have one filter: |all, |prefix:TEXT, |keys or |hash");
   }
   if (filter === "hash" && !DATABASE_NAME_PATTERN.test(prefix + "0".repeat(HASH_LENGTH) + suffix)) {
     throw unusable(text, origin, `the hash takes ${HASH_LENGTH} characters; shorten the rest of the name`);
@@ -175,7 +177,7 @@ function readPattern(text: string, origin: string): NamePattern {
 }
 
 function isFilter(text: string): text is ClaimFilter {
-  return /^(keys|hash|prefix:.+)$/.test(text);
+  return /^(all|keys|hash|prefix:.+)$/.test(text);
 }
 
 function checkModule(name: string, origin: string): string {

@@ -58,6 +58,9 @@ Deno.test("unsafe or incomplete identity provider options are rejected", () => {
     [/the same database/, `${LINE} --jwks-grant t-{a|prefix:x}=m t-{a|prefix:y}=n`],
     [/the same database/, `${LINE} --jwks-grant t-{a|hash}=m t-{b|keys}=n`],
     [/users can often edit it/, `${LINE} --jwks-grant t-{https://app.example/email|hash}=m`],
+    [/users can often edit it/, `${LINE} --jwks-grant t-{https://app.example/user_metadata.team|all}=m`],
+    [/the same database/, `${LINE} --jwks-grant t-{a|all}=m t-{a|hash}=n`],
+    [/one filter/, `${LINE} --jwks-grant t-{a|all|hash}=m`],
     [/one filter/, `${LINE} --jwks-grant t-{a|keys|hash}=m`],
     [/one filter/, `${LINE} --jwks-grant t-{a|prefix:/|hash}=m`],
     [/one filter/, `${LINE} --jwks-grant t-{a|prefix:}=m`],
@@ -90,4 +93,12 @@ Deno.test("the last --jwks-database wins, and the node learns of the others", ()
   const { flags } = options(CLUSTER, `cluster ${LINE} --jwks-database a --jwks-database=b --jwks-call m`);
   const { rules, ignoredDatabases } = options(SERVE, `serve --data d --token t ${flags.join(" ")}`).provider!;
   assert.deepEqual([rules.map(({ prefix }) => prefix), ignoredDatabases], [["b"], ["a"]]);
+});
+
+Deno.test("grants that do not convert values can share a name, and a claim's name may contain a bar", () => {
+  const line = `serve ${LINE} --jwks-grant t-{a|all}=m t-{b|keys}=m t-{c|all-teams}=m t-{d|keys.id}=m`;
+  assert.deepEqual(
+    options(SERVE, line).provider!.rules.map(({ claim, filter }) => [claim, filter]),
+    [["a", "all"], ["b", "keys"], ["c|all-teams", undefined], ["d|keys.id", undefined]],
+  );
 });

@@ -12,9 +12,13 @@ export function claimsOf(token: string): string {
 }
 
 /** Returns the user that a token's `sub` claim identifies, or null if the token has no subject. */
-export function userOf(subject: unknown, claims: string): Identity | "unknown" | null {
+export function userOf(
+  subject: unknown,
+  claims: string,
+  lengthMax: number = LIMITS.claimsLengthMax,
+): Identity | "unknown" | null {
   if (typeof subject !== "string" || subject === "") return null;
-  return claims.length > LIMITS.claimsLengthMax ? "unknown" : { subject, claims };
+  return claims.length > lengthMax ? "unknown" : { subject, claims };
 }
 
 /**

@@ -14,11 +14,12 @@ const SOCIAL_GROUP = /^[a-z-]+-\d+_[A-Za-z0-9]+_(Google|Facebook|LoginWithAmazon
 /** Splits a name such as `https://app.example/claims.org.id` at the first dot after the last slash. */
 const NAMESPACED_PATH = /^(\w+:\/\/.+\/[^./]*)\.([^/]+)$/;
 
-/** @param name a top-level claim, whose name may contain dots, or a path such as `app_metadata.team` */
-export function claimOf(claims: Claims, name: string): unknown {
+/** Returns the rule's claim: a top-level claim, whose name may contain dots, or a path such as `app_metadata.team`. */
+export function claimOf({ claim: name = "", filter }: GrantRule, claims: Claims): unknown {
   if (Object.hasOwn(claims, name)) return claims[name];
   const [, claim, path = ""] = NAMESPACED_PATH.exec(name) ?? [];
-  const isNamespaced = claim !== undefined && Object.hasOwn(claims, claim) && !looksEditable(name);
+  const isNamespaced = filter !== undefined && claim !== undefined && Object.hasOwn(claims, claim) &&
+    !looksEditable(name);
   let value: unknown = claims;
   for (const part of isNamespaced ? [claim, ...path.split(".")] : name.split(".")) {
     if (typeof value !== "object" || value === null || !Object.hasOwn(value, part)) return undefined;
@@ -33,19 +34,27 @@ export function valuesOf({ claim, filter, isSingle }: GrantRule, value: unknown)
     if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
     return Object.entries(value).filter(([, membership]) => Boolean(membership)).map(([key]) => key);
   }
-  const values = (isSingle ? [value] : [value].flat()).filter((each) =>
-    claim !== COGNITO_GROUPS || typeof each !== "string" || !SOCIAL_GROUP.test(each)
-  );
+  const values = isSingle ? [value] : [value].flat();
   if (!filter?.startsWith("prefix:")) return values;
   const prefix = filter.slice("prefix:".length);
   return values.flatMap((each) =>
-    typeof each === "string" && each.startsWith(prefix) ? [each.slice(prefix.length)] : []
+    typeof each === "string" && each.startsWith(prefix) && !isSocialGroup(claim, each)
+      ? [each.slice(prefix.length)]
+      : []
   );
 }
 
-/** Whether a value is exact. Large numbers are rounded, and all lone surrogates have the same hash. */
-export function isUsable(value: unknown): boolean {
-  return typeof value === "string" ? value !== "" && value.isWellFormed() : Number.isSafeInteger(value);
+export function isSocialGroup(claim: string | undefined, value: string): boolean {
+  return claim === COGNITO_GROUPS && SOCIAL_GROUP.test(value);
+}
+
+/**
+ * Whether a value is unambiguous. Large numbers are rounded, all lone surrogates have the same hash, and so do
+ * `7` and `"7"`.
+ */
+export function isUsable({ filter }: GrantRule, value: unknown): boolean {
+  if (typeof value === "string") return value !== "" && value.isWellFormed();
+  return filter !== "hash" && Number.isSafeInteger(value);
 }
 
 export function databaseOf({ prefix, filter, suffix }: GrantRule, tenant: string): string {

@@ -3,7 +3,7 @@ import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { isUndoneName } from "../../../../core/service/undone_name.ts";
 import { type GrantRule, looksEditable } from "../../../common/identity_provider.ts";
 import { matches, type Principal, type UserGrant } from "../../../common/principal.ts";
-import { claimOf, type Claims, databaseOf, isUsable, valuesOf } from "./claim_values.ts";
+import { claimOf, type Claims, databaseOf, isSocialGroup, isUsable, valuesOf } from "./claim_values.ts";
 
 /** Derives an end user's grants from the token's claims, and explains why a grant is missing. */
 export class GrantRules {
@@ -23,7 +23,7 @@ export class GrantRules {
     return this.#rules.flatMap((rule): UserGrant[] => {
       const { prefix, claim, modules, template, isSingle } = rule;
       if (claim === undefined) return [{ database: prefix, right: "call", modules }];
-      return tenantsOf(rule, claimOf(claims, claim)).map((tenant): UserGrant => (
+      return tenantsOf(rule, claimOf(rule, claims)).map((tenant): UserGrant => (
         { database: databaseOf(rule, tenant), right: "call", modules, template, ...!isSingle && { tenant } }
       )).filter(({ database }) => this.#isSelectable(rule, database));
     });
@@ -70,27 +70,41 @@ export class GrantRules {
 /** Returns the usable values of a claim. */
 function tenantsOf(rule: GrantRule, value: unknown): string[] {
   const values = valuesOf(rule, value);
-  return values.length > LIMITS.claimValuesMax ? [] : values.filter(isUsable).map(String);
+  if (values.length > valuesMaxOf(rule)) return [];
+  const tenants = values.filter((each) => isUsable(rule, each)).map(String);
+  return tenants.filter((tenant) => !isSocialGroup(rule.claim, tenant));
+}
+
+function valuesMaxOf({ filter }: GrantRule): number {
+  return filter === undefined ? LIMITS.claimValuesMax : LIMITS.filteredClaimValuesMax;
 }
 
 /** Returns the reason why a rule's claim does not select a database that matches the rule. */
 function claimProblem(rule: GrantRule, claims: Claims, database: string): string {
   const { prefix, claim = "", filter, suffix, isSingle } = rule;
-  const value = claimOf(claims, claim);
+  const value = claimOf(rule, claims);
+  const fix = `use ${prefix}{${claim}|all}${suffix} in --jwks-grant`;
+  if (value === undefined && claimOf({ ...rule, filter: "all" }, claims) !== undefined) {
+    return `is a field of a URL-namespaced claim, which needs a filter; ${fix}`;
+  }
   if (value === undefined || value === null) {
     return looksEditable(claim) ? "is missing, or is a field that users can edit" : "is missing";
   }
   if (isSingle && Array.isArray(value)) {
     return "is an array, which needs --jwks-grant instead of --jwks-database";
   }
-  const { length } = valuesOf(rule, value);
-  if (length > LIMITS.claimValuesMax) return `has more than ${LIMITS.claimValuesMax} values`;
+  const values = valuesOf(rule, value);
+  if (values.length > valuesMaxOf(rule)) {
+    return `has more than ${valuesMaxOf(rule)} values` +
+      (filter === undefined ? `; to allow ${LIMITS.filteredClaimValuesMax}, ${fix}` : "");
+  }
   const problem = `does not name "${database.slice(prefix.length, database.length - suffix.length)}"` +
     (filter === undefined ? "" : ` under the filter ${filter}`);
-  const names = tenantsOf(rule, value).map((tenant) => databaseOf(rule, tenant));
-  if (names.length < length) {
-    return `${problem}; values must be non-empty strings or integers below 2^53, and an object needs the keys filter`;
+  if (!values.every((each) => isUsable(rule, each))) {
+    const types = filter === "hash" ? "strings" : "strings or integers below 2^53";
+    return `${problem}; values must be non-empty ${types}, and an object needs the keys filter`;
   }
+  const names = tenantsOf(rule, value).map((tenant) => databaseOf(rule, tenant));
   const invalid = names.find((name) => !DATABASE_NAME_PATTERN.test(name));
   return invalid === undefined
     ? problem

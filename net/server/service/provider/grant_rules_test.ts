@@ -8,6 +8,8 @@ const RULES = new GrantRules([
   { ...TEAMS, template: { from: "team-base", prefix: "team-", suffix: "", countMax: 1, perMinuteMax: 1 } },
 ]);
 const SINGLE = new GrantRules([{ ...TEAMS, isSingle: true }]);
+const ALL = new GrantRules([{ ...TEAMS, filter: "all" }]);
+const HASHED = new GrantRules([{ ...TEAMS, filter: "hash" }]);
 
 Deno.test("a claim selects no pattern, template, shared database or rollback copy", () => {
   const teams = ["red", "Red", 7, "*", "all", "base", "red-undone-20261220-101500", "", ["x"], null, "a/b"];
@@ -15,7 +17,7 @@ Deno.test("a claim selects no pattern, template, shared database or rollback cop
     RULES.grantsOf({ teams }).map(({ database, modules }) => `${database}=${modules}`),
     ["team-all=people", "team-red=desk", "team-Red=desk", "team-7=desk"],
   );
-  assert.equal(RULES.grantsOf({ teams: Array(257).fill("red") }).length, 1);
+  assert.equal(RULES.grantsOf({ teams: Array(101).fill("red") }).length, 1);
 });
 
 Deno.test("GrantRules names the missing claim or grant", () => {
@@ -30,7 +32,9 @@ Deno.test("GrantRules names the missing claim or grant", () => {
     [RULES, ["blue", "/red"], "desk", "team-red", /and "team-\/red" is not a valid database name/],
     [RULES, [1, 2 ** 60], "desk", `team-${2n ** 60n}`, /must be non-empty strings or integers below 2\^53/],
     [RULES, { red: 1 }, "desk", "team-red", /must be non-empty strings or integers/],
-    [RULES, Array(257).fill("red"), "desk", "team-red", /more than 256 values/],
+    [RULES, Array(101).fill("red"), "desk", "team-red", /more than 100 values; .* team-\{teams\|all\}/],
+    [ALL, Array(257).fill("red"), "desk", "team-red", /more than 256 values$/],
+    [HASHED, 7, "desk", "team-red", /must be non-empty strings,/],
   ];
   for (const [rules, teams, module, database, reason] of cases) {
     const user = { subject: "ann", claims: JSON.stringify({ teams }) };
@@ -70,7 +74,44 @@ Deno.test("Cognito's groups for social sign-in and editable namespaced fields se
     ["team-us-east-1_Ab1_Acme", "team-Google"],
   );
   const name = "https://app.example/user_metadata";
-  assert.deepEqual(selected({ claim: `${name}.team` }, { [name]: { team: "red" } }), []);
+  assert.deepEqual(selected({ claim: `${name}.team`, filter: "all" }, { [name]: { team: "red" } }), []);
   const profile = "https://app.example/claims";
-  assert.deepEqual(selected({ claim: `${profile}.nickname` }, { [profile]: { nickname: "red" } }), []);
+  assert.deepEqual(
+    selected({ claim: `${profile}.nickname`, filter: "all" }, { [profile]: { nickname: "red" } }),
+    [],
+  );
+});
+
+Deno.test("an integer is the same ID as its decimal string, and is never converted by a filter", () => {
+  const teams = [7, "7", "07", "7.0", 7.5];
+  for (const rule of [{}, { filter: "all" }] as const) {
+    assert.deepEqual(selected(rule, { teams }), ["team-7", "team-7", "team-07", "team-7.0"]);
+  }
+  for (const filter of ["hash", "prefix:7"] as const) {
+    assert.deepEqual(selected({ filter }, { teams: 77 }), []);
+  }
+});
+
+Deno.test("only a grant with a filter accepts more than 100 values", () => {
+  const ids = (length: number): string[] => Array.from({ length }, (_, n) => `t${n}`);
+  const counts = (rule: Partial<GrantRule>): number[] =>
+    [100, 101, 256, 257].map((length) => selected(rule, { teams: ids(length) }).length);
+  assert.deepEqual(counts({}), [100, 0, 0, 0]);
+  for (const filter of ["all", "hash", "prefix:t"] as const) {
+    assert.deepEqual(counts({ filter }), [100, 101, 256, 0]);
+  }
+  const claim = "cognito:groups";
+  assert.deepEqual(selected({ claim }, { [claim]: [...ids(100), "us-east-1_Ab1_Google"] }), []);
+});
+
+Deno.test("only a grant with a filter reads a field of a URL-namespaced claim", () => {
+  const [claim, claims] = ["https://app.example/org.id", { "https://app.example/org": { id: "red" } }];
+  assert.deepEqual(selected({ claim, filter: "all" }, claims), ["team-red"]);
+  const user = { subject: "ann", claims: JSON.stringify(claims) };
+  for (const rule of [{ claim }, { claim, isSingle: true }] as const) {
+    const rules = new GrantRules([{ ...TEAMS, ...rule }]);
+    assert.deepEqual(rules.grantsOf(claims), []);
+    const reason = rules.explain({ id: undefined, role: "client", grants: [], user }, "desk", "team-red");
+    assert.ok(reason.endsWith(`use team-{${claim}|all} in --jwks-grant`), reason);
+  }
 });

@@ -101,7 +101,7 @@ export class ProviderTokens {
   }
 
   #toPrincipal(payload: JWTPayload, claims: string): Principal {
-    const { audiences, audienceClaim } = this.#options;
+    const { audiences, audienceClaim, rules } = this.#options;
     if (![payload[audienceClaim]].flat().some((each) => audiences.includes(each as string))) {
       throw rejected(`its "${audienceClaim}" claim does not match --jwks-audience`);
     }
@@ -112,9 +112,15 @@ export class ProviderTokens {
         'it is bound to a key ("cnf" claim); use a bearer token',
       );
     }
-    const user = userOf(payload.sub, claims);
+    const hasFilter = rules.some(({ filter }) => filter !== undefined);
+    const lengthMax = hasFilter ? LIMITS.filteredClaimsLengthMax : LIMITS.claimsLengthMax;
+    const user = userOf(payload.sub, claims, lengthMax);
     if (user === null) throw rejected('its "sub" claim is missing or is not a string');
-    if (user === "unknown") throw rejected(`its claims exceed ${LIMITS.claimsLengthMax} characters`);
+    if (user === "unknown") {
+      const fix =
+        `; to allow ${LIMITS.filteredClaimsLengthMax}, use a filter in --jwks-grant, as in team-{groups|all}`;
+      throw rejected(`its claims exceed ${lengthMax} characters${hasFilter ? "" : fix}`);
+    }
     const expiresMs = (payload.exp! + LEEWAY_S) * 1000;
     return {
       id: undefined,

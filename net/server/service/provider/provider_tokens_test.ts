@@ -57,7 +57,7 @@ Deno.test("a provider's token needs the right issuer, audience, subject, lifetim
     [{ exp: undefined }, /"exp"/],
     [{ exp: now - 11 }, /expired/],
     [{ nbf: now + 11 }, /not valid yet/],
-    [{ more: "x".repeat(LIMITS.claimsLengthMax) }, /exceed 16384/],
+    [{ more: "x".repeat(LIMITS.claimsLengthMax) }, /exceed 8192 .*\|all/],
   ];
   for (const [claims, message] of cases) {
     await assert.rejects(verify(key.sign(claims)), { ...UNAUTHORIZED, message });
@@ -167,4 +167,18 @@ Deno.test("a bound token is rejected only on request, because a proxy may verify
   const [lenient, strict] = [provider(), provider({ rejectsBoundTokens: true })];
   assert.equal((await lenient.verify(lenient.key.sign(claims))).isEndUser, true);
   await assert.rejects(strict.verify(strict.key.sign(claims)), /bound to a key/);
+});
+
+Deno.test("a grant with a filter admits larger tokens, also to a shared database", async () => {
+  const shared = { prefix: "main", claim: undefined, suffix: "", modules: ["board"] };
+  const teams = { ...shared, prefix: "team-", claim: "org" };
+  const claims = { org: "red", more: "x".repeat(8_192) };
+  const plain = provider({ rules: [shared, teams] });
+  await assert.rejects(plain.verify(plain.key.sign(claims)), UNAUTHORIZED);
+  const { key, verify } = provider({ rules: [shared, { ...teams, filter: "all" }] });
+  assert.deepEqual((await verify(key.sign(claims))).grants.map(({ database }) => database), [
+    "main",
+    "team-red",
+  ]);
+  await assert.rejects(verify(key.sign({ more: "x".repeat(16_384) })), /exceed 16384 characters$/);
 });

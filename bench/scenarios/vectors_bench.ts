@@ -34,8 +34,8 @@ const IDLE_MS = 60_000;
 const FACTORS_MAX = { warm: 0.1, changing: 0.3, tenfold: 11, filtered: 3, selective: 1.05 };
 /** `flag` is 0 or 1, and the other values range from 0 to 999. `flag` and `keyed` have ordinary indexes. */
 const FILTERS = {
-  half: ["plain < 500", "flag = 1", "keyed < 500", "meta ->> 'n' < 500"],
-  selective: ["plain = 7", "keyed = 7"],
+  half: ["plain < 500", "flag = 1", "flag = 1 AND id > 500", "keyed < 500", "meta ->> 'n' < 500"],
+  selective: ["plain = 7", "keyed = 7", "keyed < 110 AND plain = 7", "keyed > 0 AND keyed % 1000 = 7"],
 };
 const NODE_FLAGS = ["--exit-with-parent", "--log-level", "error"];
 /** Scanning a million rows can exceed the default timeout. */

@@ -16,10 +16,13 @@ export const ADDED_SUBQUERY = "walraft_vector_filter";
 /** If an ordinary index or a rowid range selects fewer rows, ranking them all is about as fast as using the copy. */
 const KEYED_ROWS_MIN = 2_000;
 /**
- * `hits` sampled rows must pass the filter, which is about 1% or 4% of a full sample. The filter is then tried on
- * `depths` times as many near rows as the search needs. A keyed search gives up sooner, because its fallback is faster.
+ * `hits` of at most `samples` rows must pass the filter, which is about 1% or 5%. The filter is then tried on `depths`
+ * times as many near rows as the search needs. A keyed search gives up sooner, because its fallback is faster.
  */
-const EFFORT = { table: { hits: 3, depths: [16, 512] }, keyed: { hits: 10, depths: [16, 64] } } as const;
+const EFFORT = {
+  table: { samples: 256, hits: 3, depths: [16, 512] },
+  keyed: { samples: 64, hits: 3, depths: [16, 64] },
+} as const;
 /** The copy never returns more candidates than this. */
 const COUNT_MAX = 50_000;
 
@@ -30,7 +33,7 @@ export function candidatesOf(select: NearestSelect): string {
   // Cheap conditions come first, so that a selective filter never builds or reads a copy.
   const conditions = [
     ...terms.length === 0 ? [] : counts.map((count) => `${count} BETWEEN 0 AND ${COUNT_MAX}`),
-    ...access.kind === "rowids" || access.orderedIndex !== undefined ? [hasManyKeys(select)] : [],
+    ...access.kind === "table" ? [] : [hasManyKeys(select)],
     ...required(select, "vector").filter((text) => text !== vector.text).map((text) =>
       `${text} = ${vector.text}`
     ),
@@ -89,12 +92,12 @@ function passesSample(select: NearestSelect): string {
     ...required(select, "json").map((column) => `NOT ${isMalformedJson(column)}`),
     conditionOf(select.terms.filter((term) => !callsVectorFunction(term))),
   ].join(" AND ");
-  const rowids = `${SAMPLE_ROWIDS}((SELECT min(_rowid_) FROM ${table}), (SELECT max(_rowid_) FROM ${table}))`;
+  const { samples, hits } = effortOf(select);
+  const range = `(SELECT min(_rowid_) FROM ${table}), (SELECT max(_rowid_) FROM ${table})`;
+  const rowids = `${SAMPLE_ROWIDS}(${literal(`main.${select.index.name}`)}, ${range}, ${samples})`;
   const passes =
     `SELECT CASE WHEN ${filter} THEN 1 END FROM ${table} WHERE _rowid_ >= walraft_rowid ORDER BY _rowid_`;
-  return `(SELECT 1 FROM ${candidateTable(rowids)} WHERE (${passes}) LIMIT 1 OFFSET ${
-    effortOf(select).hits - 1
-  })`;
+  return `(SELECT 1 FROM ${candidateTable(rowids)} WHERE (${passes}) LIMIT 1 OFFSET ${hits - 1})`;
 }
 
 /** Returns an expression for the number of near rows among which `count` pass the filter, or for NULL if too few do. */

@@ -13,6 +13,7 @@ import { VectorCopies } from "./copy/vector_copies.ts";
 const COS = "vector_distance_cos(e, {V})";
 const JOB = { deadlineMs: 1e15, format: "json", rowShape: "arrays" } as const;
 const ROWS = 4_500;
+const NEAREST = "ORDER BY vector_distance_cos(e, '[1,2,3]') LIMIT 5";
 
 const COMMON = [
   "deleted IS NULL",
@@ -35,6 +36,8 @@ const COMMON = [
   "year IN (9, 1, 2, 3, 4, 5, {6}, 7) AND deleted IS NULL",
   "id > {1000}",
   "year < 8",
+  "year > {0} AND year % 4 <> {1}",
+  'type = {"a"} AND id > {500}',
   "id BETWEEN {500} AND {4000} AND deleted IS NULL",
 ];
 /** These filters must not even read the copy. */
@@ -43,6 +46,7 @@ const RARE_OR_UNSAFE = [
   "meta ->> 'n' = {77}",
   "year = {3}",
   "year = 4",
+  "year > {0} AND year % 100 = {77}",
   'type = {"b"}',
   "id < {100}",
   "id > {null}",
@@ -154,7 +158,8 @@ async function openSearches(engine: EngineName, seed: number) {
     };
     return String(run(searcher, statement)) === "" ? "narrowed" : "read";
   };
-  return { random, database, compare };
+  const query = (sql: string, reader = searcher): string => String(run(reader, { sql, parameters: [] }));
+  return { random, database, compare, query, scanner, session, copy };
 }
 
 for (const [seed, engine] of ENGINE_NAMES.entries()) {
@@ -193,6 +198,60 @@ for (const [seed, engine] of ENGINE_NAMES.entries()) {
       strictEqual(compare(filter), "unused", filter);
     }
     strictEqual(compare('path LIKE ?{"docs/%"} AND id % ?{2}'), "narrowed");
+  });
+
+  Deno.test(`${engine}: an index that ends with the primary key does not prevent using the copy`, async () => {
+    const { database, compare } = await openSearches(engine, seed);
+    for (const columns of ["type, id", "type, id DESC"]) {
+      database.batch(["DROP INDEX by_type", `CREATE INDEX by_type ON doc (${columns})`]);
+      strictEqual(compare('type = {"a"}'), "narrowed", columns);
+      strictEqual(compare('type = {"a"} AND id > {500}'), "narrowed", columns);
+    }
+  });
+
+  Deno.test(`${engine}: a search of an index range has a Bloom filter and reads the range once`, async () => {
+    const { query } = await openSearches(engine, seed);
+    const programOf = (filter: string): string =>
+      query(`EXPLAIN SELECT id FROM doc WHERE ${filter} ${NEAREST}`);
+    ok(programOf("year < 8").includes(",Filter,"));
+    // Counting the range's entries must ignore a term that only filters them, even if it uses the index's column.
+    const [indexed, plain] = ["year", "deleted"].map((column) =>
+      programOf(`year > 0 AND ${column} % 9`).split(",Remainder,").length
+    );
+    strictEqual(indexed, plain);
+  });
+
+  Deno.test(`${engine}: searches of index ranges stay exact if they interleave or lose the copy`, async () => {
+    const { query, scanner, session, copy } = await openSearches(engine, seed);
+    const [a, b] = ["year < 8", "year > 2"].map((filter) => `SELECT id FROM doc WHERE ${filter} ${NEAREST}`);
+    for (
+      const sql of [
+        `SELECT * FROM (${a}), (${b})`,
+        `WITH n AS NOT MATERIALIZED (${a}) SELECT * FROM n, n AS m`,
+        `SELECT (SELECT sum(id + o.id) FROM (${a})), walraft_vector_hold('[1]') FROM (${b}) o`,
+      ]
+    ) {
+      const expected = query(sql, scanner);
+      for (let lostAt = 0; lostAt < 5; lostAt++) {
+        let calls = 0;
+        session.vectorCandidates = {
+          find: (...search) => calls++ === lostAt ? undefined : copy.find(...search),
+        };
+        strictEqual(query(sql), expected, sql);
+        ok(calls > 0, sql);
+      }
+    }
+  });
+
+  Deno.test(`${engine}: gaps between rowids do not distort the sample`, async () => {
+    const { database, compare } = await openSearches(engine, seed);
+    for (const id of ["1000000000", "2000000000", "-1000000", "9223372036854775807"]) {
+      database.execute(`INSERT INTO doc (id, deleted, e) VALUES (${id}, 7, vector('[1,1,1]'))`);
+      strictEqual(compare("deleted IS NULL"), "narrowed", id);
+      strictEqual(compare("deleted = 7"), "unused", id);
+    }
+    database.execute("UPDATE doc SET id = id + 1000000000, deleted = 2 WHERE id BETWEEN 2500 AND 4500");
+    for (const filter of ["deleted IS NULL", "deleted = 2"]) strictEqual(compare(filter), "narrowed", filter);
   });
 
   Deno.test(`${engine}: a virtual column fails in a filtered search only as it does in a scan`, async () => {

@@ -4,6 +4,7 @@ import type { SchemaReader } from "../schema_reader.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { ENCODED_KEY, FIND_KEYS } from "./correlated_search.ts";
+import { sampleRowids } from "./rowid_sample.ts";
 import type { Candidates, VectorCandidates } from "./vector_candidates.ts";
 import { type VectorIndex, vectorIndexes } from "./vector_index.ts";
 import { checkSearch, describeIndexes, FIND_CANDIDATES, indexName, rankingOf } from "./vector_search.ts";
@@ -13,10 +14,14 @@ import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
 export const LIST_NEAREST = "walraft_vector_nearest";
 export const CHECK_JSON = "walraft_vector_json";
 export const SAMPLE_ROWIDS = "walraft_vector_sample";
-/** Reading a sample must cost only a few percent of a scan. */
-const SAMPLE = { share: 1 / 100, rowsMax: 256 };
-/** Its multiples spread evenly over a range without a period that a filter could share. */
-const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
+/**
+ * These pass a list of candidates from one subquery to the next. Searching twice instead could give two different
+ * lists. SQLite evaluates both subqueries in one CASE expression, so no other search can run between them.
+ */
+export const HOLD_CANDIDATES = "walraft_vector_hold";
+export const TAKE_CANDIDATES = "walraft_vector_take";
+/** A user can pass a list that is never taken. This length fits 50,000 rowids, the most that a copy returns. */
+const HELD_LENGTH_MAX = 1_100_000;
 const UTF8 = new TextDecoder();
 
 interface SearchedSession extends SchemaReader {
@@ -30,6 +35,7 @@ interface SearchedSession extends SchemaReader {
 export class IndexSearches {
   readonly session: SearchedSession;
   #indexes: readonly VectorIndex[] | undefined;
+  #held: string | null = null;
 
   constructor(session: SearchedSession) {
     this.session = session;
@@ -56,9 +62,36 @@ export class IndexSearches {
     if (name === FIND_KEYS) return { ...common, argumentCount: 3, run: (values) => this.#keys(values) };
     if (name === LIST_NEAREST) return { ...common, argumentCount: 4, run: (values) => this.#nearest(values) };
     if (name === CHECK_JSON) return { ...common, argumentCount: 4, run: (values) => this.#isJson(values) };
-    if (name === SAMPLE_ROWIDS) return { isDeterministic: true, argumentCount: 2, run: sampleRowids };
+    if (name === SAMPLE_ROWIDS) return { ...common, argumentCount: 4, run: (values) => this.#sample(values) };
+    if (name === HOLD_CANDIDATES) return { ...common, argumentCount: 1, run: ([list]) => this.#hold(list) };
+    if (name === TAKE_CANDIDATES) return { ...common, argumentCount: 0, run: () => this.#take() };
     if (name !== FIND_CANDIDATES) return undefined;
     return { ...common, argumentCount: 6, run: (values) => this.#candidates(values) };
+  }
+
+  /** Returns 0 after storing the list, or 1 if the search must read all rows. */
+  #hold(list: SqlValue | undefined): number {
+    this.#held = typeof list === "string" && list !== "[null]" && list.length <= HELD_LENGTH_MAX
+      ? list
+      : null;
+    return Number(this.#held === null);
+  }
+
+  /** Fails if no list is held, because an empty list would silently lose rows. */
+  #take(): string {
+    const list = this.#held;
+    this.#held = null;
+    if (list !== null) return list;
+    const message = `${TAKE_CANDIDATES} has no candidates; call ${HOLD_CANDIDATES} first`;
+    throw new SqliteError(ResultCode.error, message, undefined);
+  }
+
+  /** Returns `sampleRowids` for an index's table as a JSON array. */
+  #sample([name, first, last, count]: readonly SqlValue[]): string {
+    const [index] = this.indexes(indexName(String(name)));
+    if (!this.hasCandidates || !index?.hasRowid) return "[]";
+    const whole = { first: Number(first), last: Number(last) };
+    return JSON.stringify(sampleRowids(this.session, index.table, whole, Number(count)));
   }
 
   /** Runs `vector_top_k`, and returns the keys as a JSON array. */
@@ -130,15 +163,6 @@ export class IndexSearches {
 /** Returns a condition that holds unless the column is NULL, JSON5 text (flag 2) or valid JSONB (flag 8). */
 export function isMalformedJson(column: string): string {
   return `(json_valid(${quoted(column)}, 2 | 8) IS 0)`;
-}
-
-/** Returns a JSON array of numbers that are spread between a table's first and last rowid. */
-function sampleRowids([first, last]: readonly SqlValue[]): string {
-  const span = Number(last) - Number(first);
-  const length = Math.min(span * SAMPLE.share, SAMPLE.rowsMax);
-  return JSON.stringify(
-    Array.from({ length }, (_, at) => Number(first) + Math.floor(at * GOLDEN_RATIO % 1 * span)),
-  );
 }
 
 function isCount(value: SqlValue | undefined): value is number {

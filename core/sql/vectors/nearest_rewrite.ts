@@ -14,6 +14,7 @@ import {
   hasManyKeys,
   rowidBound,
 } from "./filtered_candidates.ts";
+import { HOLD_CANDIDATES, TAKE_CANDIDATES } from "./index_searches.ts";
 import { type NearestSelect, nearestSelectAt } from "./nearest_select.ts";
 import { PARAMETER } from "./search_expressions.ts";
 import type { Planner } from "./search_plans.ts";
@@ -79,11 +80,11 @@ function editsOf(select: NearestSelect): Edit[] {
   const parameters = later.length === 0 ? [] : [`0 IN (${later.map(({ text }) => text).join(", ")})`];
   const rowid = `${table.text}._rowid_`;
   if (access.kind === "index" && access.orderedIndex === undefined) {
-    const hasFewKeys = addedSubquery(`${hasManyKeys(select)} IS NULL`, parameters);
-    const candidates = candidateTable(candidatesOf(select), [], ADDED_SUBQUERY);
-    // IN returns NULL for the list that stands for all rows.
-    const isCandidate = `(+${rowid} IN (SELECT walraft_rowid FROM ${candidates})) IS NOT 0`;
-    return [...enclosed(where, `CASE WHEN ${hasFewKeys} THEN 1 ELSE ${isCandidate} END AND `), ...later];
+    const readsAll = addedSubquery(`${HOLD_CANDIDATES}(${candidatesOf(select)})`, parameters);
+    const candidates = candidateTable(`${TAKE_CANDIDATES}()`, [], ADDED_SUBQUERY);
+    // SQLite gives IN a Bloom filter only where NULL and false have the same effect.
+    const isCandidate = `+${rowid} IN (SELECT walraft_rowid FROM ${candidates})`;
+    return [...enclosed(where, `CASE WHEN ${readsAll} THEN 1 WHEN ${isCandidate} THEN 1 END AND `), ...later];
   }
   const hint = access.orderedIndex === undefined ? "" : ` INDEXED BY ${quoted(access.orderedIndex)}`;
   const bound = (end: "min" | "max"): string => `coalesce(walraft_rowid, ${rowidBound(select, end)})`;

@@ -62,12 +62,20 @@ export function accessOf(planner: Planner, { tokens, from, where, columns }: Sea
   const keys = constraints.slice(1).split(" AND ").map((each) => foldCase(each.replace(/[<=>].*/, "")));
   const otherColumns = new Set<string | undefined>(columns).difference(new Set(keys));
   const keyTerms = terms.filter((term) =>
-    !unqualified(term).some((token) => otherColumns.has(identifierOf(token)))
+    !unqualified(term).some((token) => otherColumns.has(identifierOf(token))) ||
+    (keys.includes("rowid") && ROWID_RANGE.test(planWith([term])))
   );
   // Counting the matches must be much cheaper than the search.
   const plan = planWith(keyTerms);
   if (!plan.includes(" USING COVERING INDEX ") || !plan.endsWith(constraints)) return undefined;
+  // An index that names the primary key as a column is in rowid order, but SQLite cannot seek a rowid in it.
   const isOrdered = !keys.includes("rowid") &&
-    planWith(keyTerms, "ORDER BY _rowid_").replace(" COVERING", "") === step;
-  return { kind: "index", keyTerms, orderedIndex: isOrdered ? name : undefined };
+    planWith(keyTerms, "ORDER BY _rowid_").replace(" COVERING", "") === step &&
+    planWith(keyTerms, "AND _rowid_ > 0").endsWith(" AND rowid>?)");
+  // A term that only filters the index's entries could make counting read all of them.
+  const constraining = keyTerms.reduceRight<Tokens[]>((kept, term) => {
+    const others = kept.filter((each) => each !== term);
+    return others.length > 0 && planWith(others) === plan ? others : kept;
+  }, keyTerms);
+  return { kind: "index", keyTerms: constraining, orderedIndex: isOrdered ? name : undefined };
 }

@@ -235,7 +235,7 @@ export async function earlierCode<
   const tagged = await db.execute(sql<[string]>``, undefined, { rows: "arrays" });
   const untyped: BatchResult = await db.batch([sql<City>``, ""]);
   const typed: BatchResult<City> = await db.batch(["", sql``]);
-  const rows: SqlRow[] = (await db.batch([sql<City>``])).results[0].rows;
+  const rows: SqlRow[] = (await db.batch([sql<City>``])).results[0]!.rows;
   (await db.batch(list)).results.map((result) => result.rows[0]!.any);
   (await db.batch<string[]>([""])).results[3]!.rows[0]![0]!.trim();
   void [pair, tagged.rows[0]![0].trim(), untyped, typed, rows];

@@ -15,13 +15,12 @@ import { type Jobs, jobsOf } from "./jobs/jobs.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
 import { toStatementJson } from "./values/json_values.ts";
 import type {
-  ArrayRow,
-  AsArrays,
-  AsObjects,
   ParametersLike,
+  RowAs,
   RowTypes,
   Statements,
   TextWith,
+  WithFormat,
 } from "./values/inferred_types.ts";
 import { knownOptions } from "./values/option_checks.ts";
 import { checkOptions } from "./values/method_options.ts";
@@ -171,7 +170,7 @@ export class Database {
     params: SqlParameters | undefined,
     options: QueryOptions & { readonly rows: "arrays" },
   ): Promise<QueryResult<SqlRowArray>>;
-  query<Row extends object = SqlRow, Given = never>(
+  query<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
     options?: QueryOptions,
@@ -208,7 +207,7 @@ export class Database {
     params: SqlParameters | undefined,
     options: LiveOptions & { readonly rows: "arrays" },
   ): LiveQuery<SqlRowArray>;
-  live<Row extends object = SqlRow, Given = never>(
+  live<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
     options?: LiveOptions,
@@ -223,13 +222,7 @@ export class Database {
   }
 
   /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
-  first<Row extends object = SqlRow, Given = never>(
-    text: TextWith<Row, Given>,
-    params?: undefined,
-    options?: Omit<QueryOptions, "rows">,
-  ): Promise<Row | undefined>;
-  // With two overloads, TypeScript lets a subclass or wrapper declare simpler argument types.
-  first<Row extends object = SqlRow, Given = never>(
+  first<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
     options?: Omit<QueryOptions, "rows">,
@@ -243,21 +236,11 @@ export class Database {
   }
 
   /** Runs one write statement in its own transaction. */
-  execute<Row extends object = SqlRow, Given = never>(
-    text: TextWith<Row, Given>,
-    params: ParametersLike<Given, Row> | undefined,
-    options: WriteOptions & AsObjects,
-  ): Promise<ExecuteResult<Row>>;
-  execute<Row extends object = SqlRow, Given = never>(
-    text: TextWith<Row, Given>,
-    params: ParametersLike<Given, Row> | undefined,
-    options: WriteOptions & AsArrays<Row>,
-  ): Promise<ExecuteResult<ArrayRow<Row>>>;
-  execute<Row extends object = SqlRow, Given = never>(
+  execute<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
-    options?: WriteOptions,
-  ): Promise<ExecuteResult<Row>>;
+    options?: WithFormat<WriteOptions, Format>,
+  ): Promise<ExecuteResult<RowAs<Format, Row>>>;
   async execute<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -275,21 +258,11 @@ export class Database {
   }
 
   /** Runs one statement that may be a read or a write. A read is sent as a query and reports 0 `changes`. */
-  run<Row extends object = SqlRow, Given = never>(
-    text: TextWith<Row, Given>,
-    params: ParametersLike<Given, Row> | undefined,
-    options: RunOptions & AsObjects,
-  ): Promise<ExecuteResult<Row>>;
-  run<Row extends object = SqlRow, Given = never>(
-    text: TextWith<Row, Given>,
-    params: ParametersLike<Given, Row> | undefined,
-    options: RunOptions & AsArrays<Row>,
-  ): Promise<ExecuteResult<ArrayRow<Row>>>;
-  run<Row extends object = SqlRow, Given = never>(
+  run<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
-    options?: RunOptions,
-  ): Promise<ExecuteResult<Row>>;
+    options?: WithFormat<RunOptions, Format>,
+  ): Promise<ExecuteResult<RowAs<Format, Row>>>;
   async run<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -318,18 +291,14 @@ export class Database {
   }
 
   /** Runs several statements atomically in one transaction. If one fails, the error identifies it. */
-  batch<Row extends object = SqlRow, const List extends Statements = Statements>(
+  batch<
+    Row extends object = SqlRow,
+    const List extends Statements = Statements,
+    Format extends string = string,
+  >(
     statements: List,
-    options: BatchOptions & AsObjects,
-  ): Promise<BatchResult<Row> & RowTypes<List, Row>>;
-  batch<Row extends object = SqlRow, const List extends Statements = Statements>(
-    statements: List,
-    options: BatchOptions & AsArrays<Row>,
-  ): Promise<BatchResult<ArrayRow<Row>>>;
-  batch<Row extends object = SqlRow, const List extends Statements = Statements>(
-    statements: List,
-    options?: BatchOptions,
-  ): Promise<BatchResult<Row> & RowTypes<List, Row>>;
+    options?: WithFormat<BatchOptions, Format>,
+  ): Promise<RowTypes<List, Row, Format> & BatchResult<RowAs<Format, Row>>>;
   async batch<Row extends object = SqlRow>(
     statements: readonly (string | SqlStatement)[],
     options: BatchOptions = {},

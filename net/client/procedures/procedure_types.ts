@@ -9,11 +9,11 @@ export type ProcedureSql<Row extends object> = string | SqlQuery<Row>;
 /** Read access for a procedure. All methods are synchronous, because procedures run next to the database. */
 export interface ProcedureReader {
   /** Returns the first row of a query, or undefined. */
-  first<Row extends object = SqlRow, Given = never>(
+  first<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: ProcedureSql<Row>,
     params?: ParametersLike<Given, Row>,
   ): Row | undefined;
-  all<Row extends object = SqlRow, Given = never>(
+  all<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: ProcedureSql<Row>,
     params?: ParametersLike<Given, Row>,
   ): Row[];
@@ -25,7 +25,10 @@ export interface ProcedureReader {
  * procedure throws.
  */
 export interface ProcedureDatabase extends ProcedureReader {
-  run<Given = never>(text: ProcedureSql<object>, params?: ParametersLike<Given, never>): ProcedureChanges;
+  run<_Row extends object = SqlRow, const Given = never, _Format extends string = string>(
+    text: ProcedureSql<object>,
+    params?: ParametersLike<Given, never>,
+  ): ProcedureChanges;
   readonly jobs: ProcedureJobs;
   readonly cache: ProcedureCache;
 }

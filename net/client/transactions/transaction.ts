@@ -1,7 +1,14 @@
 import { callText } from "../../../core/sql_text/call_statement.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { isTransactionControl, toStatement } from "../values/call_arguments.ts";
-import type { ParametersLike, RowTypes, Statements, TextWith } from "../values/inferred_types.ts";
+import type {
+  ParametersLike,
+  RowAs,
+  RowTypes,
+  Statements,
+  TextWith,
+  WithFormat,
+} from "../values/inferred_types.ts";
 import { checkOptions } from "../values/method_options.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
 import { toHranaStatement, toStatementResult } from "./hrana_values.ts";
@@ -33,36 +40,39 @@ export class Transaction {
   }
 
   /** Runs one read or write statement. If it fails, it has no effect and the transaction can continue. */
-  async run<Row extends object = SqlRow, Given = never>(
+  async run<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
-    options: TransactionCallOptions = {},
-  ): Promise<StatementResult<Row>> {
+    options: WithFormat<TransactionCallOptions, Format> = {},
+  ): Promise<StatementResult<RowAs<Format, Row>>> {
     checkOptions("tx.run", options);
-    const [result] = await this.#run<Row>([toStatement(text, params as SqlParameters)], options);
-    return result as StatementResult<Row>;
+    const [result] = await this.#run<RowAs<Format, Row>>(
+      [toStatement(text, params as SqlParameters)],
+      options,
+    );
+    return result!;
   }
 
   /** An alias for `run`, so that the same code works with a database or a transaction. */
-  query<Row extends object = SqlRow, Given = never>(
+  query<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
-    options?: TransactionCallOptions,
-  ): Promise<StatementResult<Row>> {
-    return this.run<Row, Given>(text, params, options);
+    options?: WithFormat<TransactionCallOptions, Format>,
+  ): Promise<StatementResult<RowAs<Format, Row>>> {
+    return this.run<Row, Given, Format>(text, params, options);
   }
 
   /** An alias for `run`. */
-  execute<Row extends object = SqlRow, Given = never>(
+  execute<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
-    options?: TransactionCallOptions,
-  ): Promise<StatementResult<Row>> {
-    return this.run<Row, Given>(text, params, options);
+    options?: WithFormat<TransactionCallOptions, Format>,
+  ): Promise<StatementResult<RowAs<Format, Row>>> {
+    return this.run<Row, Given, Format>(text, params, options);
   }
 
   /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
-  async first<Row extends object = SqlRow, Given = never>(
+  async first<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
   ): Promise<Row | undefined> {
@@ -85,10 +95,14 @@ export class Transaction {
   }
 
   /** Runs several statements atomically in one request. If one fails, the error identifies it. */
-  batch<Row extends object = SqlRow, const List extends Statements = Statements>(
+  batch<
+    Row extends object = SqlRow,
+    const List extends Statements = Statements,
+    Format extends string = string,
+  >(
     statements: List,
-    options?: TransactionCallOptions,
-  ): Promise<{ readonly results: StatementResult<Row>[] } & RowTypes<List, Row>>;
+    options?: WithFormat<TransactionCallOptions, Format>,
+  ): Promise<RowTypes<List, Row, Format> & { readonly results: StatementResult<RowAs<Format, Row>>[] }>;
   async batch<Row extends object = SqlRow>(
     statements: readonly (string | SqlStatement)[],
     options: TransactionCallOptions = {},

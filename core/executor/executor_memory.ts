@@ -89,8 +89,14 @@ interface Borrower {
 const LENT_FRACTION = 2 / 3;
 /** A measurement takes about 35 µs, and a process cannot grow by more than a few MiB in this time. */
 const MEASURE_EVERY_MS = 2;
-/** A cleanup must get below this fraction of the limit. Otherwise, the next one would be due almost immediately. */
+/** A cleanup must get below this fraction of the limit. Otherwise, the next one could be due almost immediately. */
 const CLEAN_FRACTION = 0.85;
+/**
+ * If collections are this far apart, getting below the limit is enough. Freed memory often stays resident and is
+ * reused, so a process can have more space than it seems. A collection takes about 20 ms, and a new process seconds
+ * to reach full speed.
+ */
+const RARE_COLLECTION_MS = 150;
 
 /**
  * Returns memory to the operating system between statements. WebAssembly memories never shrink, and V8 is in
@@ -103,6 +109,7 @@ export class MemoryKeeper {
   #borrower: Borrower | undefined;
   #checkedMs: Milliseconds = -Infinity;
   #measuredMs: Milliseconds = -Infinity;
+  #collectedMs: Milliseconds = -Infinity;
   #hasGivenUp = false;
 
   constructor(memory: ProcessMemory, keptBytesMax: number, statementBytes = 0) {
@@ -141,15 +148,18 @@ export class MemoryKeeper {
   trim(nowMs: Milliseconds, closeSessions: () => void): boolean {
     if (nowMs - this.#measuredMs < MEASURE_EVERY_MS) return false;
     this.#measuredMs = nowMs;
-    if (this.#hasGivenUp || this.#keptBytes() <= this.#keptBytesMax || this.#collect()) return false;
+    if (this.#hasGivenUp || this.#keptBytes() <= this.#keptBytesMax) return false;
+    const isRare = nowMs - this.#collectedMs >= RARE_COLLECTION_MS;
+    this.#collectedMs = nowMs;
+    if (this.#collect(isRare ? 1 : CLEAN_FRACTION)) return false;
     closeSessions();
-    return this.#hasGivenUp = !this.#collect();
+    return this.#hasGivenUp = !this.#collect(CLEAN_FRACTION);
   }
 
-  /** @returns whether the process is now small enough */
-  #collect(): boolean {
+  /** @returns whether the process is now within this fraction of its limit */
+  #collect(fraction: number): boolean {
     this.#memory.collectGarbage();
-    return this.#keptBytes() <= this.#keptBytesMax * CLEAN_FRACTION;
+    return this.#keptBytes() <= this.#keptBytesMax * fraction;
   }
 
   #keptBytes(): number {

@@ -41,6 +41,24 @@ Deno.test("MemoryKeeper collects garbage, then closes sessions, and only then as
   deepStrictEqual(trim({ garbage: 0, sessions: 0, stuck: 101 }), ["collect", "close", "collect", "replace"]);
 });
 
+Deno.test("MemoryKeeper keeps a process that is just within its limit, unless it must collect constantly", () => {
+  const stepsAt = (timesMs: number[]): string[] => {
+    const steps: string[] = [];
+    let garbage = 0;
+    const keeper = new MemoryKeeper(
+      { grownBytes: () => 95 + garbage, collectGarbage: () => garbage = 0 },
+      100,
+    );
+    for (const nowMs of timesMs) {
+      garbage = 10;
+      if (keeper.trim(nowMs, () => steps.push("close"))) steps.push("replace");
+    }
+    return steps;
+  };
+  deepStrictEqual(stepsAt([0, 500, 1_000, 1_500]), []);
+  deepStrictEqual(stepsAt([0, 500, 550]), ["close", "replace"]);
+});
+
 Deno.test("MemoryKeeper lets vector copies use the statement's share until a statement needs it", () => {
   const copies = { memoryBytes: 200, clear: () => void (copies.memoryBytes = 0) };
   let otherBytes = 100;

@@ -44,8 +44,7 @@ export function rebuildIndexes(session: SqlSession, run: (sql: string) => unknow
 
 /** Whether the database has computed indexes and its page 1 was last written by a different SQLite version. */
 export function hasForeignIndexes(session: SqlSession, writtenBy: number): boolean {
-  const own = session.internal("SELECT sqlite_version()", [], firstText) ?? "";
-  const [major = 0, minor = 0, patch = 0] = own.split(".").map(Number);
+  const [major = 0, minor = 0, patch = 0] = session.sqliteVersion.split(".").map(Number);
   return major * 1_000_000 + minor * 1_000 + patch !== writtenBy && computedIndexes(session).length > 0;
 }
 

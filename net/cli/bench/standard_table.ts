@@ -1,3 +1,4 @@
+import { LIMITS } from "../../../core/base/limits.ts";
 import type { Database } from "../../client/mod.ts";
 import { type Operation, type Outcome, randomUpTo, statementFields, type Workload } from "./workload.ts";
 
@@ -39,8 +40,9 @@ export class StandardTable {
       signal.throwIfAborted();
       await this.#database.execute(sql, range);
     }
-    // With the index in place, every step above would replicate most of its pages again.
-    await this.#database.execute("CREATE INDEX item_k ON item (k)");
+    // With the index in place, every step above would replicate most of its pages again. It is one long
+    // request, so the workload's timeout does not apply.
+    await this.#database.execute("CREATE INDEX item_k ON item (k)", [], { timeoutMs: LIMITS.requestMsMax });
   }
 
   workload(name: StandardName): Workload {

@@ -24,6 +24,8 @@ import {
 
 const DATABASE = "link";
 const LINK_MBITS = 10;
+/** With fewer rounds, one checkpoint or a change in the machine's speed would decide the CPU ratio. */
+const ROUNDS = 10;
 
 interface Workload {
   readonly name: string;
@@ -127,9 +129,9 @@ async function byteRows(table: IndexedTable, { seconds, smoke }: ScenarioOptions
     const on: Round[] = [];
     const off: Round[] = [];
     for (const cluster of [patched, whole]) await measure(cluster, table, workload, seconds / 2);
-    for (let round = 0; round < (smoke ? 1 : 2); round++) {
-      on.push(await measure(patched, table, workload, seconds));
-      off.push(await measure(whole, table, workload, seconds));
+    for (let round = 0; round < (smoke ? 1 : ROUNDS); round++) {
+      on.push(await measure(patched, table, workload, seconds / 2));
+      off.push(await measure(whole, table, workload, seconds / 2));
     }
     const { name, connections, bytesMax } = workload;
     const title = `${name}, ${connections} connection${connections === 1 ? "" : "s"}`;

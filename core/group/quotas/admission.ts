@@ -32,6 +32,8 @@ export class Admission {
   /** The last timeouts, each on a different database, oldest first. */
   readonly #missesMs = new Map<string, Milliseconds>();
   #connections = { countMax: Infinity, untilMs: -Infinity };
+  /** The end of the last overload of any kind. Without one, `rejection` does not need the clock. */
+  #overloadedUntilMs: Milliseconds | undefined;
 
   constructor(clock: Pick<Clock, "nowMs">) {
     this.#clock = clock;
@@ -41,13 +43,25 @@ export class Admission {
   onConnectionsFull(connectionCountMax: number): void {
     const countMax = Math.max(COUNT_MIN.node, connectionCountMax / 2);
     this.#connections = { countMax, untilMs: this.#clock.nowMs() + OVERLOAD_MS };
+    this.#overloadedUntilMs = this.#connections.untilMs;
   }
 
   /** Returns `queue_full` if the request must not start. */
   rejection(kind: Kind, request: TimedRequest): NodeError | undefined {
-    const { database, timeoutMs } = request;
-    if (this.#node.count < COUNT_MIN.database || database === SETTINGS_DATABASE) return undefined;
+    if (this.#overloadedUntilMs === undefined) return undefined;
     const nowMs = this.#clock.nowMs();
+    const rejection = this.#rejectionAt(nowMs, kind, request);
+    if (rejection !== undefined) this.#overloadedUntilMs = nowMs + OVERLOAD_MS;
+    else if (nowMs >= this.#overloadedUntilMs) this.#overloadedUntilMs = undefined;
+    return rejection;
+  }
+
+  #rejectionAt(
+    nowMs: Milliseconds,
+    kind: Kind,
+    { database, timeoutMs }: TimedRequest,
+  ): NodeError | undefined {
+    if (this.#node.count < COUNT_MIN.database || database === SETTINGS_DATABASE) return undefined;
     const own = this.#databases[kind].get(database);
     if (own !== undefined && own.count >= Math.max(COUNT_MIN.database, own.countMax(timeoutMs, nowMs))) {
       own.prolong(nowMs);
@@ -105,6 +119,7 @@ export class Admission {
       const nowMs = this.#clock.nowMs();
       // The same codes report a lost leader or a lock that the client did not want to wait for.
       if (!hasWaited || nowMs - startMs < 0.9 * timeoutMs) return;
+      this.#overloadedUntilMs = nowMs + OVERLOAD_MS;
       const [ownServed, nodeServed] = [own.servedCount - ownBefore, node.servedCount - nodeBefore];
       if (ownServed >= SERVED_MIN) own.onMissed(timeoutMs, ownServed, nowMs);
       if (nodeServed >= SERVED_MIN && this.#isWidespread(database, nowMs)) {

@@ -143,9 +143,20 @@ export class ReadPath {
     const view = this.openView(database, at, request.mayBeMissing);
     const index = at ?? store.publishedIndex;
     const ageMs = this.#ageMs(level);
-    const query = { sql, parameters, caller, format, rowShape, deadlineMs, signal, tokenId, isDescribed };
+    const query = {
+      sql,
+      parameters,
+      caller,
+      format,
+      rowShape,
+      deadlineMs,
+      timeoutMs: request.timeoutMs,
+      signal,
+      tokenId,
+      isDescribed,
+    };
     try {
-      const fields = await pool.read(view, { ...query, timeoutMs: request.timeoutMs });
+      const fields = await pool.read(view, query);
       return { fields, index, ageMs };
     } catch (error) {
       throw explainingMissingData(error, view, database);

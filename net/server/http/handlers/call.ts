@@ -40,7 +40,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
     return await streamQuery(exchange, { ...asQuery(), format: "procedure_json" });
   }
   if (waitMs !== undefined) await waitForJobs(exchange, callText(module, procedure), input, waitMs);
-  const query = async () => await handleQuery(exchange, asQuery());
+  const query = async () => await handleQuery(exchange, { ...asQuery(), signal: exchange.request.signal });
   const asWrite = { ...request, kind: "execute", statements: [{ sql, parameters }] } as const;
   if (dry_run === "true") return await write(exchange, { ...asWrite, isDry: true });
   if (level !== undefined || as_of !== undefined) return await query();

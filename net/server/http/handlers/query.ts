@@ -34,14 +34,15 @@ function queryWith(
     timeoutMs: body.timeout_ms,
     format: acceptsCsv(accept) ? "csv" : exchange.format,
     rowShape: body.rows,
+    signal: exchange.request.signal,
   };
-  if (acceptsEvents(accept)) return streamQuery(exchange, { ...request, format: "json" });
+  if (acceptsEvents(accept)) return streamQuery(exchange, { ...request, format: "json", signal: undefined });
   return handleQuery(exchange, request);
 }
 
 export function handleQuery(exchange: Exchange, request: QueryRequest): MaybePromise<HttpResponse> {
   return attempt(
-    () => exchange.node.query({ ...request, signal: exchange.request.signal }),
+    () => exchange.node.query(request),
     (response) => respond(exchange, request, response),
     (error) => {
       throw withPlace(error, [request]);

@@ -87,6 +87,11 @@ function claimProblem(rule: GrantRule, claims: Claims, database: string): string
   if (value === undefined && claimOf({ ...rule, filter: "all" }, claims) !== undefined) {
     return `is a field of a URL-namespaced claim, which needs a filter; ${fix}`;
   }
+  // A claim's name may contain "|", so a misspelled filter cannot be rejected at startup.
+  if (value === undefined && filter === undefined && claim.includes("|")) {
+    const ending = claim.slice(claim.indexOf("|"));
+    return `is missing; if ${ending} is meant as a filter, use |all, |prefix:TEXT, |keys or |hash`;
+  }
   if (value === undefined || value === null) {
     return looksEditable(claim) ? "is missing, or is a field that users can edit" : "is missing";
   }

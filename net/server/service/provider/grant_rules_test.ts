@@ -23,6 +23,13 @@ Deno.test("a claim selects no pattern, template, shared database or rollback cop
 Deno.test("GrantRules names the missing claim or grant", () => {
   const cases: readonly (readonly [GrantRules, unknown, string, string, RegExp])[] = [
     [SINGLE, undefined, "desk", "team-red", /"teams" claim is missing/],
+    [
+      new GrantRules([{ ...TEAMS, claim: "teams|al" }]),
+      ["red"],
+      "desk",
+      "team-red",
+      /if \|al is meant as a filter/,
+    ],
     [SINGLE, ["red"], "desk", "team-red", /is an array, which needs --jwks-grant/],
     [SINGLE, "blue", "desk", "team-red", /does not name "red"/],
     [SINGLE, "red", "chat", "team-red", /--jwks-call does not list the module chat/],

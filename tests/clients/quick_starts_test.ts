@@ -1,5 +1,5 @@
 /** Runs the examples of `docs/python.md` and `docs/go.md` against a node that requires a token. */
-import { equal, rejects } from "node:assert/strict";
+import { equal, match, rejects } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
 
@@ -34,6 +34,41 @@ db.execute("PRAGMA foreign_keys = OFF")
 db.execute("DROP TABLE parent")
 db.execute("PRAGMA foreign_keys = ON")
 print(db.execute("SELECT * FROM child").fetchall())
+`;
+
+/** Drops a referenced table through the pool, which resets the session between calls, and then on one connection. */
+const GO_REBUILD = `package main
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"os"
+)
+
+type session interface {
+	ExecContext(context.Context, string, ...any) (sql.Result, error)
+}
+
+func dropParent(db *sql.DB, on session) {
+	ctx := context.Background()
+	on.ExecContext(ctx, "PRAGMA foreign_keys = OFF")
+	_, err := on.ExecContext(ctx, "DROP TABLE parent")
+	on.ExecContext(ctx, "PRAGMA foreign_keys = ON")
+	var children int
+	db.QueryRow("SELECT count(*) FROM child").Scan(&children)
+	fmt.Println(children, err)
+}
+
+func init() {
+	db, _ := open()
+	db.Exec("CREATE TABLE parent (id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1)")
+	db.Exec("CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES (1)")
+	dropParent(db, db)
+	conn, _ := db.Conn(context.Background())
+	dropParent(db, conn)
+	os.Exit(0)
+}
 `;
 
 interface QuickStart {
@@ -97,6 +132,10 @@ async function testGo(cluster: ProcessCluster): Promise<void> {
   const statements = ["DELETE FROM transfer", "UPDATE account SET balance = 0"];
   await cluster.nodes[0]!.request("POST", "/v1/databases/go/batch", { statements });
   await rejects(runWithToken(program), /constraint failed/);
+
+  await Deno.writeTextFile(`${directory}/rebuild.go`, GO_REBUILD);
+  await run("go", "build", "-C", directory, "-o", program, "main.go", "rebuild.go");
+  match(await runWithToken(program), /^1 .*would change rows of child.*\n1 <nil>\n$/s);
 }
 
 Deno.test("the quick starts print the documented results", async (test) => {

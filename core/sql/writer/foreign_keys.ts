@@ -83,8 +83,8 @@ export class ForeignKeys {
     if (action === undefined) return;
     throw rejected(
       `a foreign key action would change rows of ${action.table}, because PRAGMA foreign_keys = OFF ran inside ` +
-        "this transaction or on another connection; run it before BEGIN on a connection without an HTTP proxy, " +
-        "or run PRAGMA foreign_keys = ON to allow the change",
+        "this transaction or on another connection; run it before BEGIN on the same connection (in Go, a sql.Conn) " +
+        "without an HTTP proxy, or run PRAGMA foreign_keys = ON to allow the change",
     );
   }
 

@@ -12,8 +12,8 @@ import type { Switch } from "./foreign_key_switches.ts";
 
 /** The first peer protocol version whose nodes know native clients and the mode `guarded`. */
 export const GUARDS_FOREIGN_KEYS = 8;
-/** The first version whose nodes know that Python's guard is narrower. */
-export const GUARDS_PYTHON = 9;
+/** The first version whose nodes know that the guard for Python and Go is narrower. */
+export const GUARDS_ONLY_DROP = 9;
 const MAY_WRITE = /^(?:write|call|begin|begin_immediate|savepoint)$/;
 const MAY_CASCADE = /\b(?:DELETE|UPDATE|REPLACE|DROP)\b/i;
 

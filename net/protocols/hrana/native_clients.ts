@@ -2,6 +2,9 @@
  * Keeps `PRAGMA foreign_keys` across the streams of libSQL's native client, which embedded replicas and Python
  * use. That client closes its stream after each statement outside a transaction, and only its TCP connection
  * identifies it.
+ *
+ * Go's driver also closes its stream between calls, but all of a program's sessions share its TCP connections. Its
+ * setting is therefore treated as lost, like that of a client behind a proxy.
  */
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
@@ -14,8 +17,8 @@ import { joinJson, type Json } from "./stream.ts";
 export interface NativeClient {
   /** The connection's setting, if it has one. */
   readonly foreignKeys?: "on" | "off" | undefined;
-  /** Set for Python's remote connections. Release 0.5 ignores this field. */
-  readonly isPython?: true;
+  /** Set unless the client is an embedded replica. Release 0.5 ignores this field. */
+  readonly driver?: "python" | "go";
 }
 
 interface ConnectionState {
@@ -29,6 +32,7 @@ interface ConnectionState {
 
 const NATIVE_VERSION = /^libsql-remote-\d/;
 const PYTHON_VERSION = /^libsql-remote-libsql-python-/;
+const GO_VERSION = /^libsql-remote-go-/;
 const PROXY_HEADERS = ["via", "forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"];
 /** Matches the field that reports a new setting. It is in the first two parts of a response. */
 const REPORTED = /^\{"baton":[^,]*,"base_url":null,"foreign_keys":"(on|off)"/;
@@ -54,7 +58,10 @@ export class NativeClients {
     baton: string | undefined,
     respond: (native: NativeClient) => Promise<Json>,
   ): Promise<Json> {
-    const state = connection === undefined ? { client, isClosed: true } : this.#stateOf(connection, client);
+    const driver = nativeClientOf({ headers })?.driver;
+    const state = connection === undefined || driver === "go"
+      ? { client, isClosed: true }
+      : this.#stateOf(connection, client);
     const hasMoved = baton !== undefined && baton !== state.baton;
     const previous = hasMoved ? this.#switchIds.keys().find((each) => each.baton === baton) : undefined;
     if (previous !== undefined) this.#forget(previous);
@@ -69,7 +76,7 @@ export class NativeClients {
     await this.#record(state, setting, !isProxied && !state.isClosed).catch((error) => {
       if (!(error instanceof NodeError)) throw error;
       // Python programs that only read also send OFF, and must keep working while writes fail.
-      if (state.foreignKeys === "off" && nativeClientOf({ headers })?.isPython) return;
+      if (state.foreignKeys === "off" && driver === "python") return;
       // An unrecorded ON can only make later statements fail.
       if (setting === "off") throw notRecorded(error);
     });
@@ -123,7 +130,8 @@ export class NativeClients {
 /** Returns undefined for any other client. */
 export function nativeClientOf({ headers }: Pick<HttpRequest, "headers">): NativeClient | undefined {
   const version = headers.get("x-libsql-client-version") ?? "";
-  if (PYTHON_VERSION.test(version)) return { isPython: true };
+  if (PYTHON_VERSION.test(version)) return { driver: "python" };
+  if (GO_VERSION.test(version)) return { driver: "go" };
   return NATIVE_VERSION.test(version) ? {} : undefined;
 }
 

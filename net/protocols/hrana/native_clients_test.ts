@@ -94,7 +94,7 @@ Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascade
       doesNotMatch(await proxied("BEGIN", OFF, DELETE, "COMMIT", RESULT), /error|cascaded/);
       match(await proxied(ON, ...REFILL, DELETE, RESULT), /cascaded/);
     }
-    const other = direct(id, {}, { "x-libsql-client-version": "libsql-remote-go-1" });
+    const other = direct(id, {}, { "x-libsql-client-version": "another-client-1" });
     match(await other(OFF, ...REFILL, DELETE, RESULT), /cascaded/);
   }
   await cluster.close();
@@ -138,6 +138,16 @@ Deno.test("Python keeps its setting, and a lost one restricts only its DROP stat
   match(await proxied(...REFILL, "BEGIN", "DROP INDEX IF EXISTS i", DELETE, "COMMIT", RESULT), /cascaded/);
   skipAnHour();
   match(await proxied(...REFILL, ...DROP, RESULT), /cascaded/);
+  await cluster.close();
+});
+
+Deno.test("Go's setting never reaches another session, and DROP does not cascade until ON", async () => {
+  const { cluster, direct } = await start();
+  const go = direct(2, {}, { "x-libsql-client-version": "libsql-remote-go-1" });
+  match(await go(...REFILL, OFF, ...DROP, RESULT), REJECTED);
+  match(await go("INSERT INTO child VALUES (2)"), /FOREIGN KEY constraint failed/);
+  match(await go(DELETE, RESULT), /cascaded/);
+  match(await go(...REFILL, ON, ...DROP, RESULT), /cascaded/);
   await cluster.close();
 });
 

@@ -17,7 +17,7 @@ import { type NativeClient, nativeClientOf, NativeClients } from "./native_clien
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
 import { ForeignKeySwitches, type Switch } from "./foreign_key_switches.ts";
-import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_PYTHON } from "./guarded_session.ts";
+import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_ONLY_DROP } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { revivedState, StreamLost } from "./lost_streams.ts";
 import { REVIVES_STREAMS, type StreamState } from "./stream_state.ts";
@@ -32,7 +32,7 @@ export type HranaMessage =
     readonly database: string;
     /** Version 0.1 nodes omit this field, because all of their clients are administrators. */
     readonly principal?: Principal;
-    /** Set for libSQL's native client. Release 0.4 and earlier ignore this field. */
+    /** Set for libSQL's native client and Go's driver. Release 0.4 and earlier ignore this field. */
     readonly native?: NativeClient;
     /** The initial state, if the message opens a stream in place of a lost one. */
     readonly revived?: StreamState;
@@ -190,7 +190,7 @@ export class HranaService {
    */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
     // An older leader would lose a native client's foreign key setting, but accepts it with each forwarded statement.
-    const version = message.native?.isPython ? GUARDS_PYTHON : GUARDS_FOREIGN_KEYS;
+    const version = message.native?.driver ? GUARDS_ONLY_DROP : GUARDS_FOREIGN_KEYS;
     if (message.native && this.#node.isUpgraded() && !this.#node.isUpgraded(version)) {
       return false;
     }
@@ -348,7 +348,7 @@ export class HranaService {
     native: NativeClient,
   ): Promise<Switch[]> {
     const switches = await this.#switches.list(switchKeyOf(client, native));
-    return native.isPython ? switches.filter((each) => this.#switches.wasJustLost(each)) : switches;
+    return native.driver ? switches.filter((each) => this.#switches.wasJustLost(each)) : switches;
   }
 
   #open(
@@ -380,7 +380,7 @@ export class HranaService {
         database,
         options,
         () => this.#switchesOf({ database, principal }, native),
-        native.isPython,
+        native.driver !== undefined,
       )
       : new Session(node, database, options);
     return new Stream(session, client, this.memory, async () => {
@@ -391,12 +391,12 @@ export class HranaService {
   }
 }
 
-/** Python's switches are kept apart, so that they never restrict replicas. */
+/** Each driver's switches are kept apart, so that they never restrict replicas. */
 function switchKeyOf(
   client: Pick<HranaMessage, "database" | "principal">,
-  { isPython }: NativeClient,
+  { driver }: NativeClient,
 ): string {
-  return isPython ? `${keyOf(client)} python` : keyOf(client);
+  return driver ? `${keyOf(client)} ${driver}` : keyOf(client);
 }
 
 /**

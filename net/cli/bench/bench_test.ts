@@ -43,8 +43,13 @@ async function bench(workload: string, ...fates: (keyof typeof FATES)[]) {
   assert.match(name!, /^bench-\w{16}$/);
   assert.deepEqual(others, []);
   assert.equal(node.seen(`/v1/databases/${name}`).at(-1)?.method, "DELETE");
-  return { code, text: context.output.out + context.output.err };
+  const index = node.seen(`/v1/databases/${name}/execute`).find(({ json }) => /INDEX/.test(`${json?.sql}`));
+  return { code, text: context.output.out + context.output.err, indexTimeoutMs: index?.json?.timeout_ms };
 }
+
+Deno.test("bench: --timeout does not limit the index build", async () => {
+  assert.ok(Number((await bench("insert --timeout 20s", "stored")).indexTimeoutMs) > 20_000);
+});
 
 for (const workload of ["insert", "update"]) {
   Deno.test(`bench: a lost ${workload} fails the run`, async () => {

@@ -55,6 +55,10 @@ export class GuardedSession extends Session {
     if (!this.hasTransaction && foreignKeysSwitch(text) !== undefined) this.#listSwitches = undefined;
     if (this.#listSwitches === undefined) return await super.run(statement, parameters, signal);
     const wasOn = foreignKeys.mode === "on";
+    // The client's own OFF already guards this transaction, and that guard must outlast a DROP.
+    if (this.#guardsOnlyDrop && this.hasTransaction && foreignKeys.transactionMode === "guarded") {
+      return await super.run(statement, parameters, signal);
+    }
     try {
       if (this.#guardsOnlyDrop ? keyword === "DROP" : MAY_WRITE.test(kind)) {
         if (this.#guardsOnlyDrop || !this.hasTransaction) this.#switches = await this.#listSwitches();

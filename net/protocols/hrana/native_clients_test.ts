@@ -57,7 +57,7 @@ async function start() {
     return async (...statements: string[]): Promise<string> => {
       let [responses, isInside] = ["", false];
       for (const sql of statements) {
-        isInside = sql === "BEGIN" || (isInside && sql !== "COMMIT");
+        isInside = sql === "BEGIN" || (isInside && sql !== "COMMIT" && sql !== "ROLLBACK");
         await send({ type: "describe", sql });
         responses += await send({ type: "execute", stmt: { sql } }, ...isInside ? [] : [{ type: "close" }]);
       }
@@ -148,6 +148,20 @@ Deno.test("Go's setting never reaches another session, and DROP does not cascade
   match(await go("INSERT INTO child VALUES (2)"), /FOREIGN KEY constraint failed/);
   match(await go(DELETE, RESULT), /cascaded/);
   match(await go(...REFILL, ON, ...DROP, RESULT), /cascaded/);
+  await cluster.close();
+});
+
+Deno.test("a DROP does not end the guard of an OFF inside its transaction", async () => {
+  const { cluster, direct } = await start();
+  for (const version of ["0.9.30", "go-1", "libsql-python-rpc-0.1.11", "other"]) {
+    const client = direct(2, {}, { "x-libsql-client-version": `libsql-remote-${version}`, ...PROXY });
+    for (const earlier of [ON, OFF]) {
+      for (const deletion of [DELETE, "DROP TABLE parent"]) {
+        const statements = ["BEGIN", OFF, "DROP INDEX IF EXISTS i", deletion, deletion, RESULT, "ROLLBACK"];
+        match(await client(...REFILL, earlier, ...statements), /kept/, `${version}: ${earlier}; ${deletion}`);
+      }
+    }
+  }
   await cluster.close();
 });
 

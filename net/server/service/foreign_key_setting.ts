@@ -36,6 +36,11 @@ export class ForeignKeySetting {
     return this.#mode;
   }
 
+  /** The mode for the next statement of the open transaction, which a PRAGMA inside it may have changed. */
+  get transactionMode(): ForeignKeyMode {
+    return this.#wanted;
+  }
+
   get isInitial(): boolean {
     return this.#mode === this.#initial;
   }

@@ -5,6 +5,7 @@ import { request } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { ADMIN } from "../../common/principal.ts";
 import type { RequestConnection } from "../../server/http/http_message.ts";
 import { PipelineRequest } from "./messages.ts";
 import { HranaService } from "./service.ts";
@@ -39,13 +40,14 @@ async function start() {
     }
   };
   /** Returns a function that sends statements as the native client does, and returns all responses. */
-  const connect = (id: number, connection: () => RequestConnection, more = {}) => {
+  const connect = (id: number, connection: () => RequestConnection, more = {}, principal = ADMIN) => {
     const headers = { "x-libsql-client-version": "libsql-remote-0.9.30", ...more };
     let baton: string | null = null;
     const send = async (...requests: object[]): Promise<string> => {
       const http = { ...request({ headers }), connection: connection() };
       const message = {
         database: "main",
+        principal,
         kind: "pipeline",
         request: PipelineRequest.parse({ baton, requests }),
       } as const;
@@ -148,6 +150,15 @@ Deno.test("Go's setting never reaches another session, and DROP does not cascade
   match(await go("INSERT INTO child VALUES (2)"), /FOREIGN KEY constraint failed/);
   match(await go(DELETE, RESULT), /cascaded/);
   match(await go(...REFILL, ON, ...DROP, RESULT), /cascaded/);
+  await cluster.close();
+});
+
+Deno.test("a Go client that only reads can send OFF while writes fail", async () => {
+  const { cluster, connect } = await start();
+  cluster.node(1).write = () => Promise.reject(new Error("The disk is full"));
+  const reader = { id: undefined, role: "client", grants: [{ database: "main", right: "read" }] } as const;
+  const go = connect(1, () => ({}), { "x-libsql-client-version": "libsql-remote-go-1" }, reader);
+  doesNotMatch(await go(OFF, RESULT), /error/);
   await cluster.close();
 });
 

@@ -7,7 +7,7 @@ import type { HttpRequest } from "../../server/http/http_message.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import { ExpectedRetries } from "../../server/service/expected_retries.ts";
-import { ADMIN, type Principal, timeoutMsMax } from "../../common/principal.ts";
+import { ADMIN, may, type Principal, timeoutMsMax } from "../../common/principal.ts";
 import { Session } from "../../server/service/session.ts";
 import { TimeoutSetting } from "../../server/service/timeout_setting.ts";
 import { batonOf, readBaton } from "./baton.ts";
@@ -114,7 +114,9 @@ export class HranaService {
    */
   async handle(message: HranaMessage, signal: CancelSignal, http?: HttpRequest): Promise<Json> {
     const kind = http && nativeClientOf(http);
-    if (http !== undefined && kind !== undefined) {
+    // Go's setting is recorded only to guard writes, and a reader must not depend on that record.
+    const isGoReader = kind?.driver === "go" && !may(message.principal ?? ADMIN, "write", message.database);
+    if (http !== undefined && kind !== undefined && !isGoReader) {
       const baton = "baton" in message.request ? message.request.baton : undefined;
       const respond = (native: NativeClient) =>
         this.handle({ ...message, native: { ...kind, ...native } }, signal);

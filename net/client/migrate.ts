@@ -106,7 +106,7 @@ export async function runMigration(
 ): Promise<void> {
   const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
   const runner = new ScriptRunner(new ScriptConnection(db), rules);
-  runner.settings.foreignKeys = foreignKeys === "unchecked" ? "off" : foreignKeys;
+  runner.settings.startWithForeignKeys(foreignKeys === "unchecked" ? "off" : foreignKeys);
   runner.settings.timeoutMs = timeoutMs;
   const script = statements.map(toScriptStatement);
   const call = { ...options, timeoutMs: LONGEST_MS };

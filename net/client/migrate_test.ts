@@ -15,3 +15,20 @@ Deno.test("an applied migration may change only in its whitespace", () =>
     }
     await rejects(db.migrate([sql, bound("a  b")]), /different SQL/);
   }));
+
+Deno.test("ON inside a migration's transaction does not override the foreignKeys option", async () => {
+  for (const foreignKeys of ["off", "unchecked"] as const) {
+    await ClientCluster.with(1, "CREATE TABLE p (id INTEGER PRIMARY KEY)", async ({ db }) => {
+      await db.execute("CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)");
+      await db.batch(["INSERT INTO p VALUES (1)", "INSERT INTO c VALUES (1)"]);
+      const script = "BEGIN; PRAGMA foreign_keys = ON; DELETE FROM p; INSERT INTO p VALUES (1); COMMIT";
+      await db.migrate([script], { foreignKeys });
+      equal((await db.query("SELECT * FROM c")).rows.length, 1);
+    });
+  }
+});
+
+Deno.test("a node's batch rejects savepoints with the code that the script runner expects", () =>
+  ClientCluster.with(1, "CREATE TABLE t (a)", async ({ db }) => {
+    await rejects(db.batch(["SAVEPOINT s", "ROLLBACK TO s"]), { code: "statement_refused" });
+  }));

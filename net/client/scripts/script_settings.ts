@@ -18,6 +18,11 @@ export class ScriptSettings {
   /** Undefined until it is first turned on. */
   #legacyAlterTable: boolean | undefined;
 
+  /** Acts like a `PRAGMA foreign_keys` before the script's first statement. */
+  startWithForeignKeys(setting: "on" | "off"): void {
+    this.foreignKeys = this.#outerForeignKeys = setting;
+  }
+
   /** Follows every statement. Returns a status message if the statement only changes a setting. */
   apply(statement: ScriptStatement, isInTransaction: boolean): string | undefined {
     this.defersNext = !isInTransaction && defersAfter(statement, this.defersNext);

@@ -170,6 +170,12 @@ async function sendWhole(
     await stream.beginFor(requests, options);
     const results = await stream.runAll(requests, options);
     return { ...(!options.dryRun && await stream.commit(options)), results };
+  } catch (error) {
+    if (!(error instanceof NoStreams) || options.dryRun) throw error;
+    // `local()` has no such streams, but accepts savepoints in a batch. A node rejects the whole batch.
+    return await sendBatch(database, requests, checksOrphans, options).catch((batchError) => {
+      throw isWalraftError(batchError, "statement_refused") ? error : batchError;
+    });
   } finally {
     await stream.end();
   }

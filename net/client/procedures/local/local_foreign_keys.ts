@@ -1,5 +1,6 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
+import { keywordOf } from "../../../../core/sql_text/statements.ts";
 import { sql } from "../../values/sql_tag.ts";
 import type { LocalSqlite, LocalStatement } from "./sqlite.ts";
 
@@ -57,6 +58,12 @@ export class LocalForeignKeys {
       }
     }, 0);
   }
+}
+
+/** Whether a statement may run foreign key actions. CREATE and ALTER only declare them. */
+export function mayCascade(text: string): boolean {
+  return !/^(?:CREATE|ALTER|SELECT)$/.test(keywordOf(text)) &&
+    /\b(?:DELETE|UPDATE|REPLACE|DROP)\b/i.test(text);
 }
 
 /** An interactive transaction cannot turn foreign keys off, so a table rebuild would delete these rows. */

@@ -3,7 +3,7 @@ import { modeStatement } from "../../../../core/sql_text/foreign_keys_switch.ts"
 import { toErrorBody } from "../../../common/error_body.ts";
 import type { HranaResult, HranaStatement } from "../../transactions/hrana_values.ts";
 import { BEGIN } from "../../transactions/explicit_transaction.ts";
-import { requireNoChildRows } from "./local_foreign_keys.ts";
+import { mayCascade, requireNoChildRows } from "./local_foreign_keys.ts";
 import type { LocalModules } from "./local_modules.ts";
 import type { LocalResult, LocalSqlite } from "./sqlite.ts";
 
@@ -33,6 +33,8 @@ export class LocalPipeline {
   #open: { readonly baton: string; readonly ended: Promise<void>; readonly end: () => void } | undefined;
   /** The statement that began the transaction. */
   #begin: string | undefined;
+  /** Whether the transaction expects foreign keys to be off. SQLite keeps them on. */
+  #expectsOff = false;
 
   constructor(sqlite: LocalSqlite, modules: LocalModules) {
     this.#sqlite = sqlite;
@@ -53,6 +55,7 @@ export class LocalPipeline {
       const ended = new Promise<void>((resolve) => end = resolve);
       this.#open = { baton: crypto.randomUUID(), ended, end };
       this.#begin = undefined;
+      this.#expectsOff = false;
       return run();
     });
   }
@@ -106,7 +109,9 @@ export class LocalPipeline {
         "Cannot continue: SQLite rolled the transaction back after an error; begin a new one",
       );
     }
-    if (sql === modeStatement("off")) requireNoChildRows(this.#sqlite);
+    const turnsOff = sql === modeStatement("off");
+    if (turnsOff || (this.#expectsOff && mayCascade(sql))) requireNoChildRows(this.#sqlite);
+    if (turnsOff || sql === modeStatement("on")) this.#expectsOff = turnsOff;
     const result = await this.#modules.execute({ sql, params: paramsOf(stmt) }, this.#begin !== BEGIN.read);
     if (this.#sqlite.isInTransaction) this.#begin ??= sql;
     return result;

@@ -45,3 +45,23 @@ test("rejects a migration that relies on turning foreign keys off", [1], async (
   await db.execute("INSERT INTO c VALUES (1)");
   await assert.rejects(migrate(), /table c has rows/);
 });
+
+test("protects child rows that appear while foreign keys should be off", [], async (db) => {
+  const tx = await db.begin();
+  await tx.run(modeStatement("off"));
+  await tx.run("CREATE TABLE c (t REFERENCES t ON DELETE CASCADE)");
+  await tx.run(INSERT, [1]);
+  await tx.run("INSERT INTO c VALUES (1)");
+  await tx.run("CREATE TABLE d (t REFERENCES t ON DELETE CASCADE)");
+  for (const sql of ["DELETE FROM t", "INSERT OR REPLACE INTO t VALUES (1)", "DROP TABLE t"]) {
+    await assert.rejects(tx.run(sql), /table c has rows/);
+  }
+  await tx.commit();
+  await db.transaction((next) => next.run("DELETE FROM t"));
+});
+
+test("runs a migration that rolls back to a savepoint", [2], async (db) => {
+  await db.migrate([
+    "SAVEPOINT s; INSERT INTO t VALUES (1); ROLLBACK TO s; INSERT INTO t VALUES (2); RELEASE s",
+  ]);
+});

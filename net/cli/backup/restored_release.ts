@@ -109,12 +109,16 @@ export async function restoreRelease(
     const current = await currentRelease(name, context);
     // A table may be older or newer than the release that its cluster kept, so a setting overrides the traces.
     const isNew = !current.isSet && isAtLeast(current.release, "0.5");
-    const release = await recorded() ?? (isNew ? traces.creator : current.release);
+    const known = await recorded();
+    const release = known ?? (isNew ? traces.creator : current.release);
     if (release === null) return warn("the backup does not show which release wrote them");
     if (isAtLeast(release, "0.5") === isAtLeast(current.release, "0.5")) return;
     await client.setCompatibility(name, { release }, { signal });
     output.stderr(
-      `Note: ${name} keeps the behavior of release ${release}, which wrote its TIMESTAMP values; see walraft compat\n`,
+      known === undefined
+        ? `Warning: ${name} keeps the behavior of release ${release}, which created its tables. If its cluster had ` +
+          `adopted a later release, clients that set time_zone read shifted times until you run: walraft compat ${name} --release 0.5\n`
+        : `Note: ${name} keeps the behavior of release ${release}, which wrote its TIMESTAMP values; see walraft compat\n`,
     );
   } catch (error) {
     if (!isWalraftError(error)) throw error;

@@ -14,7 +14,7 @@ const CASES: Readonly<
   Record<string, readonly [schema: readonly string[], recorded: KeptRelease | undefined, printed: RegExp]>
 > = {
   recorded: [[TABLE], "0.4", /^Note/],
-  traced: [[TABLE, trigger("")], undefined, /^Note/],
+  traced: [[TABLE, trigger("")], undefined, /^Warning: .* walraft compat traced --release 0.5\n$/],
   adopted: [[TABLE, trigger("")], "0.5", /^$/],
   newer: [[TABLE, trigger(" AND new.`at` IS NOT CURRENT_TIMESTAMP")], undefined, /^$/],
   unmarked: [["CREATE TABLE t (at TIMESTAMP)"], "0.4", /^$/],

@@ -61,7 +61,7 @@ export class GuardedSession extends Session {
     }
     try {
       if (this.#guardsOnlyDrop ? keyword === "DROP" : MAY_WRITE.test(kind)) {
-        if (this.#guardsOnlyDrop || !this.hasTransaction) this.#switches = await this.#listSwitches();
+        if (this.#guardsOnlyDrop || this.isAutocommit) this.#switches = await this.#listSwitches();
         const needsGuard = this.#switches.some(({ state }) => state === "lost" || keyword === "DROP");
         if (needsGuard && wasOn) foreignKeys.set("guarded");
         if (needsGuard && MAY_CASCADE.test(text)) await this.#requireGuard();

@@ -115,6 +115,15 @@ Deno.test("a lost setting guards all nodes across restarts, time and other repli
   await cluster.close();
 });
 
+Deno.test("a lost setting also guards a transaction that replaces a lost one", async () => {
+  const { cluster, direct, restart } = await start();
+  const proxied = direct(1, {}, PROXY);
+  await proxied(...REFILL, OFF, "BEGIN");
+  restart();
+  match(await proxied(...DROP, RESULT), REJECTED);
+  await cluster.close();
+});
+
 Deno.test("behind an undetected proxy, DROP TABLE does not cascade", async () => {
   const { cluster, direct } = await start();
   const connection: RequestConnection = {};

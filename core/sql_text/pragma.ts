@@ -29,6 +29,13 @@ export function isOptimize(sql: string): boolean {
   return parsePragma(sql)?.name === "optimize";
 }
 
+/** Whether `sql` is a PRAGMA that can change the database file. */
+export function isWritingPragma(sql: string): boolean {
+  const { name, value } = parsePragma(sql) ?? {};
+  if (name === "user_version" || name === "application_id") return value !== undefined;
+  return name === "optimize" || name === "incremental_vacuum";
+}
+
 function readValue(reader: TokenReader): string | undefined {
   const { text = "" } = reader.peek() ?? {};
   if (reader.take("on", "delete", "default") || reader.takeIdentifier() !== undefined) return unquote(text);

@@ -1,4 +1,6 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
+import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
+import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
 const VALID = `CREATE DATABASE IF NOT EXISTS \`a-1.b\` DEFAULT CHARACTER SET = utf8mb4; USE a-1.b; USE main;
@@ -39,4 +41,17 @@ Deno.test("COMMIT RELEASE closes the connection", () =>
   withClient(async (client) => {
     await client.run("COMMIT RELEASE");
     await rejects(client.query("SELECT 1"));
+  }));
+
+Deno.test("COMMIT RELEASE commits in the middle of a script with a temporary table", () =>
+  withClient(async (client, port) => {
+    await client.run("CREATE TABLE t (a INT)");
+    const script = await PacketClient.connect(port);
+    await script.logIn("anyone", "", undefined, undefined, Capability.multiStatements);
+    await script.run(
+      "CREATE TEMPORARY TABLE s (a INT); BEGIN; INSERT INTO t VALUES (1); COMMIT RELEASE; SELECT 1",
+    );
+    while (await script.next() !== undefined) continue;
+    script.close();
+    deepStrictEqual(await client.rows("SELECT a FROM t"), [["1"]]);
   }));

@@ -92,3 +92,15 @@ Deno.test("USE releases a write lock that the client did not ask for, and loses 
     strictEqual(await errorOf(client, "USE d"), 1235);
     other.close();
   }));
+
+Deno.test("USE does not discard a PRAGMA that writes", () =>
+  withClient(async (client) => {
+    await client.run("CREATE TABLE t (n INT)", "CREATE DATABASE d");
+    for (const name of ["user_version", "application_id"]) {
+      await client.run("BEGIN", `PRAGMA ${name} = 7`);
+      strictEqual(await errorOf(client, "USE d"), 1235);
+      await client.run("COMMIT");
+      deepStrictEqual(await client.rows(`PRAGMA ${name}`), [["7"]]);
+    }
+    await client.run("BEGIN", "PRAGMA table_info(t)", "PRAGMA user_version", "USE d", "COMMIT");
+  }));

@@ -211,7 +211,8 @@ export class Commands {
       if (mayShareTables && !isLast) scope.begin();
       const result = await this.#run(toStatement(translated), [], "mysql", signal);
       // USE and LOCK TABLES switch to another session.
-      if (mayShareTables && (isLast || scope !== session.transactions.session.script)) await scope.end();
+      const endsScope = isLast || session.isReleased || scope !== session.transactions.session.script;
+      if (mayShareTables && endsScope) await scope.end();
       await this.#send(result, reply, isLast);
     }
   }

@@ -1,5 +1,6 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
+import { isWritingPragma } from "../../../../core/sql_text/pragma.ts";
 import { TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
@@ -218,6 +219,9 @@ export class ClientTransactions {
       }
     });
     const checked = andThen(included, () => {
+      if (keyword === "PRAGMA" && this.session.hasTransaction && isWritingPragma(text)) {
+        this.#wantsLock = true;
+      }
       if (kind !== "write" && kind !== "call") return;
       const lock = () => this.#waitFor((wait) => this.session.lock(wait), this.#database, undefined, signal);
       return this.#otherReads.requireValidReads(this.#database, lock, () => this.end(ROLLBACK));

@@ -144,6 +144,10 @@ export class SqlWriter implements Context {
   isUpsert = false;
   /** Whether the statement is an INSERT with a single row of values. */
   insertsOneRow = false;
+  /** Whether a subquery in FROM may return times in UTC, and whether one does. See `withStoredTimes`. */
+  storedTimes: "forbidden" | "allowed" | "used" = "allowed";
+  /** Whether the statement reads a source whose columns are unknown, such as a table-valued function. */
+  hasUnknownColumns = false;
   zoneTrial: Set<string> | undefined;
   readonly parameterTyping: ParameterTyping = new ParameterTyping();
 

@@ -147,17 +147,12 @@ export function translate(
   const warnings: Warning[] = [];
   const overrides = overridesOf(statement, session, warnings);
   const facts = overrides === undefined ? session : withOverrides(session, overrides);
-  const writer = new SqlWriter(statement, facts, parameterTypes);
-  for (const warning of warnings) writer.warnings.push(warning);
-  if (hasUndecidedPipes(writer)) {
-    decidePipes(
-      writer,
-      new SqlWriter(statement, facts, parameterTypes),
-      (trial) => write(trial, statement.tokens),
-    );
-  }
-  writer.action = sessionAction(writer, statement.tokens);
-  if (writer.action === undefined) write(writer, statement.tokens);
+  const writer = written((storedTimes) => {
+    const created = new SqlWriter(statement, facts, parameterTypes);
+    created.storedTimes = storedTimes;
+    for (const warning of warnings) created.warnings.push(warning);
+    return created;
+  });
   const command = statement.tokens[0]?.word ?? "";
   writer.action ??= ACTIONS.get(command) ?? SQL;
   requireSupportedSettings(writer);
@@ -187,6 +182,26 @@ export function translate(
     isSqliteDialect: writer.isSqliteDialect,
     ownText: command === "CALL" || writer.action.kind === "account" ? undefined : new OwnText(statement),
   };
+}
+
+/**
+ * Returns a writer that has written its statement. Next to a source with unknown columns, a name may stay unresolved,
+ * and therefore unconverted. Such a statement is written again, with subqueries that return local times.
+ */
+function written(
+  create: (storedTimes: "allowed" | "forbidden") => SqlWriter,
+  writer: SqlWriter = create("allowed"),
+): SqlWriter {
+  const { tokens } = writer.statement;
+  const needsLocalTimes = (): boolean => writer.storedTimes === "used" && writer.hasUnknownColumns;
+  if (hasUndecidedPipes(writer)) decidePipes(writer, create("forbidden"), (trial) => write(trial, tokens));
+  try {
+    writer.action = sessionAction(writer, tokens);
+    if (writer.action === undefined) write(writer, tokens);
+  } catch (error) {
+    if (!needsLocalTimes()) throw error;
+  }
+  return needsLocalTimes() ? written(create, create("forbidden")) : writer;
 }
 
 /** @throws MysqlFailure if a change to a temporary table is not supported */

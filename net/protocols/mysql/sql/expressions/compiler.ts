@@ -17,6 +17,7 @@ import type { Case, Expression } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
 import { eitherPipes } from "../pipes.ts";
+import { hasWord } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { oneOf } from "./alternatives.ts";
 import {
@@ -302,11 +303,16 @@ function inQuery(writer: SqlWriter, value: Value, tokens: Tokens, isLookup: bool
   const query = writer.query(tokens, true);
   const items = [...value.items ?? [value]];
   const original = [...items];
+  const isCompound = hasWord(tokens, /^(?:UNION|EXCEPT|INTERSECT)$/);
   const text = query.text((result, at) => {
     if (original[at] === undefined) return result;
     // Hide the column, so that the collation is always written out on the left.
     const own = { sql: operand(result), type: result.type, ...result.utc && { utc: result.utc } };
-    const [left, right] = comparable(writer, inCommonZone(writer, [original[at], own]), false);
+    // This runs for each SELECT of a compound query. All must use one zone, so only the left side may choose UTC.
+    const mayUseUtc = !isCompound ||
+      (original[at].utc?.column !== undefined && query.columns?.[at]?.type.kind === "datetime");
+    const pair = [original[at], own];
+    const [left, right] = comparable(writer, mayUseUtc ? inCommonZone(writer, pair) : pair, false);
     items[at] = left!;
     return right!.sql === operand(result) ? result : right!;
   });

@@ -170,6 +170,7 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
     }
     requireDefault(writer.facts, "time_zone", "USING instead of ON for this TIMESTAMP column");
   }
+  writer.hasUnknownColumns ||= columns === undefined;
   writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged, first, keys });
   if (merged !== undefined) checkMergedColumns(writer, item, merged);
   return alias === undefined || item.isLateral === true

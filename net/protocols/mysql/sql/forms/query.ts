@@ -260,7 +260,8 @@ export function withStoredTimes(writer: SqlWriter, query: Query): Query {
   ) {
     return query;
   }
-  if (sourceColumns(columns) === undefined) return query;
+  if (writer.storedTimes === "forbidden" || sourceColumns(columns) === undefined) return query;
+  writer.storedTimes = "used";
   return {
     columns: columns.map(({ timestamp, ...rest }) =>
       timestamp === undefined ? rest : { ...rest, column: timestamp }

@@ -249,7 +249,8 @@ export function orderingText(
     const stored = result?.position === undefined ? result?.value.utc : undefined;
     if (stored?.column !== undefined && !byName.has(keyOf(stored.sql))) return stored.sql;
     if (
-      stored?.source?.alias !== undefined && writer.scope.sources.every(({ merged }) => merged === undefined)
+      stored?.source?.alias !== undefined && !stored.sql.includes(".") &&
+      writer.scope.sources.every(({ merged }) => merged === undefined)
     ) return `${stored.source.alias}.${stored.sql}`;
     if (result !== undefined && sortsAsItIs(result.value.type) && result.value.type.kind !== "binary") {
       // Refer to the result instead of repeating its expression, which may be a call such as RAND().

@@ -1,0 +1,53 @@
+/** Within one `time_zone`, a TIMESTAMP column must give the same results as a DATETIME column. */
+import { deepStrictEqual } from "node:assert/strict";
+import { withClient } from "./with_server.ts";
+
+const NOON = "'2026-01-01 12:00:00'";
+const VALUES = ["indexed_at", "plain_at", "dt", "DATE(dt)", "NULL", NOON];
+
+const COMPOUND = VALUES.flatMap((left) =>
+  VALUES.flatMap((first) =>
+    VALUES.flatMap((second) =>
+      ["UNION", "EXCEPT", "INTERSECT"].map((operator) =>
+        `SELECT id FROM $ WHERE ${left} IN (SELECT ${first} FROM $ WHERE id < 3
+          ${operator} SELECT ${second} FROM $ WHERE id > 1) ORDER BY id`
+      )
+    )
+  )
+);
+
+/** The translator does not know the columns of these sources. */
+const OPAQUE = [
+  "json_each('[1]')",
+  "json_tree('1')",
+  "pragma_table_info('zoned')",
+  "(VALUES (1))",
+  "(SELECT 1 AS a, 2 AS a)",
+  "sqlite_schema",
+].flatMap((source) => [
+  `SELECT at FROM (SELECT indexed_at AS at FROM $) d WHERE EXISTS (SELECT 1 FROM ${source} j WHERE at = ${NOON})`,
+  `SELECT * FROM (SELECT indexed_at FROM $ WHERE id = 1) d, ${source} j`,
+]);
+
+const ORDERED = ["`a.indexed_at`", "1"].map((key) =>
+  `SELECT a.indexed_at AS \`a.indexed_at\` FROM $ a ORDER BY ${key} DESC`
+);
+
+Deno.test("subqueries and aliases never compare a TIMESTAMP's UTC with local time", () =>
+  withClient(async (client) => {
+    await client.run("SET time_zone = '+02:00'");
+    for (const [table, type] of [["zoned", "TIMESTAMP NULL"], ["plain", "DATETIME"]]) {
+      await client.run(
+        `CREATE TABLE ${table} (id INT, indexed_at ${type}, plain_at ${type}, dt DATETIME, KEY (indexed_at))`,
+        `INSERT INTO ${table} (id, dt) VALUES (1, ${NOON}), (2, '2026-01-01 14:00'), (3, '2026-02-01')`,
+        `UPDATE ${table} SET indexed_at = dt, plain_at = dt`,
+      );
+    }
+    const different = [];
+    for (const sql of [...COMPOUND, ...OPAQUE, ...ORDERED]) {
+      const expected = await client.rows(sql.replaceAll("$", "plain"));
+      const actual = await client.rows(sql.replaceAll("$", "zoned")).catch(String);
+      if (JSON.stringify(actual) !== JSON.stringify(expected)) different.push(sql);
+    }
+    deepStrictEqual(different, []);
+  }));

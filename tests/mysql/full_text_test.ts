@@ -84,3 +84,21 @@ Deno.test("a key without a recorded parser finds the rows of an ngram key", () =
       strictEqual(rows.join(), ids, search);
     }
   }));
+
+Deno.test("a filtered search ranks by the word frequencies of the whole table", () =>
+  withClient(async (client) => {
+    const rows = Array.from(
+      { length: 999 },
+      (_, at) => `(${at + 1}, '${at < 500 ? "aaa" : "common common"}')`,
+    );
+    await client.run(
+      "CREATE TABLE d (id INT PRIMARY KEY, body TEXT, FULLTEXT (body))",
+      `INSERT INTO d VALUES ${rows}, (1000, 'rare')`,
+    );
+    for (const rest of [")", ") LIMIT 1", " IN BOOLEAN MODE) LIMIT 1"]) {
+      const [best] = await client.rows(
+        `SELECT id FROM d WHERE id > 0 AND MATCH (body) AGAINST ('common rare'${rest}`,
+      );
+      deepStrictEqual(best, ["1000"], rest);
+    }
+  }));

@@ -7,6 +7,7 @@ import { matchesCase } from "../expressions/patterns.ts";
 import { added, builtIn, classified, type Value } from "../expressions/value.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, toBinary } from "../literals.ts";
+import { hasWord } from "../setting_effects.ts";
 import { schemaOf } from "../table_facts.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { wrongCount } from "./call_form.ts";
@@ -55,7 +56,9 @@ export function translateMatch(
       (text) => new FullTextSearch(textOf(text), flags).needsWeights,
     );
     if (needsWeights === false) return unweighted;
-    return weighted(scope.hasIndexedFilter ? ` LIMIT ${SAMPLED_ROWS}` : "");
+    // MySQL promises no order in Boolean mode, but with LIMIT the order selects the rows.
+    const mayEstimate = boolean !== 0 && !hasWord(writer.statement.tokens, /^LIMIT$/);
+    return weighted(scope.hasIndexedFilter && mayEstimate ? ` LIMIT ${SAMPLED_ROWS}` : "");
   };
   const isNeverNegative = boolean === 0 ||
     classified(writer, search, (text) => /[<~]/.test(textOf(text))) === false;

@@ -51,3 +51,25 @@ Deno.test("subqueries and aliases never compare a TIMESTAMP's UTC with local tim
     }
     deepStrictEqual(different, []);
   }));
+
+Deno.test("a TIMESTAMP in the hour that repeats in the fall equals its own local time", () =>
+  withClient(async (client) => {
+    await client.run(
+      "CREATE TABLE r (id INT, ts TIMESTAMP NULL, dt DATETIME, KEY (ts))",
+      "INSERT INTO r (id, ts) VALUES (1, '2026-10-25 01:30:00')",
+      "SET time_zone = 'Europe/Paris'",
+      "UPDATE r SET dt = ts",
+    );
+    const selections = [
+      "r WHERE ts IN (SELECT ts FROM (SELECT ts FROM r ORDER BY ts DESC LIMIT 1) k)",
+      "r WHERE ts IN (SELECT ts FROM r) AND ts IN (SELECT dt FROM r) AND dt IN (SELECT ts FROM r)",
+      "r WHERE ts IN (SELECT ts FROM r UNION SELECT dt FROM r WHERE id = 0)",
+      "r WHERE ts = dt",
+      "r WHERE ts = CONCAT(dt) AND ts = 20261025023000",
+      "r WHERE (ts, id) = ('2026-10-25 02:30:00', 1)",
+      "(SELECT id, ts FROM r) d WHERE ts = (SELECT MAX(ts) FROM r)",
+    ];
+    for (const from of selections) {
+      deepStrictEqual(await client.rows(`SELECT id FROM ${from}`), [["1"]], from);
+    }
+  }));

@@ -36,7 +36,7 @@ import { withoutJson } from "./json_values.ts";
 import { indexPart, keyOfName, maySearch, type PrefixValues, requiredValues } from "./key_prefixes.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
-import { asRead, inCommonZone, onInstants, toUtc } from "./session_zone.ts";
+import { asRead, convertsExactly, hasNamedZone, inCommonZone, onInstants, toUtc } from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
 import { rowSpellings, spellingsIn } from "./spellings.ts";
 
@@ -308,10 +308,12 @@ function inQuery(writer: SqlWriter, value: Value, tokens: Tokens, isLookup: bool
     if (original[at] === undefined) return result;
     // Hide the column, so that the collation is always written out on the left.
     const own = { sql: operand(result), type: result.type, ...result.utc && { utc: result.utc } };
-    // This runs for each SELECT of a compound query. All must use one zone, so only the left side may choose UTC.
-    const mayUseUtc = !isCompound ||
-      (original[at].utc?.column !== undefined && query.columns?.[at]?.type.kind === "datetime");
     const pair = [original[at], own];
+    // This runs for each SELECT of a compound query. All must use one zone, so only the left side may choose UTC.
+    const mayUseUtc = isCompound
+      ? !hasNamedZone(writer) && original[at].utc?.column !== undefined &&
+        query.columns?.[at]?.type.kind === "datetime"
+      : convertsExactly(writer, pair);
     const [left, right] = comparable(writer, mayUseUtc ? inCommonZone(writer, pair) : pair, false);
     items[at] = left!;
     return right!.sql === operand(result) ? result : right!;

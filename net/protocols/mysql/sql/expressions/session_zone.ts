@@ -20,6 +20,16 @@ export function zoneOf({ facts, isDefinition }: Context): string | undefined {
   return isDefinition ? undefined : settingOf(facts, "time_zone") as string | undefined;
 }
 
+/** Whether the session's zone has a name. A local time can then occur twice, and may convert to the wrong instant. */
+export function hasNamedZone(context: Context): boolean {
+  return /^[^+-]/.test(zoneOf(context) ?? "");
+}
+
+/** Whether the values can be compared in UTC without guessing an instant. */
+export function convertsExactly(context: Context, values: readonly Value[]): boolean {
+  return !hasNamedZone(context) || values.every(({ utc }) => utc !== undefined);
+}
+
 export function holdsUtc(column: Column | undefined): boolean {
   return column?.isMarked === true && column.declared.startsWith("timestamp");
 }
@@ -55,10 +65,10 @@ export function inCommonZone(context: Context, values: readonly Value[]): readon
     width !== undefined && values.every(({ items }) => items?.length === width) &&
     zoneOf(context) !== undefined
   ) {
-    const columns = Array.from(
-      { length: width },
-      (_, at) => inCommonZone(context, values.map(({ items }) => items![at]!)),
-    );
+    const columns = Array.from({ length: width }, (_, at) => {
+      const column = values.map(({ items }) => items![at]!);
+      return convertsExactly(context, column) ? inCommonZone(context, column) : column;
+    });
     return values.map((_, at) => row(columns.map((column) => column[at]!)));
   }
   const zone = values.some(({ type }) => type.kind === "datetime") ? zoneOf(context) : undefined;
@@ -70,8 +80,10 @@ export function inCommonZone(context: Context, values: readonly Value[]): readon
       ? /^(?:date|text|null)/.test(type.kind) ||
         (type.kind === "integer" && realDateTime(constant ?? 0) !== undefined)
       : isIndexed && column.isMarked && !column.isIndexed && type.kind.startsWith("date");
+  const isTimeOrString = (value: Value): boolean =>
+    isString(value) || (/^(?:date|null)/.test(value.type.kind) && value.column === undefined);
   const isUtc = values.some(({ utc }) => (context.zoneTrial ? utc : utc?.column) !== undefined) &&
-    values.every(isMovable);
+    values.every(hasNamedZone(context) ? isTimeOrString : isMovable);
   // A string may end with an offset of its own.
   return values.map((value) =>
     isUtc ? toUtc(context, value) : isString(value) ? moved(context, value, zone, zone) : value
@@ -92,7 +104,7 @@ export function onInstants(
 ): Value {
   if (context.zoneTrial === undefined) return translate(values);
   const isFixed = (unit: Value | undefined): boolean =>
-    /^[+-]/.test(zoneOf(context)!) && FIXED_UNIT.test(String(unit?.constant));
+    !hasNamedZone(context) && FIXED_UNIT.test(String(unit?.constant));
   let times: readonly Value[] = [];
   if (CHOOSES.test(name)) times = values.slice(name === "IF" ? 1 : 0);
   else if (/^(?:DATE_(?:ADD|SUB)|(?:ADD|SUB)DATE)$/.test(name) && isFixed(values[2])) {

@@ -5,7 +5,7 @@ import { unrounded } from "../expressions/arithmetic.ts";
 import { groupKey } from "../expressions/comparisons.ts";
 import { commonType, forSqlite, toCommonType } from "../expressions/conversions.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
-import { toUtc } from "../expressions/session_zone.ts";
+import { hasNamedZone, toUtc } from "../expressions/session_zone.ts";
 import type { Value } from "../expressions/value.ts";
 import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
@@ -260,7 +260,8 @@ export function withStoredTimes(writer: SqlWriter, query: Query): Query {
   ) {
     return query;
   }
-  if (writer.storedTimes === "forbidden" || sourceColumns(columns) === undefined) return query;
+  if (writer.storedTimes === "forbidden" || hasNamedZone(writer)) return query;
+  if (sourceColumns(columns) === undefined) return query;
   writer.storedTimes = "used";
   return {
     columns: columns.map(({ timestamp, ...rest }) =>

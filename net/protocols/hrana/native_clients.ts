@@ -4,7 +4,7 @@
  * identifies it.
  *
  * Go's driver also closes its stream between calls, but all of a program's sessions share its TCP connections. Its
- * setting is therefore treated as lost, like that of a client behind a proxy.
+ * setting is therefore treated as lost, as if it were behind a proxy.
  */
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";

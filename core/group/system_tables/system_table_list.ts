@@ -163,6 +163,8 @@ export class SystemTableList {
       await this.#write([{ sql: REMOVE, parameters: [database, JSON.stringify(names)] }]);
       this.#known.set(database, toKey(names));
     }).catch((error) => {
+      // These errors are normal during a shutdown or a failover. The next leader's `tick` cleans the list.
+      if (error instanceof NodeError && ["stopping", "commit_unknown"].includes(error.code)) return;
       // A leftover row is tolerable: it only causes an extra check of the database and blocks a downgrade.
       this.#deps.events.event("own_tables_not_unlisted", { database, error: String(error) });
     });

@@ -1,5 +1,6 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { NodeError } from "../../base/errors.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { NodeId } from "../../base/ids.ts";
 import type { WriteResponse } from "../../service/sql.ts";
@@ -147,5 +148,20 @@ Deno.test("the list survives a restore of the settings database", async () => {
   await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
   deepStrictEqual(await listed(cluster), []);
   await drop();
+  await cluster.close();
+});
+
+Deno.test("a shutdown that interrupts the list's cleanup logs no warning", async () => {
+  const cluster = await NodeCluster.start(1);
+  await call(cluster, 1, "modules.deploy", SHOP);
+  await listed(cluster);
+  const { systemTables, writes } = cluster.node(1).member.group;
+  writes.stop();
+  systemTables.keep("main", [], Promise.resolve(0));
+  systemTables.keep("main", [], Promise.reject(new NodeError("stopping", "The node is stopping")));
+  systemTables.keep("main", [], Promise.reject(new NodeError("disk_full", "The disk is full")));
+  await cluster.advance(100);
+  const warnings = cluster.events.filter(({ name }) => name === "own_tables_not_unlisted");
+  deepStrictEqual(warnings.map(({ facts }) => facts.error), ["NodeError: The disk is full"]);
   await cluster.close();
 });

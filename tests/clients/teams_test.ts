@@ -32,6 +32,12 @@ async function readRecipe(): Promise<TutorialReader> {
   return reader;
 }
 
+/** Replaces a file atomically, so that a sync in progress cannot read it while it is empty. */
+async function save(path: string, text: string): Promise<void> {
+  await Deno.writeTextFile(`${path}.saving`, text);
+  await Deno.rename(`${path}.saving`, path);
+}
+
 Deno.test({
   name: "the recipe for self-service teams works in development and on three nodes",
   ignore: !hasBrowser || Deno.build.os !== "linux",
@@ -63,15 +69,15 @@ Deno.test({
 
     const path = `${reader.project}/board.ts`;
     const module = await Deno.readTextFile(path);
-    await Deno.writeTextFile(path, module.replace("...reads({", "$& team: (db) => currentUser(db)?.tenant,"));
+    await save(path, module.replace("...reads({", "$& team: (db) => currentUser(db)?.tenant,"));
     await prints("team-red: deployed board with team");
-    await Deno.writeTextFile(`${reader.project}/migrations/002.sql`, "CREATE TABLE tag (name)");
+    await save(`${reader.project}/migrations/002.sql`, "CREATE TABLE tag (name)");
     await prints("team-red: applied 002.sql");
     const query = "-- name: tags\nSELECT nome FROM tag;";
     const queries = await Deno.readTextFile(`${reader.project}/queries.sql`);
-    await Deno.writeTextFile(`${reader.project}/queries.sql`, `${query}\n${queries}`);
+    await save(`${reader.project}/queries.sql`, `${query}\n${queries}`);
     await prints("queries.sql:2:8: no such column: nome");
-    await Deno.writeTextFile(`${reader.project}/queries.sql`, `${query.replace("nome", "name")}\n${queries}`);
+    await save(`${reader.project}/queries.sql`, `${query.replace("nome", "name")}\n${queries}`);
     await until(
       () => Deno.readTextFileSync(`${reader.project}/db.ts`).includes("function tags"),
       () => dev.output,

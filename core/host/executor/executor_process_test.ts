@@ -1,5 +1,6 @@
 /** These tests start real executor processes. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import type { MessageFromExecutor, ReadJob } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import { scriptFile } from "../../sql/procedures/script_file.ts";
@@ -242,3 +243,14 @@ Deno.test("an executor exits silently if its node dies during startup", async ()
     await Deno.remove(dataDirectory, { recursive: true });
   }
 });
+
+Deno.test("an executor that is still starting does not recreate a removed data directory", () =>
+  withDirectory(async (directory, start) => {
+    const death = Promise.withResolvers<string>();
+    start({ name: "writer-1", mayWrite: true, onMessage: () => {}, onDied: death.resolve });
+    Deno.renameSync(directory, `${directory}.old`);
+    await death.promise;
+    const wasRecreated = existsSync(directory);
+    Deno.renameSync(`${directory}.old`, directory);
+    strictEqual(wasRecreated, false);
+  }));

@@ -39,6 +39,8 @@ export async function runExecutor(
   // it stops.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
+  // This fails if the data directory was removed after the node died. `DenoDisk` would recreate it.
+  const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const disk = new DenoDisk(given.dataDirectory, given.blockBytes);
   let spills = temporaryDisk(disk, spillPath(given.record));
   // A compiled binary, or a path with a comma, gives permission to write anywhere.
@@ -47,7 +49,6 @@ export async function runExecutor(
     Deno.permissions.revokeSync({ name: "write" });
   }
   if (IS_COMPILED) revokePermissions("write");
-  const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
   // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign
   // another executor.

@@ -11,6 +11,7 @@ export const RELEASE_0_2 = "59d569dc0b9439c22b310d7e3d75e79339a8bbcd";
 export const RELEASE_0_3 = "365f2a9a96a93ac798e61f7ada41337e3ec16170";
 export const RELEASE_0_4 = "e607fefe27d4435d8d6362eea2a59eea09e7f1b1";
 export const RELEASE_0_5 = "5ba0c275beafdafb790e4737a3e44aa95124f976";
+export const RELEASE_0_6 = "0ddb930bae6fd74d501da3c707357712f7a50650";
 
 /** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
@@ -20,6 +21,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_3,
   RELEASE_0_4,
   RELEASE_0_5,
+  RELEASE_0_6,
 ];
 
 /** The releases that have no procedures, write options, branches or archive. */

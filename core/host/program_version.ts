@@ -23,7 +23,7 @@ export function programVersion(entry: string): Promise<string> {
 }
 
 /**
- * Turns `0.7.0-dev` into `0.6.0-dev.gCOMMIT`. If there are uncommitted changes, `xHASH` is appended, even to
+ * Turns `0.7.0-dev` into `0.7.0-dev.gCOMMIT`. If there are uncommitted changes, `xHASH` is appended, even to
  * a release version. If Git or the repository is unavailable, the version is returned unchanged.
  * @param directory the source root, ending in `/`
  */

@@ -76,6 +76,14 @@ export const DIFFERENCES: readonly Difference[] = [
       CREATES_TEMPORARY.test(first!.sql) &&
       rest.every((step) => step.temporaryNames.length > 0 || step.isInTransaction),
   },
+  // protocols.md: after an error rolls a connection's transaction back, statements fail until the client ends it.
+  {
+    entries: ["libsql", "dqlite", "mysql"],
+    rejects: ({ sql, isAborted }, message) =>
+      isAborted && !sql.startsWith("PRAGMA foreign_keys") &&
+      /rolled back by the server|Deadlock/.test(message),
+    ignores: ({ sql, isAborted }) => isAborted && /^ROLLBACK;?$/.test(sql),
+  },
   // guarantees.md: on a connection, a temporary object needs a transaction and ends with it.
   {
     entries: [...CONNECTIONS, "console", ...SEQUENCES, "line"],

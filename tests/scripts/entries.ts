@@ -26,11 +26,6 @@ export const ENTRY_NAMES = Object.keys(ENTRIES) as readonly EntryName[];
 export function adapt(entry: EntryName, script: Script): Script {
   // A dqlite request with several statements cannot return rows.
   if (entry === "dqlite-sequence") return script.filter((sql) => !returnsRows(sql));
-  // If an error ends a connection's transaction, the connection stops there until it receives ROLLBACK.
-  const stop = ["libsql", "dqlite", "mysql"].includes(entry)
-    ? script.findIndex((sql) => sql.includes("OR ROLLBACK"))
-    : -1;
-  if (stop >= 0) script = script.slice(0, stop + 1);
   // In MySQL, `temp` is the name of a database.
   return entry === "mysql" ? script.map((sql) => sql.replace("TABLE temp.", "TEMPORARY TABLE ")) : script;
 }

@@ -100,10 +100,22 @@ const foreignKeys: Feature = ({ body, random, isInTransaction }) => {
   return [first, ...nested, ...random.pick([REBUILD, ["DELETE FROM p WHERE id = ?"], [second]])];
 };
 
+/** Changes a setting after an error has rolled back the transaction. */
+const aborted: Feature = ({ body, isInTransaction }) => [
+  ...isInTransaction ? [] : [BEGIN],
+  "INSERT OR ROLLBACK INTO t (v) VALUES (#), (#)",
+  KEYS_OFF,
+  BEGIN,
+  "DELETE FROM p",
+  ...body(true),
+  ...isInTransaction ? [] : [END],
+];
+
 const FEATURES: readonly Feature[] = [
   transaction,
   transaction,
   savepoint,
+  aborted,
   temporary,
   foreignKeys,
   ({ random }) => [random.pick(WRITES), random.pick(COUNTERS)],

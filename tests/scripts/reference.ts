@@ -7,6 +7,8 @@ import { LIST_TABLES, ROWS, SCHEMA, stateQuery } from "./tables.ts";
 export interface Step {
   readonly sql: string;
   readonly isInTransaction: boolean;
+  /** Whether an error rolled a transaction back, and the script has not ended it or begun another. */
+  readonly isAborted: boolean;
   /** Whether foreign keys are off, or were turned off earlier in the transaction. */
   readonly hasKeysOff: boolean;
   readonly temporaryNames: readonly string[];
@@ -28,6 +30,7 @@ export class Reference implements Disposable {
   #temporaryNames: string[] = [];
   #outlivedNames: string[] = [];
   #hasKeysOff = false;
+  #isAborted = false;
   /** Whether part of the open transaction was committed in order to switch foreign keys. */
   #isSplit = false;
 
@@ -40,6 +43,7 @@ export class Reference implements Disposable {
     return {
       sql,
       isInTransaction: this.#db.isTransaction,
+      isAborted: this.#isAborted,
       hasKeysOff: this.#hasKeysOff,
       temporaryNames: this.#temporaryNames,
       outlivedNames: this.#outlivedNames,
@@ -48,6 +52,7 @@ export class Reference implements Disposable {
 
   run(sql: string): StatementResult {
     if (this.#isSplit && /ROLLBACK|RELEASE/.test(sql)) throw new NoReference();
+    const wasInTransaction = this.#db.isTransaction;
     const keysBefore = sql.startsWith("PRAGMA") ? this.#values("PRAGMA foreign_keys")[0] : undefined;
     try {
       const output = outputIn(this.#values(sql).join());
@@ -57,10 +62,12 @@ export class Reference implements Disposable {
       if (error instanceof NoReference) throw error;
       // SQLite applies a PRAGMA while parsing, before it finds a syntax error. A failed statement must do nothing.
       if (keysBefore !== undefined) this.#db.exec(`PRAGMA foreign_keys = ${keysBefore}`);
+      this.#isAborted ||= wasInTransaction && !this.#db.isTransaction;
       return { output: [], error: messageOf(error) };
     } finally {
       const isOpen = this.#db.isTransaction;
       this.#isSplit &&= isOpen;
+      if (isOpen || /^ROLLBACK;?$/.test(sql)) this.#isAborted = false;
       this.#hasKeysOff = (this.#hasKeysOff && isOpen) || this.#values("PRAGMA foreign_keys")[0] === "0";
       if (this.#temporaryNames.length > 0 || /TEMP|ROLLBACK/i.test(sql)) {
         this.#temporaryNames = this.#values("SELECT name FROM temp.sqlite_schema");

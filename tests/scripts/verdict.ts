@@ -56,6 +56,15 @@ function mismatch(kind: Failure["kind"], expected: string, actual: string): Fail
   return expected === actual ? undefined : { kind, expected, actual };
 }
 
+function mayIgnore(
+  allowed: readonly Difference[],
+  step: Step,
+  error: string,
+  rest: readonly string[],
+): boolean {
+  return allowed.some(({ ignores }) => ignores?.(step, error, rest));
+}
+
 function judgeConnection(
   reference: Reference,
   allowed: readonly Difference[],
@@ -80,6 +89,10 @@ function judgeConnection(
     }
     const expected = reference.run(step.sql);
     if (allowed.some(({ diverges }) => diverges?.(step, expected.error ?? ""))) return "undecided";
+    if (error === undefined && expected.error !== undefined && mayIgnore(allowed, step, expected.error, [])) {
+      verdict = "documented";
+      continue;
+    }
     if ((error === undefined) !== (expected.error === undefined)) {
       const kind = error === undefined ? "missing error" : "unexpected error";
       return {
@@ -106,8 +119,7 @@ function trace(
   for (const [i, sql] of statements.entries()) {
     const step = reference.step(sql);
     const { output, error } = reference.run(sql);
-    const isIgnored = error !== undefined &&
-      allowed.some(({ ignores }) => ignores?.(step, error, statements.slice(i + 1)));
+    const isIgnored = error !== undefined && mayIgnore(allowed, step, error, statements.slice(i + 1));
     steps.push({ ...step, output, error, isIgnored });
     if (error !== undefined && !isIgnored) return steps;
     // The error ended SQLite's transaction, which continues if the statement never runs.

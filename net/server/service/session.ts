@@ -18,8 +18,9 @@ import { ForeignKeySetting } from "./foreign_key_setting.ts";
 import type { PendingResponses } from "./pending_responses.ts";
 import { ScriptTransaction } from "./script_transaction.ts";
 import { SessionCounters } from "./session_counters.ts";
-import { rejection, SessionTransaction } from "./session_transaction.ts";
+import { rejection, sessionClosed, SessionTransaction, transactionLost } from "./session_transaction.ts";
 import { type StatementDescription, toDescription } from "./statement_description.ts";
+import type { TransactionPhase } from "./transaction_phase.ts";
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
@@ -144,8 +145,9 @@ export class Session {
     return !this.transaction.isOpen;
   }
 
+  /** Whether the client has begun a transaction, and has neither ended it nor received the error that aborted it. */
   get hasTransaction(): boolean {
-    return this.transaction.isBegun;
+    return this.transaction.isOpen || this.transaction.phase === "lost";
   }
 
   get onlyReads(): boolean {
@@ -159,7 +161,7 @@ export class Session {
 
   /** Whether the session's only state is the values of `last_insert_rowid()` and `changes()`. */
   get hasOnlyCounters(): boolean {
-    return !this.hasTransaction && this.foreignKeys.isInitial && this.timeout.isDefault &&
+    return !this.transaction.isBegun && this.foreignKeys.isInitial && this.timeout.isDefault &&
       !this.temporary.hasDiscarded && this.#altersAsLegacy !== true;
   }
 
@@ -217,25 +219,24 @@ export class Session {
     signal?: CancelSignal,
   ): MaybePromise<EncodedFields | undefined> {
     const { kind, keyword, text } = statement;
+    const { phase, isBegun } = this.transaction;
+    assert(phase !== "beginning", "A statement overlaps BEGIN");
+    if (phase === "closed") return Promise.reject(sessionClosed());
     const verdict = this.temporary.check(text);
     if (verdict.kind === "drop") return this.#change({ ...statement, text: verdict.sql }, parameters, signal);
     const error = verdict.kind === "fail" ? rejection(verdict.message) : this.counters.rejectionOf(text);
     if (error !== undefined) return Promise.reject(error);
-    const { foreignKeys, hasTransaction } = this;
-    if (!hasTransaction && (keyword === "PRAGMA" || foreignKeys.defersNext)) {
+    const { foreignKeys } = this;
+    if (!isBegun && (keyword === "PRAGMA" || foreignKeys.defersNext)) {
       foreignKeys.defersNext = defersAfter(statement, foreignKeys.defersNext);
     }
     const setting = keyword === "PRAGMA" ? foreignKeysSwitch(text) : undefined;
-    if (setting !== undefined) {
-      return hasTransaction
-        ? foreignKeys.runInTransaction(setting, this.#database, this.#options.compatibility)
-        : foreignKeys.runPragma(setting);
-    }
+    if (setting !== undefined) return this.#switchForeignKeys(setting, phase);
     const pragma = keyword === "PRAGMA" ? timeoutPragma(text) : undefined;
     if (pragma !== undefined) return this.#runTimeoutPragma(pragma.ms, signal);
     const legacy = keyword === "PRAGMA" ? legacyAlterPragma(text) : undefined;
     // A lone ON is rejected, because a libSQL client sends its next statement in a new session.
-    if (legacy !== undefined && (legacy !== true || hasTransaction || this.script.isRunning)) {
+    if (legacy !== undefined && (legacy !== true || isBegun || this.script.isRunning)) {
       return this.#runLegacyPragma(statement, legacy, signal);
     }
     if (keyword === "ALTER" && this.#altersAsLegacy !== undefined) {
@@ -253,14 +254,12 @@ export class Session {
       case "savepoint":
         return this.#savepoint(statement, parameters, signal);
       case "read":
-        if (this.hasTransaction) {
-          return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
-        }
+        if (isBegun) return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
         if (this.#asksForState(text)) return this.#write(text, parameters);
         if (keyword === "PRAGMA" && isOptimize(text)) return this.#optimize(text, signal);
         return andThen(this.#query(text, parameters, signal), this.#withSpace);
       case "call":
-        if (this.hasTransaction) return this.#runInTransaction(statement, parameters, signal);
+        if (isBegun) return this.#runInTransaction(statement, parameters, signal);
         return this.#options.calls.run(
           this.#database,
           text,
@@ -322,7 +321,7 @@ export class Session {
    */
   async lock(wait: LockWait): Promise<void> {
     const options = { ...AS_ROWS, ...wait, needsWriter: true };
-    if (this.hasTransaction) {
+    if (this.transaction.isBegun) {
       if (!this.holdsLock) await this.transaction.run(NO_OP, [], options);
       return;
     }
@@ -342,6 +341,21 @@ export class Session {
     return this.transaction.close();
   }
 
+  #switchForeignKeys(
+    setting: "on" | "off",
+    phase: Exclude<TransactionPhase, "beginning" | "closed">,
+  ): MaybePromise<undefined> {
+    switch (phase) {
+      case "idle":
+      case "aborted":
+        return this.foreignKeys.runPragma(setting);
+      case "open":
+        return this.foreignKeys.runInTransaction(setting, this.#database, this.#options.compatibility);
+      case "lost":
+        return Promise.reject(transactionLost());
+    }
+  }
+
   /** Runs a write, and records its effect on the counters and the temporary objects. */
   #change(
     statement: StatementText,
@@ -349,13 +363,13 @@ export class Session {
     signal?: CancelSignal,
   ): MaybePromise<EncodedFields> {
     const { keyword, text } = statement;
-    const { hasTransaction, counters, script } = this;
+    const { counters, script, transaction: { isBegun } } = this;
     const run = (): MaybePromise<EncodedFields> =>
-      hasTransaction ? this.#runInTransaction(statement, parameters, signal) : this.#write(text, parameters);
+      isBegun ? this.#runInTransaction(statement, parameters, signal) : this.#write(text, parameters);
     return andThen(catching(run, counters.rethrow), (fields) => {
       if (!COUNTS_CHANGES.test(keyword)) this.temporary.note(text);
       else if (fields.outcome !== undefined) counters.record(fields.outcome);
-      return script.isHeld && !hasTransaction ? script.commitIfDone().then(() => fields) : fields;
+      return script.isHeld && !isBegun ? script.commitIfDone().then(() => fields) : fields;
     });
   }
 
@@ -367,11 +381,12 @@ export class Session {
   ): Promise<EncodedFields | undefined> {
     const control = parseControl(statement.text);
     assert(control?.kind === "savepoint", "A statement's kind does not match its text");
-    const { transaction, hasTransaction } = this;
+    const { transaction } = this;
+    const { isBegun } = transaction;
     if (transaction.savepoints.commitsWith(control)) return this.#onCommit(await transaction.commit());
     if (control.action !== "open") {
-      if (!hasTransaction) throw rejection(`no such savepoint: ${control.name}`);
-    } else if (!hasTransaction) {
+      if (!isBegun) throw rejection(`no such savepoint: ${control.name}`);
+    } else if (!isBegun) {
       await this.#begin("deferred", signal);
     } else if (transaction.savepoints.bytes > SAVEPOINT_BYTES_MAX) {
       throw rejection(`the open savepoints use more than ${SAVEPOINT_BYTES_MAX} bytes; RELEASE some of them`);
@@ -382,7 +397,7 @@ export class Session {
       transaction.note(control);
       return fields;
     } catch (error) {
-      if (!hasTransaction) await transaction.rollback();
+      if (!isBegun && transaction.isBegun) await transaction.rollback();
       throw error;
     }
   }
@@ -419,7 +434,7 @@ export class Session {
     parameters: SqlParameters,
     signal?: CancelSignal,
   ): Promise<EncodedFields> {
-    const isAlone = !this.hasTransaction;
+    const isAlone = !this.transaction.isBegun;
     if (isAlone) {
       await this.#begin("write", signal);
       this.transaction.note({ kind: "begin_immediate" });
@@ -431,7 +446,7 @@ export class Session {
       if (isAlone) this.#onCommit(await this.transaction.commit());
       return fields;
     } finally {
-      if (isAlone && this.hasTransaction) await this.transaction.rollback();
+      if (isAlone && this.transaction.isBegun) await this.transaction.rollback();
     }
   }
 

@@ -211,6 +211,35 @@ Deno.test("Session: a lost transaction rejects statements until the client ends 
     deepStrictEqual(await one.run("SELECT a FROM t"), [[1], [4]]);
   }));
 
+Deno.test("Session: PRAGMA foreign_keys takes effect after an error has rolled back the transaction", () =>
+  withClients(async (one) => {
+    const abort = () => rejects(one.run("BEGIN; INSERT OR ROLLBACK INTO a VALUES (1)"), sqliteCode(1555));
+    await one.run(`CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a REFERENCES a ON DELETE CASCADE);
+      INSERT INTO a VALUES (1); INSERT INTO b VALUES (1)`);
+    await abort();
+    await one.run("PRAGMA foreign_keys = OFF");
+    await rejects(one.run("DELETE FROM b"), sqliteCode(516));
+    deepStrictEqual(await one.run("BEGIN; REPLACE INTO a VALUES (1); COMMIT; SELECT a FROM b"), [[1]]);
+    await abort();
+    await rejects(one.run("PRAGMA foreign_keys = ON; BEGIN; INSERT INTO b VALUES (9)"), sqliteCode(787));
+  }));
+
+Deno.test("Session: PRAGMA foreign_keys fails in a transaction that was lost with its session", () =>
+  withClients(async (one) => {
+    await one.run("CREATE TABLE t (a); PRAGMA foreign_keys = OFF");
+    one.session.transaction.markLost(undefined);
+    await rejects(one.run("PRAGMA foreign_keys = ON"), sqliteCode(516));
+    deepStrictEqual(await one.run("ROLLBACK; PRAGMA foreign_keys"), [[0]]);
+  }));
+
+Deno.test("Session: the rest of a transaction does not commit after the session closes", () =>
+  withClients(async (one, other) => {
+    await one.run("CREATE TABLE t (a); BEGIN");
+    await one.session.close();
+    await rejects(one.run("INSERT INTO t VALUES (1)"), { code: "cancelled" });
+    deepStrictEqual(await other.run("SELECT a FROM t"), []);
+  }));
+
 Deno.test("Session: a plain BEGIN blocks no writer before its first write", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE t (a); INSERT INTO t VALUES (1); BEGIN");

@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -11,18 +12,23 @@ import { ConflictHistory } from "./conflict_history.ts";
 import type { ClientRetries } from "./expected_retries.ts";
 import type { ScriptTransaction } from "./script_transaction.ts";
 import type { TimeoutSetting } from "./timeout_setting.ts";
+import { assertTransition, type TransactionPhase } from "./transaction_phase.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 
-/**
- * The state of a session's transaction:
- * - `none`: each statement runs in its own transaction.
- * - `lost`: the server rolled the transaction back. The session rejects statements until the client sends
- * ROLLBACK, COMMIT or BEGIN. Otherwise, the remaining statements would commit without the earlier ones.
- */
+interface OpenState {
+  readonly phase: "open";
+  readonly transaction: Transaction;
+  /** Whether the transaction began with an idempotency key. */
+  readonly hasKey: boolean;
+  /** Whether the transaction is known to hold the write lock. */
+  hasWriter: boolean;
+}
+
+/** A phase, and the data that exists only in that phase. */
 type TransactionState =
-  | { readonly kind: "none" }
-  | { readonly kind: "open"; readonly transaction: Transaction }
-  | { readonly kind: "lost"; readonly rollbackError?: NodeError | undefined };
+  | OpenState
+  | { readonly phase: "lost"; readonly rollbackError: NodeError | undefined }
+  | { readonly phase: Exclude<TransactionPhase, "open" | "lost"> };
 
 interface SessionTransactionDeps {
   readonly script: ScriptTransaction;
@@ -32,72 +38,72 @@ interface SessionTransactionDeps {
   readonly retries: ClientRetries | undefined;
 }
 
-const NONE: TransactionState = { kind: "none" };
+const IDLE: TransactionState = { phase: "idle" };
 
 /** Begins and ends a session's transactions, and runs statements in them. */
 export class SessionTransaction {
   readonly savepoints: SavepointStack<void> = new SavepointStack();
   /** The idempotency key of the next transaction. */
   nextKey: string | undefined;
-  #key: string | undefined;
   readonly #deps: SessionTransactionDeps;
-  /** Whether the open transaction is known to hold the write lock. */
-  #hasWriter = false;
   readonly #conflicts = new ConflictHistory();
   /**
    * The latest transaction, if it began with a plain BEGIN and can still conflict. Undefined once `#conflicts`
    * has its outcome.
    */
   #optimistic: { firstStatement?: Statement } | undefined;
-  #state: TransactionState = NONE;
-  #isClosed = false;
+  #state: TransactionState = IDLE;
 
   constructor(deps: SessionTransactionDeps) {
     this.#deps = deps;
   }
 
+  get phase(): TransactionPhase {
+    return this.#state.phase;
+  }
+
   get isOpen(): boolean {
-    return this.#state.kind === "open";
+    return this.phase === "open";
   }
 
   /** True from BEGIN until the client ends the transaction, even if the server has already rolled it back. */
   get isBegun(): boolean {
-    return this.#state.kind !== "none";
+    return this.isOpen || this.phase === "aborted" || this.phase === "lost";
   }
 
   get isReadOnly(): boolean {
-    return this.#state.kind === "open" && this.#state.transaction.isReadOnly === true;
+    return this.#state.phase === "open" && this.#state.transaction.isReadOnly === true;
   }
 
   /** Whether a transaction is open and has taken the write lock. */
   get holdsLock(): boolean {
-    return this.#state.kind === "open" && this.#hasWriter;
+    return this.#state.phase === "open" && this.#state.hasWriter;
   }
 
   /** Unlike `holdsLock`, this is true after a failed first write, and false as soon as the lock times out. */
   get blocksWriters(): boolean {
-    if (this.#state.kind !== "open") return false;
-    const { isOpen, hasWriter = this.#hasWriter } = this.#state.transaction;
+    if (this.#state.phase !== "open") return false;
+    const { isOpen, hasWriter = this.#state.hasWriter } = this.#state.transaction;
     return isOpen && hasWriter;
   }
 
   /** Whether ROLLBACK still has to confirm the transaction's results. */
   get isProvisional(): boolean {
     const state = this.#state;
-    if (state.kind === "lost") return state.rollbackError !== undefined;
-    return state.kind === "open" && state.transaction.isProvisional === true;
+    if (state.phase === "lost") return state.rollbackError !== undefined;
+    return state.phase === "open" && state.transaction.isProvisional === true;
   }
 
   /** False if no COMMIT can change the database or can have changed it. */
   get mayHaveChanges(): boolean {
     const state = this.#state;
-    if (state.kind === "lost") return state.rollbackError?.mayHaveCommitted === true;
-    return state.kind === "open" && !this.isReadOnly;
+    if (state.phase === "lost") return state.rollbackError?.mayHaveCommitted === true;
+    return state.phase === "open" && !this.isReadOnly;
   }
 
   /** Makes a new session continue one that was lost during a transaction. */
   markLost(rollbackError: NodeError | undefined): void {
-    this.#state = { kind: "lost", rollbackError };
+    if (this.phase !== "closed") this.#enter({ phase: "lost", rollbackError });
   }
 
   /**
@@ -105,30 +111,35 @@ export class SessionTransaction {
    * the node that runs the transaction has not confirmed either.
    */
   get commitKind(): "keyed" | "empty" | undefined {
-    if (this.#key === undefined || this.#state.kind !== "open") return undefined;
+    if (this.#state.phase !== "open" || !this.#state.hasKey) return undefined;
     const { isKeyed, isReadOnly, hasWriter } = this.#state.transaction;
     if (isKeyed === true) return "keyed";
     return isReadOnly === true || hasWriter === false ? "empty" : undefined;
   }
 
   async begin(options: TransactionOptions, isolation: Isolation): Promise<void> {
-    [this.#key, this.nextKey] = [this.nextKey, undefined];
-    if (this.#key !== undefined) options = { ...options, idempotencyKey: this.#key };
+    const key = this.nextKey;
+    this.nextKey = undefined;
+    if (key !== undefined) options = { ...options, idempotencyKey: key };
     const { script, database } = this.#deps;
     const { access } = options;
-    this.#state = NONE;
+    if (this.#state.phase === "closed") throw sessionClosed();
+    this.#enter({ phase: "beginning" });
     this.savepoints.note({ kind: "rollback" });
     if (this.#optimistic?.firstStatement !== undefined) this.#conflicts.record("only_read");
     this.#optimistic = access === "deferred" && isolation === "serializable" ? {} : undefined;
-    this.#hasWriter = access === "write";
-    const transaction = access === "write" || isolation === "serializable"
-      ? await script.beginTransaction(database, options)
-      : new UncheckedTransaction(script, database, options, isolation);
-    if (this.#isClosed) {
-      await transaction.rollback();
-      throw new NodeError("cancelled", "Cannot begin a transaction: the connection is closed");
+    try {
+      const transaction = access === "write" || isolation === "serializable"
+        ? await script.beginTransaction(database, options)
+        : new UncheckedTransaction(script, database, options, isolation);
+      if (this.phase === "closed") {
+        await transaction.rollback();
+        throw sessionClosed();
+      }
+      this.#enter({ phase: "open", transaction, hasKey: key !== undefined, hasWriter: access === "write" });
+    } finally {
+      if (this.phase === "beginning") this.#enter(IDLE);
     }
-    this.#state = { kind: "open", transaction };
   }
 
   /** Records a successful BEGIN or savepoint statement. */
@@ -142,8 +153,10 @@ export class SessionTransaction {
     parameters: SqlParameters,
     options: TransactionRunOptions,
   ): MaybePromise<EncodedFields> {
-    if (this.#state.kind !== "open") return Promise.reject(transactionLost());
-    const { transaction } = this.#state;
+    const state = this.#state;
+    assert(state.phase !== "beginning", "A statement overlaps BEGIN");
+    if (state.phase !== "open") return Promise.reject(transactionLost());
+    const { transaction } = state;
     const statement = { sql, parameters };
     const reserveMs = this.#reserveMsFor(statement);
     const own = reserveMs === undefined ? options : { ...options, reserveMs };
@@ -151,12 +164,12 @@ export class SessionTransaction {
       if (error instanceof NodeError && error.code === "transaction_conflict") {
         this.#recordOutcome("conflicted");
       }
-      if (!transaction.isOpen) this.#end({ kind: "lost" }, "rollback");
+      if (!transaction.isOpen && this.#state === state) this.#end("aborted", "rollback");
       return this.#deps.timeout.rethrow(error);
     });
     return andThen(response, (fields) => {
-      this.#hasWriter ||= options.needsWriter === true;
-      if (this.#hasWriter) this.#recordOutcome("wrote");
+      state.hasWriter ||= options.needsWriter === true;
+      if (state.hasWriter) this.#recordOutcome("wrote");
       return fields;
     });
   }
@@ -181,10 +194,10 @@ export class SessionTransaction {
   async commit(): Promise<LogIndex> {
     const state = this.#state;
     const { timeout } = this.#deps;
-    if (state.kind === "none") throw rejection("cannot commit - no transaction is active");
-    if (state.kind === "lost") {
-      this.#end(NONE, "rollback");
-      throw state.rollbackError ?? transactionLost();
+    if (!this.isBegun) throw rejection("cannot commit - no transaction is active");
+    if (state.phase !== "open") {
+      await this.rollback();
+      throw transactionLost();
     }
     let mayHaveCommitted = true;
     try {
@@ -194,33 +207,38 @@ export class SessionTransaction {
       return timeout.rethrow(error);
     } finally {
       // As in SQLite, a deferred foreign key violation leaves the transaction open. Any other outcome ends it.
-      if (!state.transaction.isOpen) this.#end(NONE, mayHaveCommitted ? "commit" : "rollback");
+      if (!state.transaction.isOpen) this.#end("idle", mayHaveCommitted ? "commit" : "rollback");
     }
   }
 
   async rollback(): Promise<undefined> {
     const state = this.#state;
-    if (state.kind === "none") throw rejection("cannot rollback - no transaction is active");
-    this.#end(NONE, "rollback");
-    if (state.kind === "open") await state.transaction.rollback(LIMITS.requestMsDefault);
-    else if (state.rollbackError !== undefined) throw state.rollbackError;
+    if (!this.isBegun) throw rejection("cannot rollback - no transaction is active");
+    this.#end("idle", "rollback");
+    if (state.phase === "open") await state.transaction.rollback(LIMITS.requestMsDefault);
+    else if (state.phase === "lost" && state.rollbackError !== undefined) throw state.rollbackError;
   }
 
+  /** Unlike the other methods, this one may be called while a statement is in flight. */
   async close(): Promise<void> {
-    this.#isClosed = true;
     const state = this.#state;
-    this.#end(NONE, "rollback");
+    this.#end("closed", "rollback");
     if (this.#deps.script.isHeld) await this.#deps.script.close();
-    if (state.kind === "open") await state.transaction.rollback();
+    if (state.phase === "open") await state.transaction.rollback();
   }
 
-  #end(next: TransactionState, kind: "commit" | "rollback"): void {
+  #end(phase: "idle" | "aborted" | "closed", kind: "commit" | "rollback"): void {
     const { script, temporary } = this.#deps;
-    this.#state = next;
-    // A lost transaction keeps its savepoints, so that the client's final RELEASE ends it.
-    if (next === NONE) this.savepoints.note({ kind });
+    if (this.phase !== "closed") this.#enter({ phase });
+    // An aborted transaction keeps its savepoints, so that the client's final RELEASE ends it.
+    if (phase !== "aborted") this.savepoints.note({ kind });
     temporary.noteControl({ kind });
     if (!script.isHeld) temporary.discard();
+  }
+
+  #enter(next: TransactionState): void {
+    assertTransition(this.phase, next.phase);
+    this.#state = next;
   }
 }
 
@@ -232,7 +250,11 @@ export function rejection(message: string): NodeError {
   return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
 }
 
-function transactionLost(): NodeError {
+export function sessionClosed(): NodeError {
+  return new NodeError("cancelled", "Cannot run the statement: the connection is closed");
+}
+
+export function transactionLost(): NodeError {
   return new NodeError(
     "sql_error",
     "Cannot run the statement: the transaction was rolled back by the server; nothing was committed; begin again",

@@ -464,7 +464,7 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Done> {
     const session = this.transactions.sessionFor(statement.database);
-    const isInside = session.hasTransaction;
+    const isInside = session.transaction.isBegun;
     await session.run(isInside ? SAVEPOINT : BEGIN, []);
     let [changes, insertId]: [number | bigint, number | bigint] = [0, 0];
     let generated: number | bigint | undefined;
@@ -489,7 +489,7 @@ export class ClientSession implements ServerFacts {
       if (isInside && !session.isAutocommit) {
         await session.run(UNDO, []);
         await session.run(RELEASE, []);
-      } else if (!isInside && session.hasTransaction) await session.run(ROLLBACK, []);
+      } else if (!isInside && session.transaction.isBegun) await session.run(ROLLBACK, []);
       throw error;
     }
     if (CHANGES_SCHEMA.test(statement.command) && !statement.fillsTable) return DONE;
@@ -530,7 +530,7 @@ export class ClientSession implements ServerFacts {
     const { kind, database = this.database } = statement;
     requireConsecutiveIds(this, statement.write, bind);
     if (isSystemSchema(database)) this.#requireDatabase(database);
-    if (session.hasTransaction) this.transactions.noteWrite();
+    if (session.transaction.isBegun) this.transactions.noteWrite();
     else this.#writing = session;
     const run: WritePlace["run"] = (text, values) => {
       statement.ownText?.report(this.#deps.node, database, text);

@@ -107,7 +107,7 @@ export class ClientTransactions {
   /** The server status flags. Some drivers skip COMMIT and ROLLBACK unless the flags show an open transaction. */
   get status(): number {
     return (this.#isAutocommit ? Status.autocommit : 0) |
-      (this.session.hasTransaction ? Status.inTransaction : 0);
+      (this.session.transaction.isBegun ? Status.inTransaction : 0);
   }
 
   /** Whether a transaction is open or tables are locked. */
@@ -117,7 +117,7 @@ export class ClientTransactions {
 
   /** Whether each statement runs in its own transaction. */
   get commitsEachStatement(): boolean {
-    return this.#isAutocommit && !this.session.hasTransaction;
+    return this.#isAutocommit && !this.session.transaction.isBegun;
   }
 
   /**
@@ -148,15 +148,15 @@ export class ClientTransactions {
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
     if (name === this.#database) return;
-    const { hasTransaction } = this.session;
-    if (hasTransaction && this.#hasWritten) {
+    const { isBegun } = this.session.transaction;
+    if (isBegun && this.#hasWritten) {
       throw unsupported(`Switching from ${this.#database} with uncommitted changes (COMMIT first)`);
     }
     const previous = this.session;
     const { onlyReads, isolation } = previous;
     if (previous !== this.#unlocked || previous.isAutocommit) {
       // Either LOCK TABLES protects the reads, or the client has already received an error for them.
-      if (hasTransaction) await previous.run(ROLLBACK, []);
+      if (isBegun) await previous.run(ROLLBACK, []);
     } else if (previous.holdsLock) {
       if (this.#wantsLock) {
         throw unsupported(`Switching from ${this.#database} while holding its write lock (COMMIT first)`);
@@ -170,8 +170,8 @@ export class ClientTransactions {
     this.#database = name;
     this.#unlocked = resumed ?? this.#open();
     this.#withSettings(this.session);
-    if (previous.hasTransaction) await this.#otherReads.keep(left, previous);
-    if (hasTransaction && resumed === undefined) {
+    if (previous.transaction.isBegun) await this.#otherReads.keep(left, previous);
+    if (isBegun && resumed === undefined) {
       await this.#beginIn(name, this.session, onlyReads, isolation);
     }
   }
@@ -194,7 +194,7 @@ export class ClientTransactions {
   /** Runs COMMIT or ROLLBACK. With AND CHAIN, a new transaction begins with the same settings. */
   async finish(commits: boolean, chains: boolean): Promise<void> {
     const isReadOnly = this.#isReadOnly;
-    const { isolation } = this.session.hasTransaction ? this.session : this.#settings;
+    const { isolation } = this.session.transaction.isBegun ? this.session : this.#settings;
     this.#settings.consume();
     await this.end(commits ? COMMIT : ROLLBACK);
     if (!chains) return;
@@ -210,16 +210,16 @@ export class ClientTransactions {
   enter(statement: ClientStatement, signal: CancelSignal): MaybePromise<boolean> {
     const { kind, keyword, text, database = this.#database } = statement;
     const checks = keyword === "PRAGMA" ? foreignKeysSwitch(text) : undefined;
-    if (checks !== undefined && !this.session.hasTransaction) {
+    if (checks !== undefined && this.session.isAutocommit) {
       return this.set({ name: "foreign_key_checks", value: checks }).then(() => false);
     }
     const included = andThen(this.#beginImplicitly(statement), () => {
-      if (database !== this.#database && this.session.hasTransaction) {
+      if (database !== this.#database && this.session.transaction.isBegun) {
         return this.#include(database, statement);
       }
     });
     const checked = andThen(included, () => {
-      if (keyword === "PRAGMA" && this.session.hasTransaction && isWritingPragma(text)) {
+      if (keyword === "PRAGMA" && this.session.transaction.isBegun && isWritingPragma(text)) {
         this.#wantsLock = true;
       }
       if (kind !== "write" && kind !== "call") return;
@@ -235,7 +235,7 @@ export class ClientTransactions {
   }
 
   #beginImplicitly({ kind, text }: ClientStatement): MaybePromise<void> {
-    if (this.session.hasTransaction || (kind === "read" && !readsTables(text))) return;
+    if (this.session.transaction.isBegun || (kind === "read" && !readsTables(text))) return;
     if (kind === "begin_immediate") {
       this.#beganMs = this.#deps.clock.nowMs();
       this.#wantsLock = true;
@@ -329,7 +329,7 @@ export class ClientTransactions {
         `Locking rows of ${database} in a transaction on ${this.#database} (USE ${database} first)`,
       );
     }
-    if (!this.#isAutocommit && !this.session.hasTransaction) await this.#begin();
+    if (!this.#isAutocommit && !this.session.transaction.isBegun) await this.#begin();
     const session = this.sessionFor(database);
     try {
       await this.#waitFor((wait) => session.lock(wait), database, waitSeconds, signal);
@@ -381,9 +381,9 @@ export class ClientTransactions {
   async end(statement: typeof COMMIT): Promise<void> {
     this.#savepoints = undefined;
     try {
-      if (this.session.hasTransaction) await this.session.run(statement, []);
+      if (this.session.transaction.isBegun) await this.session.run(statement, []);
     } finally {
-      if (!this.session.hasTransaction) await this.#otherReads.close();
+      if (!this.session.transaction.isBegun) await this.#otherReads.close();
     }
   }
 
@@ -452,7 +452,7 @@ export class ClientTransactions {
 
   /** Whether the open transaction is read-only. If none is open, this describes the next transaction. */
   get #isReadOnly(): boolean {
-    return this.session.hasTransaction ? this.session.onlyReads : this.#settings.isReadOnly;
+    return this.session.transaction.isBegun ? this.session.onlyReads : this.#settings.isReadOnly;
   }
 
   #mayWrite(database: string): boolean {

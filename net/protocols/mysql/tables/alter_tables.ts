@@ -57,14 +57,14 @@ export async function alterTables(
     }
   };
   const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS]) : run;
-  const isInside = session.hasTransaction;
+  const isInside = session.transaction.isBegun;
   await run(isInside ? SAVEPOINT.text : "BEGIN IMMEDIATE");
   try {
     for (const alteration of alterations) await alterTable(runOnTable, alteration, database, needsTables);
     await run(isInside ? RELEASE.text : "COMMIT");
   } catch (error) {
     if (isInside && !session.isAutocommit) await run(UNDO.text).then(() => run(RELEASE.text));
-    else if (!isInside && session.hasTransaction) await run("ROLLBACK");
+    else if (!isInside && session.transaction.isBegun) await run("ROLLBACK");
     throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
   }
 }

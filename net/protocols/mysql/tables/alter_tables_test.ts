@@ -73,8 +73,8 @@ class Shop {
       format: "json",
       run: (statement: StatementText, parameters: SqlParameters) =>
         new Promise((resolve) => resolve(run(statement, parameters))),
-      get hasTransaction() {
-        return writer.hasTransaction;
+      get transaction() {
+        return { isBegun: writer.hasTransaction };
       },
     };
     return session as unknown as Session;

@@ -13,6 +13,7 @@ export class Interruption<Message> implements CancelSignal {
   readonly #isInterrupt: (message: Message) => boolean;
   #next: Promise<Message | undefined> | undefined;
   #aborted = false;
+  #hasQueuedRequest = false;
   #listeners: Set<() => void> | undefined;
 
   /**
@@ -38,6 +39,11 @@ export class Interruption<Message> implements CancelSignal {
     return this.#aborted;
   }
 
+  /** Whether another request arrived while the signal was watching the connection. */
+  get hasQueuedRequest(): boolean {
+    return this.#hasQueuedRequest;
+  }
+
   addEventListener(_type: "abort", listener: () => void): void {
     this.#watch();
     (this.#listeners ??= new Set()).add(listener);
@@ -51,6 +57,7 @@ export class Interruption<Message> implements CancelSignal {
     if (this.#next !== undefined) return;
     void this.next.then((message) => {
       if (message === undefined || this.#isInterrupt(message)) this.abort();
+      else this.#hasQueuedRequest = true;
     });
   }
 

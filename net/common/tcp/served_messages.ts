@@ -76,6 +76,14 @@ export abstract class ServedMessages<T> implements ServedConnection {
     return false;
   }
 
+  /**
+   * Whether the requests that are queued behind one with this error must not run. If there are any, the connection
+   * closes. Otherwise, the statements after a canceled BEGIN would commit one by one.
+   */
+  protected stopsQueuedRequests(error: unknown): boolean {
+    return error instanceof NodeError && error.code === "cancelled";
+  }
+
   /** Whether an error is unexpected and belongs in the server log. */
   protected isDefect(error: unknown): boolean {
     return !(error instanceof NodeError || error instanceof SendError);
@@ -113,7 +121,8 @@ export abstract class ServedMessages<T> implements ServedConnection {
       } catch (error) {
         if (error instanceof SendError) throw error;
         this.report(error);
-        continues = await this.refuse(error, message);
+        const stops = interruption.hasQueuedRequest && this.stopsQueuedRequests(error);
+        continues = await this.refuse(error, message) && !stops;
       }
       this.#interruption = undefined;
       stream.release(this.sizeOf(message));

@@ -57,6 +57,14 @@ export class HranaFailure extends Error {
   }
 }
 
+/** The error for a statement that was queued behind a canceled one. */
+export function followsCanceled(): NodeError {
+  return new NodeError(
+    "cancelled",
+    "Statement not started: an earlier statement was canceled; roll back any open transaction, and retry",
+  );
+}
+
 export function isDuplicateKey(error: unknown): error is NodeError {
   return error instanceof NodeError && error.details.sqlite_code === 2067;
 }

@@ -18,6 +18,8 @@ export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" 
   #client: { readonly database: string; readonly principal: Principal };
   #baton: string | undefined;
   #batonUse: HranaMessage["batonUse"] = "no_commit";
+  /** See `Stream.wasCanceled`. */
+  wasCanceled = false;
 
   constructor(service: Pick<HranaService, "handle">, database: string, principal: Principal) {
     this.#service = service;
@@ -31,12 +33,14 @@ export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" 
   /** See `Stream.beginRequest`. The stream keeps its original grants, because the baton is bound to them. */
   beginRequest(user: Principal["user"]): void {
     this.#client = { ...this.#client, principal: { ...this.#client.principal, user } };
+    this.wasCanceled = false;
   }
 
   async respond(request: StreamRequest, signal: CancelSignal): Promise<Json> {
     const pipeline = { baton: this.#baton, requests: [request] };
     const response = await this.#ask({ ...this.#client, kind: "pipeline", request: pipeline }, signal);
-    const [result] = JSON.parse(new TextDecoder().decode(response)).results;
+    const { results: [result], canceled } = JSON.parse(new TextDecoder().decode(response));
+    this.wasCanceled = canceled === true;
     if (result.type === "error") throw new HranaFailure(result.error);
     return [JSON.stringify(result.response)];
   }
@@ -44,7 +48,10 @@ export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" 
   async cursor(batch: Batch, signal: CancelSignal): Promise<Json> {
     const request = { baton: this.#baton, batch };
     const response = await this.#ask({ ...this.#client, kind: "cursor", request }, signal);
-    return [response.subarray(response.indexOf(LINE_END) + 1)];
+    const headLength = response.indexOf(LINE_END) + 1;
+    this.wasCanceled =
+      JSON.parse(new TextDecoder().decode(response.subarray(0, headLength))).canceled === true;
+    return [response.subarray(headLength)];
   }
 
   async close(): Promise<void> {

@@ -58,6 +58,11 @@ export function endsTransaction(sql: string): boolean {
   return statementsOf(sql).some(({ kind }) => kind === "commit" || kind === "rollback");
 }
 
+/** Whether the request runs no statement other than ROLLBACK. */
+export function onlyRollsBack(request: StreamRequest): boolean {
+  return sqlOf(request).every(({ sql = "" }) => statementsOf(sql).every(({ kind }) => kind === "rollback"));
+}
+
 interface TextOrId {
   readonly sql?: string | undefined;
   readonly sql_id?: number | undefined;

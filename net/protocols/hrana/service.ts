@@ -337,7 +337,9 @@ export class HranaService {
         const reported = native && setting ? `,"foreign_keys":"${setting}"` : "";
         const { commitKind } = stream.transaction;
         const commit = commitKind === undefined ? "" : `,"commit":"${commitKind}"`;
-        return [`"baton":${JSON.stringify(next)},"base_url":null${reported}${index}${commit}`];
+        // The node that forwards a WebSocket's requests stops those that it has queued.
+        const canceled = stream.wasCanceled ? ',"canceled":true' : "";
+        return [`"baton":${JSON.stringify(next)},"base_url":null${reported}${index}${commit}${canceled}`];
       });
     } catch (error) {
       await stream.close();

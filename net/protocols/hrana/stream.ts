@@ -9,7 +9,7 @@ import { Session } from "../../server/service/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
-import { type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
+import { followsCanceled, type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
@@ -36,6 +36,11 @@ export class Stream {
   onClose: () => void = () => {};
   /** Size of the results of the current request, which stay in memory until the request completes. */
   responseBytes = 0;
+  /**
+   * Whether a statement of the current request was canceled. The rest of the request then fails, except for ROLLBACK.
+   * Otherwise, the statements after a canceled BEGIN would commit one by one.
+   */
+  wasCanceled = false;
 
   /**
    * Starts a request. Its statements share one timeout and one result size limit.
@@ -44,6 +49,7 @@ export class Stream {
   beginRequest(user: Principal["user"]): void {
     this.#client.user = user;
     this.responseBytes = 0;
+    this.wasCanceled = false;
     this.#session.beginRequest();
   }
 
@@ -143,7 +149,7 @@ export class Stream {
 
   /**
    * The returned promise never rejects. A failed request produces an error result, and the next request still
-   * runs.
+   * runs, unless `wasCanceled` is set.
    */
   async handle(request: StreamRequest, signal: CancelSignal): Promise<Json> {
     const before = this.responseBytes;
@@ -307,9 +313,11 @@ export class Stream {
     parameters: SqlParameters,
     signal: CancelSignal,
   ): Promise<EncodedFields | undefined> {
+    if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
     try {
       return await this.#session.run(statement, parameters, signal);
     } catch (error) {
+      this.wasCanceled ||= error instanceof NodeError && error.code === "cancelled";
       throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"
         ? withPrimaryCode(error)
         : error;

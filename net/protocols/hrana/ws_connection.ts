@@ -3,7 +3,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { decodeJsonBody } from "../../server/api/json_body.ts";
 import { validate } from "../../server/api/validate.ts";
-import { toHranaError } from "./errors.ts";
+import { followsCanceled, toHranaError } from "./errors.ts";
 import { Batch, SQL_OR_ID, Stmt, StoreSql, type StreamRequest } from "./messages.ts";
 import type { HranaService, SocketStream } from "./service.ts";
 import type { AdmitClient } from "../../server/http/http_message.ts";
@@ -15,7 +15,7 @@ import { writeSocketResponse, writeSocketResult } from "./protobuf_responses.ts"
 import { readSocketMessage } from "./protobuf_requests.ts";
 import type { WebSocket } from "../../server/http/websocket.ts";
 import { drainSocket } from "../../server/http/drain_socket.ts";
-import { mayBegin } from "./may_commit.ts";
+import { mayBegin, onlyRollsBack } from "./may_commit.ts";
 
 /** The subprotocol that uses Protocol Buffers instead of JSON. */
 const PROTOBUF_PROTOCOL = "hrana3-protobuf";
@@ -64,6 +64,8 @@ class OpenStream {
   stream: SocketStream | undefined;
   /** The most recent request. Requests on a stream run sequentially. */
   last: Promise<unknown> = Promise.resolve();
+  /** The number of canceled requests. Each one stops the requests that were queued behind it. */
+  canceledCount = 0;
 }
 
 class OpenCursor {
@@ -279,7 +281,9 @@ export class HranaConnection {
     principal: Principal,
     ask: (stream: SocketStream) => Promise<Json>,
   ): Promise<Json> {
+    const { canceledCount } = open;
     const work = async (): Promise<Json> => {
+      if (open.canceledCount > canceledCount && !onlyRollsBack(request)) throw followsCanceled();
       if (this.#service.drain.isStarted && !this.#runsWhileDraining(open, request)) {
         // After an immediate error, the client would retry on this connection and fail again.
         await this.#closed.promise;
@@ -287,7 +291,11 @@ export class HranaConnection {
       }
       this.#started.add(received);
       open.stream = await this.#service.streamFor(request, this.#database, principal, open.stream);
-      return await ask(open.stream);
+      try {
+        return await ask(open.stream);
+      } finally {
+        if (open.stream.wasCanceled) open.canceledCount++;
+      }
     };
     return await (open.last = open.last.then(work, work));
   }

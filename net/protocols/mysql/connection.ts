@@ -9,7 +9,7 @@ import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { accountOf, Accounts, type LoginWarnings } from "./accounts.ts";
 import { Commands } from "./commands.ts";
 import type { ConnectionTable } from "./connection_table.ts";
-import { MysqlFailure } from "./failure.ts";
+import { CanceledBegin, MysqlFailure } from "./failure.ts";
 import { failureOf } from "./failure_codes.ts";
 import {
   asksForTls,
@@ -133,6 +133,11 @@ export class MysqlConnection extends ServedMessages<Packet> {
     } finally {
       this.#deps.connections.remove(this.#deps.connectionId);
     }
+  }
+
+  /** MySQL continues after KILL QUERY, which is safe because its BEGIN never waits. */
+  protected override stopsQueuedRequests(error: unknown): boolean {
+    return error instanceof CanceledBegin;
   }
 
   protected override isDefect(error: unknown): boolean {

@@ -24,6 +24,9 @@ export class MysqlFailure extends Error {
   }
 }
 
+/** A BEGIN IMMEDIATE was canceled while it waited for the write lock. */
+export class CanceledBegin extends MysqlFailure {}
+
 export function syntaxFailure(message: string): MysqlFailure {
   return new MysqlFailure(1064, "42000", message);
 }

@@ -1,3 +1,4 @@
+import { NodeError } from "../../../../core/base/errors.ts";
 import { andThen, catching, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
@@ -21,7 +22,7 @@ import {
 } from "../sql/client_statement.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
 import type { KnownTables } from "../tables/known_tables.ts";
-import { MysqlFailure, unsupported } from "../failure.ts";
+import { CanceledBegin, MysqlFailure, unsupported } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
 import { VERSION } from "../packets/protocol.ts";
 import type { NamedLocks } from "./named_locks.ts";
@@ -514,6 +515,10 @@ export class ClientSession implements ServerFacts {
     const response = catching(
       () => session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal),
       (error) => {
+        if (kind === "begin_immediate" && error instanceof NodeError && error.code === "cancelled") {
+          const { number, state, message } = failureOf(error);
+          throw new CanceledBegin(number, state, message);
+        }
         const hasOwnLimit = kind === "read" && session.queryTimeoutMs !== undefined;
         throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
       },

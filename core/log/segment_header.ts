@@ -1,6 +1,7 @@
 /** The 64-byte header and the name of a segment file. README.md has the byte layout. */
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
+import type { Disk } from "../base/ports.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { UnknownFormatError } from "./corruption.ts";
 import { getUint64, setUint64 } from "./uint64.ts";
@@ -8,6 +9,8 @@ import { getUint64, setUint64 } from "./uint64.ts";
 export const SEGMENT_HEADER_BYTES = 64;
 export const CLUSTER_ID_BYTES = 16;
 export const LOG_DIRECTORY = "raft/log";
+/** The segment that startup writes, until it is complete. */
+export const TAIL_PATH = `${LOG_DIRECTORY}/tail.tmp`;
 /** "wRLs", read as a little-endian number. */
 const SEGMENT_MAGIC = 0x734c_5277;
 const SEGMENT_VERSION = 1;
@@ -56,6 +59,14 @@ export function parseSegmentName(
   const startPosition = Number(match[2]);
   if (!Number.isSafeInteger(firstIndex) || !Number.isSafeInteger(startPosition)) return undefined;
   return { firstIndex, startPosition };
+}
+
+/** Returns the paths of the log's files. Other files in its directory belong to the user. */
+export function listLogFiles(disk: Disk): string[] {
+  return disk.list(LOG_DIRECTORY).flatMap((name) => {
+    const path = `${LOG_DIRECTORY}/${name}`;
+    return path === TAIL_PATH || parseSegmentName(name) !== undefined ? [path] : [];
+  });
 }
 
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {

@@ -76,10 +76,11 @@ export async function copyBranch(
 }
 
 async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name: string): Promise<void> {
-  const file = disk.openFile(databaseFile(name), "write");
-  let sums: SumsCopy | undefined;
+  // The checksum file comes first, because it marks the `.db` file as the node's own after a crash.
+  const sums = new SumsCopy(disk, copy, name);
+  let file: DiskFile | undefined;
   try {
-    sums = new SumsCopy(disk, copy, name);
+    file = disk.openFile(databaseFile(name), "write");
     await new PageCopy(file, log, copy, sums).run();
     await file.sync();
     await sums.writer.finish();
@@ -87,8 +88,8 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
     if (isDiskFull(error)) giveBack(file, copy, sums);
     throw error;
   } finally {
-    sums?.close();
-    file.close();
+    sums.close();
+    file?.close();
   }
   await disk.syncDirectory("db");
 }
@@ -97,10 +98,10 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
  * Releases the disk space that an incomplete copy used. The space is needed for the Raft log and for writes
  * that shrink a database.
  */
-function giveBack(file: DiskFile, { record, pageSize }: CheckpointCopy, sums: SumsCopy | undefined): void {
+function giveBack(file: DiskFile | undefined, { record, pageSize }: CheckpointCopy, sums: SumsCopy): void {
   const size = (record?.pageCount ?? 0) * pageSize;
-  if (file.size() > size) file.truncate(size);
-  sums?.writer.discard();
+  if (file !== undefined && file.size() > size) file.truncate(size);
+  sums.writer.discard();
 }
 
 /** The reader for the old checksums and the writer for the new ones. */

@@ -42,6 +42,19 @@ export interface SumBlock {
 
 const NO_SUMS: SumBlock = { bytes: new Uint8Array(0), sums: new DataView(new ArrayBuffer(0)), count: 0 };
 
+/** Whether the path exists and starts like a checksum file. */
+export function isSumFile(disk: Disk, path: string): boolean {
+  if (!disk.exists(path)) return false;
+  const file = disk.openFile(path, "read");
+  try {
+    const start = new Uint8Array(4);
+    file.readAt(start, 0);
+    return new DataView(start.buffer).getUint32(0, true) === MAGIC;
+  } finally {
+    file.close();
+  }
+}
+
 export function sumFile(name: string): string {
   return `db/${name}.sum`;
 }

@@ -27,8 +27,8 @@ export function orderBranch(branch: Database, source: Database): BranchOrder {
 export async function placeBranch(disk: Disk, store: PageStore, branch: Database): Promise<void> {
   const { id, pageSize } = branch;
   const { pageCount } = assertDefined(branch.origin, "the origin of a branch");
-  const name = branch.fileName = fileNameFor(branch, store);
-  for (const pathOf of [databaseFile, sumFile]) disk.rename(pathOf(draftName(branch)), pathOf(name));
+  const name = branch.fileName = fileNameFor(disk, branch, store);
+  for (const pathOf of [sumFile, databaseFile]) disk.rename(pathOf(draftName(branch)), pathOf(name));
   await disk.syncDirectory("db");
   const state = { index: id, pageCount, hasSums: true };
   await writeCheckpointMeta(disk, name, { ...state, databaseId: id, pageSize });

@@ -8,7 +8,8 @@ import { databaseFile, metaFile, readCheckpointMeta } from "../../pages/checkpoi
 import type { Database } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { sumFile } from "../../pages/page_sums.ts";
-import { removeFiles } from "./checkpoints.ts";
+import { fileNameFor, removeFiles } from "./checkpoints.ts";
+import { isForeignName } from "./own_files.ts";
 
 /**
  * Renames each database's files to the plain database name if that name has become free. Call only at startup
@@ -17,7 +18,9 @@ import { removeFiles } from "./checkpoints.ts";
  */
 export async function settleFileNames(disk: Disk, store: PageStore): Promise<void> {
   // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
-  for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
+  for (const { id, name } of withoutRecord(disk, new Set(disk.list("db")))) {
+    if (store.get(id) !== undefined || !isForeignName(disk, name)) removeFiles(disk, name);
+  }
   const move = async (database: Database, to: string): Promise<void> => {
     // Skip a database whose rename is not published yet. If its files got the new name now, the node could
     // restart and find that name without knowing that the rename was committed.
@@ -38,7 +41,7 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
   }
   for (const database of store.visible()) {
     const { name, fileName, checkpoint } = database;
-    if (fileName !== name && checkpoint.index > 0 && store.mayHavePlainFile(database)) {
+    if (fileName !== name && checkpoint.index > 0 && fileNameFor(disk, database, store) === name) {
       await move(database, name);
     }
   }

@@ -16,6 +16,7 @@ import {
   stagedFile,
   stagedSums,
 } from "./snapshot_files.ts";
+import { isForeignName } from "./own_files.ts";
 import type { GroupMethods } from "../group_calls.ts";
 
 type SnapshotMethod = "snapshot_begin" | "snapshot_pages" | "snapshot_end";
@@ -97,15 +98,15 @@ export class SnapshotFetch {
       atLeast,
       hasForgotten,
     });
-    const wanted = new Set(databases.map(({ id }) => stagedFile(id)));
-    await removeStaged(disk, (path) => wanted.has(path));
+    await removeStaged(disk, new Set(databases.map(({ id }) => id)));
     const staged: StagedDatabase[] = [];
     const ambiguous = ambiguousNames(databases);
     const bring = async (database: SnapshotDatabase): Promise<void> => {
       if (database.pageCount === 0 || await isCurrent(database)) return;
       await this.#stage(sessionId, database);
       const { id: databaseId, pageSize, pageCount, index, visibleFrom } = database;
-      const needsId = visibleFrom === undefined || ambiguous.has(database.name.toLowerCase());
+      const needsId = visibleFrom === undefined || ambiguous.has(database.name.toLowerCase()) ||
+        isForeignName(disk, database.name);
       const name = needsId ? `${database.name}~${databaseId}` : database.name;
       staged.push({ databaseId, name, pageSize, pageCount, index, hasSums: true });
     };
@@ -129,11 +130,11 @@ export class SnapshotFetch {
   async #stage(sessionId: number, database: SnapshotDatabase): Promise<void> {
     const { disk, ownPages } = this.#deps;
     const { id, pageSize, pageCount } = database;
-    const file = disk.openFile(stagedFile(id), "write");
-    let sums: PageSumWriter | undefined;
+    const writer = new PageSumWriter(disk, stagedSums(id), pageSize);
+    let opened: DiskFile | undefined;
     const own = ownPages(database);
     try {
-      const writer = sums = new PageSumWriter(disk, stagedSums(id), pageSize);
+      const file = opened = disk.openFile(stagedFile(id), "write");
       const addSums = (bytes: Uint8Array): void => {
         for (let at = 0; at < bytes.length; at += pageSize) {
           writer.add(crc32(bytes.subarray(at, at + pageSize)));
@@ -163,9 +164,9 @@ export class SnapshotFetch {
       await file.sync();
       await writer.finish();
     } finally {
-      sums?.close();
+      writer.close();
       own?.close();
-      file.close();
+      opened?.close();
     }
   }
 

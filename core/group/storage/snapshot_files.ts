@@ -12,13 +12,14 @@ import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.t
 import type { HardStateFile } from "../../log/hard_state.ts";
 import { fileCorrupt, UnknownFormatError } from "../../log/corruption.ts";
 import { readWholeFile, replaceFile } from "../../log/replace_file.ts";
-import { LOG_DIRECTORY } from "../../log/segment_header.ts";
+import { listLogFiles, LOG_DIRECTORY } from "../../log/segment_header.ts";
 import { type Catalog, writeCatalog } from "../../pages/catalog.ts";
 import { type CheckpointMeta, databaseFile, writeCheckpointMeta } from "../../pages/checkpoint_meta.ts";
 import type { StoredCheckpoint } from "../../pages/page_store.ts";
 import { sumFile } from "../../pages/page_sums.ts";
 import type { SnapshotMetadata } from "../../raft/message.ts";
 import { readCheckpoints, removeOrphans } from "./checkpoints.ts";
+import { removeOwnFiles } from "./own_files.ts";
 
 export const SNAPSHOT_DIRECTORY = "snapshot";
 export const MANIFEST_PATH = `${SNAPSHOT_DIRECTORY}/manifest`;
@@ -99,7 +100,7 @@ export async function placeSnapshot(
   await writeCatalog(disk, catalog);
   await hardState.saveBase(metadata);
   if (manifest.discardLog) {
-    for (const name of disk.list(LOG_DIRECTORY)) await disk.removeLarge(`${LOG_DIRECTORY}/${name}`);
+    for (const path of listLogFiles(disk)) await disk.removeLarge(path);
     await disk.syncDirectory(LOG_DIRECTORY);
   }
   return checkpoints;
@@ -146,9 +147,9 @@ export async function finishSnapshot(disk: Disk, hardState: HardStateFile): Prom
 }
 
 /** Removes the staged files of databases that are no longer wanted. */
-export async function removeStaged(disk: Disk, isWanted: (file: string) => boolean): Promise<void> {
-  for (const name of disk.list(SNAPSHOT_DIRECTORY)) {
-    const path = `${SNAPSHOT_DIRECTORY}/${name}`;
-    if (path !== MANIFEST_PATH && !isWanted(path)) await disk.removeLarge(path);
-  }
+export async function removeStaged(disk: Disk, wanted: ReadonlySet<DatabaseId>): Promise<void> {
+  const names = disk.list(SNAPSHOT_DIRECTORY).filter((name) =>
+    /^\d+\./.test(name) && !wanted.has(parseInt(name))
+  );
+  await removeOwnFiles(disk, names.map((name) => `${SNAPSHOT_DIRECTORY}/${name}`));
 }

@@ -41,6 +41,8 @@ export type Storing<Result> = (store: (commit: Commit) => Promise<RestoredFile>)
 /** Maximum concurrent entries per upload. Pipelining hides latency, and the limit bounds memory. */
 const IMPORTS_IN_FLIGHT_MAX = 4;
 const UPLOAD_DIRECTORY = "tmp";
+/** The names of uploads, archive checks, their downloaded archive files, and executors' spill files. */
+const TEMPORARY_NAME = /^(?:(?:upload|check)-\d+\.db(?:\.\d+\.ltx)?|spill-\d+)$/;
 
 /** Imports whole databases from files. */
 export class Uploads {
@@ -50,9 +52,11 @@ export class Uploads {
 
   constructor(deps: UploadsDeps) {
     this.#deps = deps;
-    // Remove the leftovers of uploads that a crash interrupted.
+    // Remove the temporary files that a crash left behind.
     const { disk } = deps;
-    for (const name of disk.list(UPLOAD_DIRECTORY)) disk.remove(`${UPLOAD_DIRECTORY}/${name}`);
+    for (const name of disk.list(UPLOAD_DIRECTORY)) {
+      if (TEMPORARY_NAME.test(name)) disk.remove(`${UPLOAD_DIRECTORY}/${name}`);
+    }
   }
 
   /**

@@ -11,7 +11,7 @@ import {
   type NodeIdentity,
   writeNodeIdentity,
 } from "../../log/node_identity.ts";
-import { LOG_DIRECTORY } from "../../log/segment_header.ts";
+import { listLogFiles } from "../../log/segment_header.ts";
 import {
   type Asker,
   isOutdated,
@@ -227,7 +227,7 @@ export class FirstStart {
    */
   #removeLog(): void {
     const { disk } = this.#options;
-    for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
+    for (const path of listLogFiles(disk)) disk.remove(path);
   }
 
   async #become(birthId: string, place: Place): Promise<NodeIdentity> {

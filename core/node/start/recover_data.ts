@@ -12,7 +12,7 @@ import { decodeState, HARD_STATE_PATH, HardStateFile } from "../../log/hard_stat
 import { type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
 import { recoverLog, type RecoveryReport } from "../../log/recovery.ts";
 import { readWholeFile } from "../../log/replace_file.ts";
-import { LOG_BEGIN, LOG_DIRECTORY } from "../../log/segment_header.ts";
+import { listLogFiles, LOG_BEGIN, LOG_DIRECTORY } from "../../log/segment_header.ts";
 import { SegmentReader } from "../../log/segment_reader.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
 import { type CatalogDatabase, readCatalog, toCatalog, writeCatalog } from "../../pages/catalog.ts";
@@ -195,7 +195,7 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
   const term = Math.max(hardState.value.term, lastTerm) + 1;
   await hardState.save({ term, vote: 0 });
   await hardState.saveBase({ index, term, hash: 0, membership: encodeMembership(alone) });
-  for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
+  for (const path of listLogFiles(disk)) disk.remove(path);
   await disk.syncDirectory(LOG_DIRECTORY);
 }
 

@@ -116,6 +116,11 @@ export class Driver {
   }
 
   /** See `DiskReserve`. */
+  missingForCheckpoint(bytes: number, addedBytes: number): number {
+    return this.#deps.reserve.missingForCheckpoint(bytes, addedBytes);
+  }
+
+  /** See `DiskReserve`. */
   get spareBytes(): number {
     return this.#deps.reserve.spareBytes;
   }
@@ -288,6 +293,7 @@ export class Driver {
       if (makesPatches) patches?.diff(entry, body);
       store.append({ index: entry.index, body: entry.data, bodyPosition }, body);
     }
+    reserve.onAppended();
     listener.onAppended();
     return true;
   }

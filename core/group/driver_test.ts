@@ -43,7 +43,14 @@ class Bench {
   readonly reserve: DiskReserve;
 
   constructor(readonly disk: SimDisk, readonly log: Log, hardState: HardStateFile, voters: number[]) {
-    this.reserve = new DiskReserve({ disk, clock: this.clock, events: { event: () => {} }, bytes: 1_000 });
+    this.reserve = new DiskReserve({
+      disk,
+      clock: this.clock,
+      events: { event: () => {} },
+      bytes: 1_000,
+      log: { endPosition: 0 },
+      checkpointNeed: () => 0,
+    });
     const raft = new Raft({
       id: SELF,
       electionTicks: 10,

@@ -13,7 +13,7 @@ const MAGIC = 0x4d55_5357;
 /** The file format version. A version 2 checkpoint record says whether such a file exists. */
 const PAGE_SUMS_VERSION = 1;
 export const SUMS_HEADER_BYTES = 16;
-const SUM_BYTES = 4;
+export const SUM_BYTES = 4;
 const CRC_OFFSET = 12;
 
 /** Checksums per block, the unit of I/O. A 4 KiB block covers 4 MiB of 4 KiB pages. */

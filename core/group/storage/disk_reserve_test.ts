@@ -24,6 +24,8 @@ Deno.test("DiskReserve reports a full disk, uses no space on it, and is created 
     clock,
     events: { event: (name) => events.push(name) },
     bytes: 1_000,
+    log: { endPosition: 0 },
+    checkpointNeed: () => 0,
   });
   for (const hasNames of [false, true]) {
     disk.hasNames = hasNames;
@@ -38,4 +40,35 @@ Deno.test("DiskReserve reports a full disk, uses no space on it, and is created 
   strictEqual(reserve.isFull, false);
   strictEqual(disk.usedBytes, 1_000);
   deepStrictEqual(events, ["disk_full", "disk_has_room"]);
+});
+
+function reserveOn(disk: SimDisk, checkpointNeed = () => 0) {
+  const deps = { disk, clock: new ManualClock(), events: { event() {} }, log: { endPosition: 1 } };
+  return { ...deps, reserve: new DiskReserve({ ...deps, bytes: 1_200, checkpointNeed }) };
+}
+
+Deno.test("DiskReserve keeps the space that a checkpoint needs", () => {
+  let need = 2_000;
+  const { reserve, clock, log } = reserveOn(new SimDisk({ seed: 1, capacityBytes: 3_200 }), () => need);
+  reserve.onAppended();
+  deepStrictEqual([reserve.isFull, reserve.missingForCheckpoint(500, 500)], [false, 400]);
+  log.endPosition += 800;
+  need += 800;
+  reserve.onAppended();
+  clock.advance(1_000);
+  reserve.tick();
+  deepStrictEqual([reserve.isFull, reserve.hasSpaceFor(200), reserve.hasSpaceFor(201)], [true, true, false]);
+  need = 0;
+  clock.advance(1_000);
+  reserve.tick();
+  strictEqual(reserve.isFull, false);
+});
+
+Deno.test("DiskReserve moves a user's file out of its way, but not an earlier reserve", () => {
+  const { disk, events } = reserveOn(new SimDisk({ seed: 1 }));
+  DiskReserve.moveForeignFile(disk, events);
+  deepStrictEqual(disk.list(""), ["reserve"]);
+  disk.putFile("reserve", Uint8Array.of(1, 2, 3));
+  DiskReserve.moveForeignFile(disk, events);
+  deepStrictEqual(disk.list(""), ["reserve.1"]);
 });

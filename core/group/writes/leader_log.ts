@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, Term } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -53,15 +54,22 @@ export class LeaderLog {
    */
   proposePages(bodies: readonly Uint8Array[], pageCount: number): EntryAt {
     if (bodies.length === 0) return this.tip();
-    const freesSpace = this.isFull && !makesLarger(bodies, pageCount);
+    const freesSpace = this.isFull && growthOf(bodies, pageCount) === 0;
     const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
-    if (freesSpace || bodies.length > 1) this.requireSpaceFor(bytes);
+    if (freesSpace || bodies.length > 1) this.requireSpaceFor(bytes, growthOf(bodies, pageCount));
     return this.#add(bodies, freesSpace);
   }
 
-  /** @throws NodeError `disk_full` */
-  requireSpaceFor(bytes: number): void {
-    if (!this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes, bytes - this.#driver.spareBytes);
+  /**
+   * Requires space to log a transaction and to checkpoint it.
+   * @param addedBytes the growth of its database
+   * @throws NodeError `disk_full`
+   */
+  requireSpaceFor(bytes: number, addedBytes: number): void {
+    const driver = this.#driver;
+    const missing = driver.missingForCheckpoint(bytes, addedBytes);
+    if (missing === 0 && driver.hasSpaceFor(bytes)) return;
+    throw noSpaceFor(bytes, Math.max(missing, bytes - driver.spareBytes));
   }
 
   /**
@@ -176,9 +184,11 @@ function noSpaceFor(bytes: number, missingBytes: number): NodeError {
   );
 }
 
-function makesLarger(bodies: readonly Uint8Array[], pageCount: number): boolean {
+/** Returns the number of bytes by which a transaction grows a database of `pageCount` pages. */
+function growthOf(bodies: readonly Uint8Array[], pageCount: number): number {
   const last = decodeEntryBody(bodies.at(-1) as Uint8Array);
-  return last.kind !== "pages" || last.pageCount > pageCount;
+  assert(last.kind === "pages", "A transaction must end with pages");
+  return Math.max(0, last.pageCount - pageCount) * last.pageSize;
 }
 
 function mebibytes(bytes: number): number {

@@ -100,8 +100,8 @@ export const ERROR_CODES = {
   view_expired: safe("The requested index or time is older than the retained history."),
   /** The archive's object store is unreachable or rejected the request. Check its address and credentials, and retry. */
   archive_failed: safe("The archive's object store is unreachable or rejected the request."),
-  /** A page in this node's copy of the database is corrupt and is being repaired. Retry shortly, or use another node. */
-  data_damaged: safe("A page in this node's copy of the database is corrupt and is being repaired."),
+  /** The node repairs a corrupt page if another node has an intact copy. Retry shortly, or use another node. */
+  data_damaged: safe("This node's copy of the database is corrupt or missing."),
   // Cluster errors.
   /**
    * The node belongs to a different cluster than the nodes that the client used before. Check the client's node addresses.

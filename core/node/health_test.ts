@@ -84,3 +84,48 @@ Deno.test("a leader stays ready while its quorum responds slowly, but not withou
   ok(!cluster.node(1).isReady());
   await cluster.close();
 });
+
+const problemsOf = (cluster: NodeCluster, id: number): string =>
+  cluster.node(id).member.group.health.problems.map(({ kind, message }) => `${kind}: ${message}`).join("\n");
+
+for (const cure of ["dropped", "overwritten"]) {
+  Deno.test(`a node reports a page that it cannot repair, until the page is ${cure}`, async () => {
+    const cluster = await NodeCluster.start(1, { retainMs: 0 });
+    await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, body)");
+    await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
+    await cluster.checkpoint(1);
+    cluster.crash(1);
+    const file = cluster.member(1).disk.openFile("db/main.db", "write");
+    file.writeAt(new Uint8Array(8), file.size() - 2_000);
+    await file.sync();
+    file.close();
+    await cluster.boot(1);
+    await cluster.advance(20_000, 50);
+    match(problemsOf(cluster, 1), /^corruption: .*page \d+ of db\/main.db/);
+    strictEqual(cluster.events.filter(({ name }) => name === "damage_not_repaired").length, 1);
+    if (cure === "dropped") await cluster.finish(cluster.node(1).dropDatabase("main", 10_000));
+    else {
+      await cluster.execute("DELETE FROM t");
+      await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
+      await cluster.checkpoint(1);
+    }
+    await cluster.advance(11_000, 50);
+    strictEqual(problemsOf(cluster, 1), "");
+    await cluster.close();
+  });
+}
+
+Deno.test("a leader whose data directory is gone transfers leadership, or else rejects writes", async () => {
+  for (const size of [3, 1]) {
+    const cluster = await NodeCluster.start(size);
+    await cluster.execute("CREATE TABLE t (id)");
+    cluster.member(1).disk.remove("node.json");
+    await cluster.advance(3_000, 50);
+    match(problemsOf(cluster, 1), /^data_directory: has lost its data directory/);
+    ok(!cluster.node(1).isReady());
+    const write = cluster.execute("INSERT INTO t VALUES (1)", "main", 1);
+    if (size === 1) await rejects(write, { code: "data_damaged", message: /data directory is gone/ });
+    else await write.then(() => ok(cluster.leaderId !== 1));
+    await cluster.close();
+  }
+});

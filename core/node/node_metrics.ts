@@ -162,6 +162,16 @@ function healthMetrics({ isReady, group: { health, peerHealth } }: NodeRuntime):
     gauge("log_sync_stalled", "1 while a sync of the Raft log is overdue", Number(health.has("log_sync"))),
     gauge("checkpoints_failing", "1 while checkpoints fail or hang", Number(health.has("checkpoints"))),
     gauge(
+      "data_directory_lost",
+      "1 after the data directory disappeared",
+      Number(health.has("data_directory")),
+    ),
+    gauge(
+      "join_other_cluster",
+      "1 while a --join address is in another cluster",
+      Number(health.has("other_cluster")),
+    ),
+    gauge(
       "clock_skew_seconds",
       "How far this node's clock is ahead of the majority's; negative if it is behind",
       peerHealth.clockSkewMs / 1_000,

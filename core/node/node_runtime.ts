@@ -17,6 +17,7 @@ import { QueuedWrites } from "./calls/queued_writes.ts";
 import { HeldTransactions } from "./calls/remote_transactions.ts";
 import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
 import { Announcements } from "./calls/announcements.ts";
+import { JoinCheck } from "./calls/join_check.ts";
 import { MemberSearch } from "./calls/member_search.ts";
 import { Past } from "./past.ts";
 import { RecordedPeers } from "./recorded_peers.ts";
@@ -55,6 +56,7 @@ export class NodeRuntime implements TransportHandler {
   readonly queued: QueuedWrites;
   readonly #announcements: Announcements;
   readonly #search: MemberSearch;
+  readonly #joinCheck: JoinCheck;
   readonly #recorded: RecordedPeers;
   #cancelTick: () => void = () => {};
   #hasResigned = false;
@@ -124,6 +126,7 @@ export class NodeRuntime implements TransportHandler {
     this.past = new Past({ ...options, ...group.options, duty: group.archive, reads, pool, uploads });
     this.#announcements = new Announcements({ ...options, driver, known, versions, calls });
     this.#search = new MemberSearch({ ...options, known });
+    this.#joinCheck = new JoinCheck({ ...options, health: group.health });
   }
 
   #makePool(slow: SlowStatements, quarantine: Quarantine): SqlPool {
@@ -216,6 +219,7 @@ export class NodeRuntime implements TransportHandler {
     for (const group of this.groups.values()) group.tick();
     this.#announcements.tick();
     this.#search.tick();
+    this.#joinCheck.tick();
     this.pool.tick();
     this.traffic.tick();
     this.reports.tick();

@@ -27,7 +27,9 @@ export class PageCorruptionError extends NodeError {
   constructor(readonly corruption: PageCorruption) {
     super(
       "data_damaged",
-      `Cannot read page ${corruption.pageNumber} ${describe(corruption)}; it is being repaired`,
+      `Cannot read page ${corruption.pageNumber} ${
+        describe(corruption)
+      }; retry, and run walraft status if it is not repaired`,
     );
   }
 }

@@ -87,7 +87,14 @@ export interface ArchiveTakeover {
   readonly isContinued: boolean;
 }
 
-export type ProblemKind = "executors" | "log_sync" | "checkpoints" | "clock";
+export type ProblemKind =
+  | "executors"
+  | "log_sync"
+  | "checkpoints"
+  | "clock"
+  | "corruption"
+  | "data_directory"
+  | "other_cluster";
 
 /** A fault that a node found in its own work. */
 export interface Problem {

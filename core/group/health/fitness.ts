@@ -1,6 +1,6 @@
 /** How well a node could lead. Higher is better. The values are part of the peer protocol. */
 export const FITNESS = {
-  /** The node cannot run SQL or cannot sync its Raft log. */
+  /** The node cannot run SQL or cannot store its Raft log. */
   unable: 0,
   /** The node serves only reads, and writes that free disk space. */
   diskFull: 1,

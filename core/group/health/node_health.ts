@@ -1,6 +1,9 @@
 import type { Milliseconds } from "../../base/ids.ts";
+import type { Disk } from "../../base/ports.ts";
 import type { ExecutorSupervisor } from "../../executor/executor_supervisor.ts";
 import type { Log } from "../../log/log.ts";
+import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";
+import { LOG_DIRECTORY } from "../../log/segment_header.ts";
 import type { Problem, ProblemKind } from "../../service/cluster.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { DataAge } from "../reads/data_age.ts";
@@ -9,6 +12,7 @@ import type { DiskReserve } from "../storage/disk_reserve.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import { FITNESS, type Fitness } from "./fitness.ts";
 import type { PeerHealth } from "./peer_health.ts";
+import type { Repair } from "./repair.ts";
 
 interface NodeHealthDeps extends Pick<GroupOptions, "clock" | "events" | "tickMs" | "electionTimeoutMs"> {
   readonly supervisor: Pick<
@@ -21,6 +25,8 @@ interface NodeHealthDeps extends Pick<GroupOptions, "clock" | "events" | "tickMs
   readonly writes: Pick<WritePath, "hasLongWrite">;
   readonly age: Pick<DataAge, "isReady">;
   readonly peers: Pick<PeerHealth, "clockSkewMs">;
+  readonly repair: Pick<Repair, "unrepaired">;
+  readonly disk: Pick<Disk, "exists">;
 }
 
 /** How long a node may wait for its only executor, which normally starts in 0.3 s. The first start has cold caches. */
@@ -43,6 +49,8 @@ const SKEW_CONFIRM_MS = 1_500;
  * or processes may appear only under a leader's load, and would otherwise move leadership in circles.
  */
 const PROBATION_MS = 3_600_000;
+/** Open files still accept writes after they are deleted, so the node looks for these paths once a second. */
+const DIRECTORY_CHECK = { paths: [NODE_IDENTITY_PATH, LOG_DIRECTORY, "db"], everyMs: 1_000 };
 
 /**
  * Decides whether this node's work completes. Readiness, status, metrics and leadership all use this verdict.
@@ -54,6 +62,7 @@ export class NodeHealth {
   readonly #stalls = new Map<ProblemKind, { readonly progress: number; readonly ms: Milliseconds }>();
   #probationEndMs: Milliseconds = -Infinity;
   #slowUntilMs: Milliseconds = -Infinity;
+  #nextDirectoryCheckMs: Milliseconds = -Infinity;
 
   constructor(deps: NodeHealthDeps) {
     this.#deps = deps;
@@ -72,10 +81,10 @@ export class NodeHealth {
   }
 
   get canServe(): boolean {
-    return !this.has("log_sync") && !this.lacksExecutors;
+    return !this.has("log_sync") && !this.lacksExecutors && !this.has("data_directory");
   }
 
-  /** Checkpoints and clock skew do not count, because a leadership transfer would fix neither. */
+  /** The other problems do not count, because a leadership transfer would not fix them. */
   get fitness(): Fitness {
     if (!this.canServe) return FITNESS.unable;
     if (this.#deps.reserve.isFull) return FITNESS.diskFull;
@@ -96,14 +105,17 @@ export class NodeHealth {
   }
 
   tick(): void {
-    this.#record("executors", this.#checkExecutors());
-    this.#record("log_sync", this.#checkSync());
-    this.#record("checkpoints", this.#checkCheckpoints());
-    this.#record("clock", this.#checkClock());
+    this.report("executors", this.#checkExecutors());
+    this.report("log_sync", this.#checkSync());
+    this.report("checkpoints", this.#checkCheckpoints());
+    this.report("clock", this.#checkClock());
+    this.report("corruption", this.#checkRepairs());
+    this.report("data_directory", this.#problems.get("data_directory") ?? this.#checkDirectory());
     if (this.has("executors")) this.#probationEndMs = this.#deps.clock.nowMs() + PROBATION_MS;
   }
 
-  #record(kind: ProblemKind, message: string | undefined): void {
+  /** @param message undefined if the node does not have the problem */
+  report(kind: ProblemKind, message: string | undefined): void {
     const { events } = this.#deps;
     if (message === undefined) {
       if (this.#problems.delete(kind)) events.event("problem_resolved", { kind });
@@ -156,6 +168,26 @@ export class NodeHealth {
     return `cannot complete checkpoints, so its Raft log keeps growing (${cause}); check its disk and server log`;
   }
 
+  #checkRepairs(): string | undefined {
+    const { count, first } = this.#deps.repair.unrepaired;
+    if (first === undefined) return undefined;
+    return `has corrupt data that no other node could supply (${first}${
+      count > 1 ? ` and ${count - 1} more` : ""
+    }); ` +
+      "start the other nodes, or restore the database from a backup";
+  }
+
+  /** The problem lasts until a restart, because files that are put back are not the ones that the node has open. */
+  #checkDirectory(): string | undefined {
+    const { clock, disk } = this.#deps;
+    if (clock.nowMs() < this.#nextDirectoryCheckMs) return undefined;
+    this.#nextDirectoryCheckMs = clock.nowMs() + DIRECTORY_CHECK.everyMs;
+    const missing = DIRECTORY_CHECK.paths.find((path) => !mayExist(disk, path));
+    if (missing === undefined) return undefined;
+    return `has lost its data directory (${missing} is missing); replace the node, and if it is the only one, ` +
+      "try walraft backup before you stop it";
+  }
+
   #checkClock(): string | undefined {
     const { clockSkewMs } = this.#deps.peers;
     const distanceMs = Math.abs(clockSkewMs);
@@ -164,6 +196,15 @@ export class NodeHealth {
       clockSkewMs > 0 ? "ahead of" : "behind"
     } other nodes; ` +
       "synchronize the clocks, for example with NTP";
+  }
+}
+
+/** An I/O error does not show that the path is gone. The node's next write to that disk reports the error. */
+function mayExist(disk: Pick<Disk, "exists">, path: string): boolean {
+  try {
+    return disk.exists(path);
+  } catch {
+    return true;
   }
 }
 

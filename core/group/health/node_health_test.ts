@@ -18,6 +18,8 @@ function fixture() {
     writes: { hasLongWrite: false },
     age: { isReady: true },
     peers: { clockSkewMs: 0 },
+    repair: { unrepaired: { count: 0, first: none } },
+    disk: { exists: () => true },
   };
   const health = new NodeHealth(deps);
   const problemsAfter = (durationMs: number): string[] => {

@@ -43,13 +43,28 @@ export class Repair {
   readonly #deps: RepairDeps;
   /** Repairs in progress and recently failed repairs, each with the earliest time at which it may be retried. */
   readonly #known = new Map<string, Milliseconds>();
-  /** The tracked repairs whose last attempt failed. */
+  /** The tracked repairs whose last attempt failed, the least recently tried first. */
   readonly #failed = new Map<string, () => Promise<boolean>>();
+  #nextRetryMs: Milliseconds = -Infinity;
   repairedCount = 0;
   failedCount = 0;
 
   constructor(deps: RepairDeps) {
     this.#deps = deps;
+  }
+
+  /** The number of corrupt pages and log entries that could not be repaired, and a description of one. */
+  get unrepaired(): { readonly count: number; readonly first: string | undefined } {
+    return { count: this.#failed.size, first: this.#failed.keys().next().value };
+  }
+
+  /** Retries one failed repair at a time. Call on every tick. */
+  tick(): void {
+    const [oldest] = this.#failed;
+    if (oldest === undefined || this.#deps.clock.nowMs() < this.#nextRetryMs) return;
+    this.#nextRetryMs = this.#deps.clock.nowMs() + RETRY_MS;
+    // A failure must not delay the repair that a read requests next.
+    this.#once(...oldest, 0);
   }
 
   /** Repairs a page that failed its checksum. Reports may be duplicated or stale. */
@@ -61,10 +76,12 @@ export class Repair {
     const database = this.#deps.store.get(databaseId);
     // Ignore a report from an expired view, because a newer checkpoint has replaced the page.
     if (database === undefined || corruption.at < database.historyFrom) return;
-    this.#once(
-      `page ${corruption.pageNumber} of ${corruption.path}`,
-      () => this.#repairPage(database, corruption.pageNumber),
-    );
+    const { pageNumber, path } = corruption;
+    const what = `page ${pageNumber} of ${path}`;
+    this.#once(what, async () => {
+      if (this.#failed.has(what) && this.#isSuperseded(database, pageNumber)) return true;
+      return await this.#repairPage(database, pageNumber);
+    });
   }
 
   /** Repairs a corrupt durable log entry. */
@@ -75,16 +92,18 @@ export class Repair {
   /**
    * Starts a repair unless it is already tracked. If too many repairs are tracked, the report is dropped; the
    * corruption will be reported again.
+   * @param pauseMs the delay before the next attempt, if this one fails
    */
-  #once(what: string, work: () => Promise<boolean>): void {
+  #once(what: string, work: () => Promise<boolean>, pauseMs = RETRY_MS): void {
     const { clock, events, onFatal } = this.#deps;
     const notBeforeMs = this.#known.get(what);
     if (notBeforeMs !== undefined && clock.nowMs() < notBeforeMs) return;
     if (notBeforeMs === undefined && this.#known.size >= LIMITS.repairsKnownMax) return;
     this.#known.set(what, Infinity);
-    this.#failed.delete(what);
-    events.event("damage_found", { what });
+    const isRetry = this.#failed.has(what);
+    if (!isRetry) events.event("damage_found", { what });
     work().then((isRepaired) => {
+      this.#failed.delete(what);
       if (isRepaired) {
         this.#known.delete(what);
         this.repairedCount++;
@@ -95,7 +114,8 @@ export class Repair {
       }
       this.#failed.set(what, work);
       this.failedCount++;
-      this.#known.set(what, clock.nowMs() + RETRY_MS);
+      this.#known.set(what, clock.nowMs() + pauseMs);
+      if (isRetry) return;
       events.event("damage_not_repaired", {
         what,
         reason: "no other node could supply the data; the repair will be retried",
@@ -124,6 +144,23 @@ export class Repair {
       }]),
     );
     return false;
+  }
+
+  /** Whether a page no longer needs repair, because its database was dropped or a checkpoint overwrote it. */
+  #isSuperseded(database: Database, pageNumber: PageNumber): boolean {
+    const { disk, store, checkpoints } = this.#deps;
+    if (store.get(database.id) !== database || database.droppedAt !== undefined) return true;
+    if (checkpoints.isCopying || !disk.exists(databaseFile(database.fileName))) return false;
+    const file = disk.openFile(databaseFile(database.fileName), "read");
+    const sums = new PageSumReader(disk, database.fileName);
+    try {
+      const bytes = new Uint8Array(database.pageSize);
+      file.readAt(bytes, (pageNumber - 1) * bytes.length);
+      return crc32(bytes) === sums.get(pageNumber);
+    } finally {
+      sums.close();
+      file.close();
+    }
   }
 
   async #repairPage(database: Database, pageNumber: PageNumber): Promise<boolean> {

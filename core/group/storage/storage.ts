@@ -50,6 +50,7 @@ export class Storage {
     this.checkpoints.tick();
     this.branches.tick();
     this.snapshots.tick();
+    this.repair.tick();
     this.scrubber.tick();
   }
 

@@ -15,6 +15,7 @@ export class LeaderLog {
   readonly #log: Log;
   readonly #commits: CommitQueue;
   readonly #uncommittedBytesMax: number;
+  readonly #hasLostData: () => boolean;
 
   constructor(
     driver: Driver,
@@ -22,12 +23,14 @@ export class LeaderLog {
     log: Log,
     commits: CommitQueue,
     uncommittedBytesMax: number,
+    hasLostData: () => boolean,
   ) {
     this.#driver = driver;
     this.#gate = gate;
     this.#log = log;
     this.#commits = commits;
     this.#uncommittedBytesMax = uncommittedBytesMax;
+    this.#hasLostData = hasLostData;
   }
 
   requireLeadership(): void {
@@ -96,6 +99,7 @@ export class LeaderLog {
   #add(bodies: readonly Uint8Array[], freesSpace: boolean): EntryAt {
     const driver = this.#driver;
     if (this.isFull && !freesSpace && driver.role === "leader") throw diskFull();
+    if (this.#hasLostData() && driver.role === "leader") throw directoryGone();
     const proposed = driver.raft.propose(...bodies);
     driver.schedule();
     if ("index" in proposed) return proposed;
@@ -170,6 +174,13 @@ function diskFull(): NodeError {
     "Cannot write: the leader's disk is full; nothing was logged. To free space, use DELETE or DROP TABLE followed by " +
       "VACUUM, drop a database, or remove other files from that disk " +
       `(${mebibytes(LIMITS.diskReserveBytes)} MiB are kept in reserve). Writes resume automatically`,
+  );
+}
+
+function directoryGone(): NodeError {
+  return new NodeError(
+    "data_damaged",
+    "Cannot write: the leader's data directory is gone; nothing was logged. Run walraft status for what to do",
   );
 }
 

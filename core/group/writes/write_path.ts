@@ -47,6 +47,8 @@ import { TransactionGate } from "./transaction_gate.ts";
 
 interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate">, LargeCommitsDeps {
   readonly driver: Driver;
+  /** Whether the data directory is gone. */
+  readonly hasLostData: () => boolean;
   readonly reads: ReadPath;
   readonly store: PageStore;
   readonly log: Log;
@@ -95,7 +97,14 @@ export class WritePath {
     });
     const commits = this.commits = new CommitQueue(deps);
     const { uncommittedBytesMax } = bufferLimits(deps.memory);
-    const log = this.#log = new LeaderLog(driver, deps.reads, deps.log, commits, uncommittedBytesMax);
+    const log = this.#log = new LeaderLog(
+      driver,
+      deps.reads,
+      deps.log,
+      commits,
+      uncommittedBytesMax,
+      deps.hasLostData,
+    );
     let batchNumber = 0;
     const largeCommits = new LargeCommits(deps);
     const shared = { ...deps, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };

@@ -5,8 +5,9 @@ import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { MemberReport } from "../start/bootstrap.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 
-interface MemberSearchDeps
-  extends Pick<NodeRuntimeOptions, "clock" | "clusterId" | "identity" | "addresses" | "join" | "callOnce"> {
+export type AskerDeps = Pick<NodeRuntimeOptions, "identity" | "addresses" | "callOnce">;
+
+interface MemberSearchDeps extends AskerDeps, Pick<NodeRuntimeOptions, "clock" | "clusterId" | "join"> {
   readonly transport: Pick<Transport, "reached">;
   readonly known: Pick<KnownMembers, "others" | "found">;
 }
@@ -63,13 +64,21 @@ export class MemberSearch {
 
   /** Returns undefined if the address does not respond or is not a member of this cluster. */
   async #ask(address: string): Promise<MemberReport | undefined> {
-    const { addresses: { raftAddress }, identity: { birthId = "" }, clusterId, callOnce } = this.#deps;
-    try {
-      const request = encodeRequest<"who">({ raftAddress, birthId }, RESPONSE_MS_MAX);
-      const report = decodeResponse<"who">(await callOnce(address, "who", request, RESPONSE_MS_MAX));
-      return report.kind === "member" && report.clusterId === clusterId ? report : undefined;
-    } catch {
-      return undefined;
-    }
+    const report = await askMember(this.#deps, address);
+    return report?.clusterId === this.#deps.clusterId ? report : undefined;
+  }
+}
+
+/** Asks the node at an address for its identity. Returns undefined if it does not respond or has no cluster. */
+export async function askMember(
+  { addresses: { raftAddress }, identity: { birthId = "" }, callOnce }: AskerDeps,
+  address: string,
+): Promise<MemberReport | undefined> {
+  try {
+    const request = encodeRequest<"who">({ raftAddress, birthId }, RESPONSE_MS_MAX);
+    const report = decodeResponse<"who">(await callOnce(address, "who", request, RESPONSE_MS_MAX));
+    return report.kind === "member" ? report : undefined;
+  } catch {
+    return undefined;
   }
 }

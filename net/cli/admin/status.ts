@@ -13,6 +13,7 @@ import {
   ASK_MS_MAX,
   askMembers,
   certificateWarnings,
+  findOtherClusters,
   findTrouble,
   newestView,
 } from "../../client/cluster/health.ts";
@@ -219,8 +220,10 @@ export async function runStatus(
   fetch: Pick<ClientOptions, "fetch"> = {},
 ): Promise<number> {
   const scheme = options.urls[0]?.startsWith("https:") ? "https" : "http";
-  const openMember = (address: string, timeoutMs: number): Client =>
-    openClient({ ...options, urls: [`${scheme}://${address}`], timeoutMs }, output, { ...fetch, ...ONCE });
+  const openUrl = (url: string, timeoutMs = Math.min(ASK_MS_MAX, options.timeoutMs)): Client =>
+    openClient({ ...options, urls: [url], timeoutMs }, output, { ...fetch, ...ONCE });
+  const openMember = (address: string, timeoutMs?: number): Client =>
+    openUrl(`${scheme}://${address}`, timeoutMs);
   const first = await openClient(options, output, fetch).cluster({ signal });
   // Without --disk, a nearly full disk only causes a warning, so that scripts get the same output and exit code.
   const quick = openClient({ ...options, timeoutMs: Math.min(ASK_MS_MAX, options.timeoutMs) }, output, {
@@ -228,17 +231,19 @@ export async function runStatus(
     ...ONCE,
   });
   const disks = options.disk || options.json ? undefined : quick.traffic({ signal }).catch(() => undefined);
-  const responses = await askMembers(
-    first,
-    (address) => openMember(address, Math.min(ASK_MS_MAX, options.timeoutMs)).cluster({ signal }),
-  );
+  const [responses, others] = await Promise.all([
+    askMembers(first, (address) => openMember(address).cluster({ signal })),
+    findOtherClusters(first, options.urls, (url) => openUrl(url).cluster({ signal })),
+  ]);
   const cluster = newestView(first, responses);
   const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
   const client = cluster === first || address === undefined
     ? openClient(options, output, fetch)
     : openMember(address, options.timeoutMs);
   const databases = await listDatabases(client, signal, options.prefix);
-  const trouble = findTrouble(cluster, responses, options.urls.join()).map(({ text }) => text);
+  const trouble = [...others, ...findTrouble(cluster, responses, options.urls.join())].map(({ text }) =>
+    text
+  );
   const hasLeader = cluster.leaderId !== undefined;
   // Without a leader, listing the databases fails. Report that error, because it explains why there is no
   // leader.

@@ -96,6 +96,24 @@ Deno.test("status --check exits with 1 for problems that plain status only print
   assert.deepEqual(await codes({}, () => failure("forbidden", {}, 403)), [0, 1, 1]);
 });
 
+Deno.test("status --check fails if its URLs belong to different clusters", async () => {
+  const nodeOf = (id: string) =>
+    new ScriptedNode(async ({ path }, self) =>
+      answer(
+        path === "/v1/cluster"
+          ? { ...await clusterResponse([self], self).json(), cluster_id: id }
+          : { databases: [] },
+      )
+    );
+  await using red = nodeOf("red");
+  await using blue = nodeOf("blue");
+  const context = capturedContext();
+  const check = (...urls: string[]) => runStatus({ ...options(""), urls, check: true }, context);
+  assert.equal(await check(red.url, red.url, await deadUrl()), 0);
+  assert.equal(await check(red.url, blue.url), 1);
+  assert.match(context.output.out, /trouble: http:\S+ belongs to cluster (blue, not red|red, not blue)/);
+});
+
 Deno.test("status shows node names in the summary, the problems and the table", async () => {
   await using node = new ScriptedNode(async ({ path }, self) => {
     if (path !== "/v1/cluster") return answer({ databases: [] });

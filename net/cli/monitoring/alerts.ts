@@ -84,6 +84,22 @@ const RULES: readonly Alert[] = [
     whatToDo: "Run walraft status for the cause, and fix it before the disk fills.",
   },
   {
+    name: "WalraftDataDirectoryLost",
+    when: "walraft_data_directory_lost == 1",
+    lasts: "0s",
+    severity: "critical",
+    summary: "The data directory of {{ $labels.instance }} is gone",
+    whatToDo: "Replace the node. If it is the only one, try walraft backup before you stop it.",
+  },
+  {
+    name: "WalraftSeparateClusters",
+    when: "walraft_join_other_cluster == 1",
+    lasts: "1m",
+    severity: "critical",
+    summary: "A --join address of {{ $labels.instance }} belongs to another cluster",
+    whatToDo: "Run walraft status for the address. The two clusters share no data.",
+  },
+  {
     name: "WalraftClockSkew",
     when: `abs(walraft_clock_skew_seconds) > ${CLOCK_SKEW_MS_MAX / 1_000}`,
     lasts: "1m",

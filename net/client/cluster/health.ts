@@ -44,6 +44,29 @@ const RENEWAL_ADVICE = "renew it and replace the files, which needs no restart";
 /** Maps each node's ID to its view of the cluster, or to the error message if the request failed. */
 export type MemberResponses = ReadonlyMap<number, ClusterInfo | string>;
 
+/**
+ * Returns a problem for each URL that belongs to another cluster. URLs that do not respond are ignored.
+ * @param urls the URLs that the user specified
+ */
+export async function findOtherClusters(
+  { clusterId }: ClusterInfo,
+  urls: readonly string[],
+  ask: (url: string) => Promise<ClusterInfo>,
+): Promise<Trouble[]> {
+  if (urls.length < 2) return [];
+  const ids = await Promise.all(urls.map((url) => ask(url).then((info) => info.clusterId, () => clusterId)));
+  return urls.flatMap((url, i) =>
+    ids[i] === clusterId
+      ? []
+      : [{ memberId: undefined, text: `${url} ${inOtherCluster(ids[i]!, clusterId)}` }]
+  );
+}
+
+function inOtherCluster(id: string, expectedId: string): string {
+  return `belongs to cluster ${id}, not ${expectedId}, so they share no data; correct the address, ` +
+    "or back up one side and restart its nodes with empty data directories and --join";
+}
+
 /** Queries every node, since each has the best information about its own disk and data. */
 export async function askMembers(
   { members }: ClusterInfo,
@@ -59,7 +82,8 @@ export async function askMembers(
 
 /** Returns the most up-to-date view. A partitioned node reports no leader or an outdated one. */
 export function newestView(first: ClusterInfo, responses: MemberResponses): ClusterInfo {
-  const views = [...responses.values()].filter((response) => typeof response !== "string");
+  const views = [...responses.values()].filter((response) => typeof response !== "string")
+    .filter(({ clusterId }) => clusterId === first.clusterId);
   const own = views.find(({ nodeId }) => nodeId === first.nodeId) ?? first;
   const rank = ({ leaderId, term }: ClusterInfo): number => leaderId === undefined ? -1 : term;
   return views.reduce((best, view) => rank(view) > rank(best) ? view : best, own);
@@ -72,6 +96,10 @@ export function newestView(first: ClusterInfo, responses: MemberResponses): Clus
 export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, url: string): Trouble[] {
   const ofMembers = cluster.members.flatMap((member) => {
     const response = responses.get(member.id);
+    if (typeof response === "object" && response.clusterId !== cluster.clusterId) {
+      const text = `${describeMember(member)} now ${inOtherCluster(response.clusterId, cluster.clusterId)}`;
+      return [{ memberId: member.id, text }];
+    }
     const trouble = troubleOf(member, response, cluster.leaderId !== undefined, url);
     return [...ownProblems(response), ...trouble === undefined ? [] : [trouble]]
       .map((text) => ({ memberId: member.id, text: `${describeMember(member)} ${text}` }));

@@ -322,7 +322,8 @@ export const Cluster = z.strictObject({
     again_in_ms: z.number(),
   })).optional(),
   /**
-   * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints` and `clock`.
+   * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints`, `clock`,
+   * `corruption`, `data_directory` and `other_cluster`.
    * Omitted if the token is limited to specific databases.
    */
   problems: z.array(z.strictObject({ kind: z.string(), message: z.string() })).optional(),

@@ -192,8 +192,11 @@ export interface ErrorDetails {
   readonly printed?: string;
   /** Hash of the shared module code that the call needed but did not find. */
   readonly module_code?: string;
-  /** `changes()` and `last_insert_rowid()` after a failed write. Clients receive them only with a rowid. */
-  readonly counters?: { readonly changes: number; readonly rowid: string };
+  /**
+   * `changes()`, `last_insert_rowid()` and `total_changes()` after a failed write. Clients receive only the first two,
+   * and only with a rowid.
+   */
+  readonly counters?: { readonly changes: number; readonly rowid: string; readonly total?: number };
   /** Byte offset of the error in the statement, as reported by SQLite. */
   readonly sql_offset?: number;
   /** Offset of the error in the statement in UTF-16 code units, as JavaScript and Java index strings. */

@@ -9,8 +9,8 @@ import type { EncodedFields, ResultFormat, StatementOutcome } from "../sql/value
  */
 export interface PackedResults {
   /**
-   * `HEAD_LENGTH` values per response: format, key count, end offset in `bytes`, row count, changes and last
-   * rowid.
+   * `HEAD_LENGTH` values per response: format, key count, end offset in `bytes`, row count, changes, last
+   * rowid, and total changes or `NO_TOTAL`.
    */
   readonly heads: readonly HeadValue[];
   readonly bytes: Uint8Array;
@@ -22,7 +22,8 @@ export interface PackedResults {
  */
 type HeadValue = ResultFormat | ErrorRecord | number | bigint;
 
-const HEAD_LENGTH = 6;
+const HEAD_LENGTH = 7;
+const NO_TOTAL = -1;
 const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
 
 /**
@@ -34,13 +35,14 @@ export function packResponses(outcomes: readonly Outcome<EncodedFields>[]): Pack
   let end = 0;
   for (const outcome of outcomes) {
     if (!outcome.ok) {
-      heads.push(outcome.error, 0, end, 0, 0, 0);
+      heads.push(outcome.error, 0, end, 0, 0, 0, NO_TOTAL);
       continue;
     }
     const { format, count, bytes } = outcome.value;
-    const { rowCount, changes, lastInsertRowid } = outcome.value.outcome ?? NO_OUTCOME;
+    const { rowCount, changes, lastInsertRowid, totalChanges = NO_TOTAL } = outcome.value.outcome ??
+      NO_OUTCOME;
     end += bytes.length;
-    heads.push(format, count, end, rowCount, changes, lastInsertRowid);
+    heads.push(format, count, end, rowCount, changes, lastInsertRowid, totalChanges);
   }
   return { heads, bytes: join(outcomes, end) };
 }
@@ -56,6 +58,7 @@ export function unpackResponses({ heads, bytes }: PackedResults): Outcome<Encode
         rowCount: heads[at + 3] as number,
         changes: heads[at + 4] as number | bigint,
         lastInsertRowid: heads[at + 5] as number | bigint,
+        ...(heads[at + 6] !== NO_TOTAL && { totalChanges: heads[at + 6] as number }),
       };
       const count = heads[at + 1] as number;
       outcomes.push({ ok: true, value: { format, count, bytes: bytes.subarray(start, end), outcome } });

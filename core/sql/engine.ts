@@ -292,6 +292,8 @@ export interface EngineConnection {
   setLastInsertRowid(rowid: number | bigint): void;
   /** Sets the value that the SQL function `changes()` returns until the next change. */
   setChanges(changes: number | bigint): void;
+  /** Sets the value from which the SQL function `total_changes()` continues. `totalChanges` is not affected. */
+  setTotalChanges(count: number): void;
   /** Returns false inside an explicit transaction. */
   isAutocommit(): boolean;
   /** Makes SQLite reseed its random number generator on the next use. Returns whether it was used since the last call. */

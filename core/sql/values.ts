@@ -39,6 +39,8 @@ export interface ClientState {
    */
   readonly lastInsertRowid?: number | bigint;
   readonly changes?: number | bigint;
+  /** The value of `total_changes()`, which defaults to 0. Release 0.6 and earlier ignore it. */
+  readonly totalChanges?: number;
 }
 
 /** The number of rows that a request would change in one table. */
@@ -73,4 +75,6 @@ export interface StatementOutcome {
   readonly rowCount: number;
   readonly changes: number | bigint;
   readonly lastInsertRowid: number | bigint;
+  /** The new value of `ClientState.totalChanges`, if the writer received one. */
+  readonly totalChanges?: number;
 }

@@ -75,7 +75,8 @@ export function toErrorBody(error: NodeError): ErrorBody {
       retry: error.retry,
       may_have_committed: error.mayHaveCommitted,
       ...details,
-      ...(counters !== undefined && counters.rowid !== "0" && details.thrown === undefined && { counters }),
+      ...(counters !== undefined && counters.rowid !== "0" && details.thrown === undefined &&
+        { counters: { changes: counters.changes, rowid: counters.rowid } }),
       ...(constraint === undefined ? {} : { constraint }),
       ...(data === undefined ? {} : { thrown: { ...thrown, data: JSON.parse(data) } }),
     },

@@ -46,6 +46,8 @@ export class WasmConnection implements EngineConnection {
    * change count exceeds `total`.
    */
   #changes: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
+  /** The difference between the SQL function `total_changes()` and SQLite's own count. */
+  #totalOffset = 0;
 
   constructor(instance: SqliteInstance, bridge: VfsBridge, db: number) {
     const { module } = instance;
@@ -180,6 +182,19 @@ export class WasmConnection implements EngineConnection {
       this.#module._sqlite3_result_int64(context, ...toHalves(changes));
     };
     return { name: "changes", argumentCount: 0, isDeterministic: false, run };
+  }
+
+  setTotalChanges(count: number): void {
+    this.#totalOffset = count - Number(this.totalChanges());
+  }
+
+  /** Returns a replacement for the built-in `total_changes()` that honors `setTotalChanges`. */
+  totalChangesFunction(): SqlFunction {
+    const run = (context: number): void => {
+      const count = Number(this.totalChanges()) + this.#totalOffset;
+      this.#module._sqlite3_result_int64(context, ...toHalves(count));
+    };
+    return { name: "total_changes", argumentCount: 0, isDeterministic: false, run };
   }
 
   isAutocommit(): boolean {

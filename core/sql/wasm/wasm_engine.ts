@@ -57,7 +57,8 @@ export class WasmEngine implements SqlEngine {
       ...addedFunction(this.#instance, REPORT_NAME, REPORT_REJECTION, () => false),
       isDirectOnly: false,
     };
-    for (const replacement of [report, linearInstr(this.#instance), connection.changesFunction()]) {
+    const counters = [connection.changesFunction(), connection.totalChangesFunction()];
+    for (const replacement of [report, linearInstr(this.#instance), ...counters]) {
       const replaced = this.#instance.replaceFunction(db, replacement);
       assert(replaced === 0, () => `Cannot replace ${replacement.name}(): SQLite returned ${replaced}`);
     }

@@ -8,6 +8,7 @@ import { type ResultFormats, ResultWriters } from "../results/result_formats.ts"
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { EngineLimit, SqliteError } from "../engine.ts";
 import { alterColumn } from "./alter_column.ts";
+import { ChangeTotal } from "./change_total.ts";
 import { DryRun } from "./dry_run.ts";
 import { ForeignKeys } from "./foreign_keys.ts";
 import type { IdempotencyStore } from "./idempotency.ts";
@@ -57,6 +58,7 @@ export class WriteRunner {
   readonly #legacyAlter: LegacyAlterTable;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
+  readonly changeTotal: ChangeTotal;
   readonly systemTables: SystemTableChanges;
   /** These flags describe the current or most recent request. */
   #changedSchema = false;
@@ -86,6 +88,7 @@ export class WriteRunner {
     this.#temporary = new TemporarySchema(session, this.foreignKeys, temporarySpace, limits.cacheKib);
     this.#legacyAlter = new LegacyAlterTable(session);
     this.procedures = procedures;
+    this.changeTotal = new ChangeTotal(session.connection);
     this.systemTables = new SystemTableChanges(session);
     this.#wal = wal;
     this.#keys = keys;
@@ -171,6 +174,7 @@ export class WriteRunner {
     this.#legacyAlter.reset();
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
     connection.setChanges(client?.changes ?? 0);
+    this.changeTotal.load(client);
     this.#keepsCounters = client?.lastInsertRowid !== undefined;
   }
 
@@ -186,7 +190,12 @@ export class WriteRunner {
         this.#changesOnFailure === undefined
       ) throw error;
       const changes = connection.isAutocommit() ? 0 : this.#changesOnFailure;
-      const counters = { changes, rowid: String(connection.lastInsertRowid()) };
+      const total = this.changeTotal.reported;
+      const counters = {
+        changes,
+        rowid: String(connection.lastInsertRowid()),
+        ...(total !== undefined && { total }),
+      };
       throw new NodeError(error.code, error.message, { ...error.details, counters }, { cause: error });
     }
   }
@@ -484,10 +493,11 @@ export class WriteRunner {
   ): StatementOutcome {
     const { connection } = this.#session;
     bindParameters(compiled.engine, parameters);
-    if (!compiled.countsChanges) return this.#step(compiled, target);
+    const step = () => this.changeTotal.counting(compiled, () => this.#step(compiled, target));
+    if (!compiled.countsChanges) return step();
     this.#changesOnFailure = 0;
     try {
-      const outcome = this.#step(compiled, target);
+      const outcome = step();
       connection.setChanges(outcome.changes);
       return outcome;
     } catch (error) {

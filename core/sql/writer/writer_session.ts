@@ -400,7 +400,7 @@ export class WriterSession {
       this.#session.wallMs = wallMs;
       const fields = finishing(() => this.#runner.runInside(job), () => this.#session.wallMs = undefined);
       assert(wal.commits === commits && this.hasTransaction, "A statement ended the transaction it ran in");
-      return fields;
+      return this.#runner.changeTotal.addTo(fields);
     });
   }
 
@@ -445,7 +445,7 @@ export class WriterSession {
       const { fields, replayed } = this.#runner.guard(() => this.#runner.run(job));
       const wrote = wal.commits > commits;
       if (wrote) this.#runner.procedures.countCommitted();
-      return { ok: true, fields, replayed, wrote };
+      return { ok: true, fields: this.#runner.changeTotal.addTo(fields), replayed, wrote };
     } catch (error) {
       return { ok: false, error: toErrorRecord(error) };
     } finally {

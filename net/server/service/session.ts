@@ -132,7 +132,12 @@ export class Session {
 
   get #client(): ClientState {
     const { mode } = this.foreignKeys;
-    const client = { foreignKeys: mode !== "off", ...this.counters.values };
+    const { values, total } = this.counters;
+    const client = {
+      foreignKeys: mode !== "off",
+      ...values,
+      ...(total !== undefined && { totalChanges: total }),
+    };
     return mode === "guarded" ? { ...client, guardsForeignKeys: true } : client;
   }
 
@@ -187,6 +192,7 @@ export class Session {
     if (timeoutMs !== undefined) this.timeout.set(timeoutMs);
     this.#altersAsLegacy = state.altersAsLegacy;
     this.temporary.restore(state.temporary ?? []);
+    if (counters !== undefined) this.counters.total = undefined;
     if (counters === "lost") this.counters.areLost = true;
     else if (counters !== undefined) {
       this.counters.record({
@@ -515,10 +521,13 @@ export class Session {
     const own = { client: this.#client, activityId: this.#options.activityId, timeoutMs: this.timeout.ms };
     const request = { ...RESPONSE, ...own, format: this.format, database: this.#database };
     this.#observeIndex(0);
-    return this.#fieldsOf(
-      await this.script.write({ ...request, kind: "execute", statements: [{ sql, parameters }] })
-        .catch(this.timeout.rethrow),
-    );
+    const response = await this.script.write({
+      ...request,
+      kind: "execute",
+      statements: [{ sql, parameters }],
+    })
+      .catch(this.timeout.rethrow).catch(this.counters.rethrowWithTotal);
+    return this.counters.recordTotal(this.#fieldsOf(response));
   }
 
   async #begin(access: TransactionAccess, signal?: CancelSignal): Promise<undefined> {
@@ -543,11 +552,14 @@ export class Session {
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
     const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? this.timeout.ms;
     const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.format, needsWriter, signal };
+    const { recordTotal, rethrowWithTotal } = this.counters;
+    const run = (): MaybePromise<EncodedFields> => this.transaction.run(text, parameters, options);
+    const runCounted = mayWrite ? () => andThen(catching(run, rethrowWithTotal), recordTotal) : run;
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
-      return this.transaction.run(text, parameters, options);
+      return runCounted();
     }
     return this.foreignKeys.apply((sql) => this.transaction.run(sql, [], { ...options, ...AS_ROWS }))
-      .then(() => this.transaction.run(text, parameters, options));
+      .then(runCounted);
   }
 }
 

@@ -1,15 +1,19 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import type { StatementOutcome } from "../../../core/sql/values.ts";
+import type { EncodedFields, StatementOutcome } from "../../../core/sql/values.ts";
 import { callsOneOf } from "../../../core/sql_text/statements.ts";
 import { rejection } from "./session_transaction.ts";
 
 type Counters = Pick<StatementOutcome, "lastInsertRowid" | "changes">;
 
 const readsCounters = callsOneOf("last_insert_rowid", "changes");
+const readsTotal = callsOneOf("total_changes");
 /** The counters of a new connection. Reader connections always have these values. */
 const FRESH: Counters = { lastInsertRowid: 0, changes: 0 };
 
-/** A session's values of `last_insert_rowid()` and `changes()`. Only the writer's connection can load them. */
+/**
+ * A session's values of `last_insert_rowid()`, `changes()` and `total_changes()`. Only the writer's connection can load
+ * them.
+ */
 export class SessionCounters {
   values: Counters = FRESH;
   /**
@@ -17,16 +21,25 @@ export class SessionCounters {
    * the functions would silently return 0.
    */
   areLost = false;
+  /** The value of `total_changes()`. If it is undefined, statements that call the function fail. */
+  total: number | undefined = 0;
 
   get areFresh(): boolean {
-    return this.values === FRESH && !this.areLost;
+    return this.values === FRESH && !this.areLost && this.total === 0;
   }
 
   needWriter(sql: string): boolean {
+    if (this.total !== 0 && readsTotal(sql)) return true;
     return (this.values.changes !== 0 || this.values.lastInsertRowid !== 0) && readsCounters(sql);
   }
 
   rejectionOf(sql: string): NodeError | undefined {
+    if (this.total === undefined && readsTotal(sql)) {
+      return rejection(
+        "total_changes() is unknown after a lost stream, a write with an unknown outcome, or a write on an older " +
+          "leader; use changes(), or open a new connection",
+      );
+    }
     if (!this.areLost || !readsCounters(sql)) return undefined;
     return rejection(
       "last_insert_rowid() and changes() are unknown because the previous stream was lost; use RETURNING instead",
@@ -38,7 +51,21 @@ export class SessionCounters {
     if (lastInsertRowid !== 0) this.areLost = false;
   }
 
-  /** Records the counters that a failed write left, and throws its error. */
+  /** Records `total_changes()` from a statement that ran on the writer. */
+  readonly recordTotal = (fields: EncodedFields): EncodedFields => {
+    this.total = fields.outcome?.totalChanges;
+    return fields;
+  };
+
+  /** Records `total_changes()` from a failure on the writer, and throws the error. */
+  readonly rethrowWithTotal = (error: unknown): never => {
+    if (error instanceof NodeError && (error.details.counters !== undefined || error.mayHaveCommitted)) {
+      this.total = error.details.counters?.total;
+    }
+    throw error;
+  };
+
+  /** Records the other counters that a failed write left, and throws its error. */
   readonly rethrow = (error: unknown): never => {
     const counters = error instanceof NodeError ? error.details.counters : undefined;
     if (counters !== undefined) {

@@ -436,7 +436,8 @@ Deno.test("Session: failed writes and outermost savepoints leave the same counte
     const script = `CREATE TABLE t (a INTEGER PRIMARY KEY); ${writes}; BEGIN; ${writes};
       INSERT OR FAIL INTO t VALUES (6), (7), (1); COMMIT; RELEASE a; SAVEPOINT a; DELETE FROM t; ROLLBACK TO a;
       BEGIN; SAVEPOINT A; RELEASE a; SAVEPOINT b; INSERT INTO t VALUES (8); RELEASE "a"; ROLLBACK`;
-    const state = "SELECT concat_ws(' ', changes(), last_insert_rowid(), group_concat(a)) AS state FROM t";
+    const state =
+      "SELECT concat_ws(' ', changes(), total_changes(), last_insert_rowid(), group_concat(a)) AS state FROM t";
     const succeeds = (run: () => unknown) => Promise.try(run).then(() => true, () => false);
     for (const { text } of statementsOf(script)) {
       deepStrictEqual(
@@ -444,6 +445,23 @@ Deno.test("Session: failed writes and outermost savepoints leave the same counte
         [text, await succeeds(() => db.exec(text)), [[db.prepare(state).get()!.state]], db.isTransaction],
       );
     }
+  }));
+
+Deno.test("Session: total_changes() counts the client's own changes and those of its triggers, or fails", () =>
+  withClients(async (one, other) => {
+    await other.run(`CREATE TABLE t (a); CREATE TABLE audit (n); INSERT INTO t VALUES (1), (2), (3);
+      CREATE TRIGGER g AFTER DELETE ON t BEGIN INSERT INTO audit VALUES (total_changes()); END`);
+    deepStrictEqual(await one.run("SELECT total_changes()"), [[0]]);
+    await one.run("INSERT INTO t VALUES (4), (5); BEGIN; UPDATE t SET a = a; ROLLBACK");
+    await other.run("INSERT INTO t VALUES (6)");
+    deepStrictEqual(await one.run("DELETE FROM t WHERE a = 1; SELECT n, total_changes() FROM audit"), [[
+      7,
+      9,
+    ]]);
+    deepStrictEqual(await other.run("BEGIN; SELECT total_changes()"), [[4]]);
+    await other.run("COMMIT");
+    other.session.restore(one.session.save());
+    await rejects(other.run("SELECT total_changes()"), /total_changes\(\) is unknown/);
   }));
 
 Deno.test("PRAGMA optimize analyzes a table that has grown", async () => {

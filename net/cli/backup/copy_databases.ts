@@ -8,7 +8,8 @@ import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
-import { openSource } from "./source.ts";
+import { replaceDatabase } from "./kept_copy.ts";
+import { openSource, type Source } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes, visible } from "../../common/table_format.ts";
 import { hasUndoneMarker, setUndoneMarker, uploadWithMark } from "./undone_mark.ts";
@@ -72,10 +73,17 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
       );
     }
     const ifUnchangedSince = replace ? undefined : index;
-    const { summary } = await uploadWithMark(
-      name,
-      database === undefined && await hasUndoneMarker(file),
-      (mark) => upload(context.client, name, source, { timeoutMs, ifUnchangedSince, ...mark }, context),
+    const isUndone = database === undefined && await hasUndoneMarker(file);
+    const send = (to: string, from: Source) =>
+      uploadWithMark(
+        to,
+        isUndone,
+        (mark) => upload(context.client, to, from, { timeoutMs, ifUnchangedSince, ...mark }, context),
+        context,
+      );
+    const hasTables = old !== undefined;
+    const { summary } = await replaceDatabase(
+      { database: name, hasTables, source, timeoutMs, send },
       context,
     );
     restored.push({ name, file });

@@ -55,9 +55,10 @@ export const LOAD = clientCommand({
     `A CSV or JSON file is loaded into one table, atomically. A new table gets column types that fit every row, and
 the types are shown first. For an existing table, columns are matched by name. If the file is ambiguous (is
 01/02/2024 in January or February?), the command asks on a terminal, and otherwise fails and names the option
-to set.
+to set. With --replace, rows of other tables that refer to keys in the file are kept.
 
-A SQLite file is loaded atomically. Replacing a database that has tables requires --replace.
+A SQLite file is loaded atomically. Replacing a database that has tables requires --replace. If the source has
+no tables, a copy of the database is kept. A dump that ends in ROLLBACK replaces nothing.
 
 A SQL script for a new or empty database runs locally, and the result is uploaded atomically. If the database
 has tables, the script is sent in batches, each of which is atomic. A transaction can span several batches.

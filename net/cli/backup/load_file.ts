@@ -4,11 +4,12 @@ import { importIntoNew, type ImportResult } from "../../client/tabular/import_ro
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";
-import { buildNativeFile, sendScript } from "./load_script.ts";
+import { replaceDatabase } from "./kept_copy.ts";
+import { buildNativeFile, type ScriptOutcome, sendScript } from "./load_script.ts";
 import { otherFormat } from "./other_formats.ts";
 import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
-import { isSqliteFile } from "./sqlite_file.ts";
+import { isSqliteFile, lacksTables } from "./sqlite_file.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { checkSource, checkStillEmpty, findContent, upload, type Uploaded } from "./upload.ts";
 import { warnOfUnusableObjects } from "./unusable_objects.ts";
@@ -33,15 +34,9 @@ export async function runLoad(options: LoadOptions, context: ClientContext): Pro
   if (isDatabase && old !== undefined && !replace) throw wouldReplace(options, source, old);
   const isNew = old === undefined || replace;
   const summary = isDatabase
-    ? (await upload(
-      client,
-      database,
-      source,
-      { timeoutMs, ifUnchangedSince: replace ? undefined : index },
-      context,
-    )).summary
+    ? (await uploadFile(options, source, { hasTables: old !== undefined, index }, context)).summary
     : isNew
-    ? await loadThroughFile(client, options, source, context)
+    ? await loadThroughFile(options, source, old !== undefined, context)
     : await sendScript(client, options, source, context);
   const replaced = isNew && old !== undefined ? `; it replaced ${formatBytes(old)}` : "";
   report(`${summary}, ${secondsSince(startMs)}${replaced}`, options, source, context);
@@ -70,7 +65,7 @@ async function loadRows(
   client: Client,
   options: LoadOptions,
   source: Source,
-  context: CommandContext,
+  context: ClientContext,
   startMs: number,
 ): Promise<number> {
   const { table, read = {}, replace, timeoutMs } = options;
@@ -78,9 +73,7 @@ async function loadRows(
     if (bytes < LOCAL_FILE_BYTES_MIN) return undefined;
     const look = { timeoutMs, signal: context.signal };
     const { bytes: old } = await findContent(client, options.database, look);
-    return old === undefined
-      ? (...rows) => writeRowsThroughFile(client, options, context, ...rows)
-      : undefined;
+    return old === undefined ? (...rows) => writeRowsThroughFile(options, context, ...rows) : undefined;
   };
   const database = client.database(options.database);
   const load = { table, read, replace, timeoutMs, customWriter };
@@ -94,13 +87,12 @@ async function loadRows(
  * `loadThroughFile` does for scripts.
  */
 async function writeRowsThroughFile(
-  client: Client,
   options: LoadOptions,
-  context: CommandContext,
+  context: ClientContext,
   ...[table, file, inspection, importOptions]: Parameters<RowWriter>
 ): Promise<ImportResult> {
   let rows = 0;
-  const { index } = await uploadLocalFile(client, { ...options, replace: false }, context, async (path) => {
+  const { index } = await uploadLocalFile({ ...options, replace: false }, context, async (path) => {
     using db = new PrivateDatabase(path);
     const batch = (statements: readonly SqlStatement[]) => {
       for (const statement of statements) db.run(statement);
@@ -133,38 +125,70 @@ function wouldReplace({ urls, database, file }: LoadOptions, { name }: Source, b
 
 /** Runs the script in a local SQLite file and uploads the file, so the load is atomic whatever the script does. */
 async function loadThroughFile(
-  client: Client,
   options: LoadOptions,
   source: Source,
-  context: CommandContext,
+  hasTables: boolean,
+  context: ClientContext,
 ): Promise<string> {
   let statements = 0;
   const isUpgradedCluster = async (): Promise<boolean> =>
-    !isSince05((await client.cluster({ signal: context.signal })).clusterId);
-  const { summary } = await uploadLocalFile(client, options, context, async (path) => {
-    statements = await buildNativeFile(source, path, context, isUpgradedCluster);
+    !isSince05((await context.client.cluster({ signal: context.signal })).clusterId);
+  const { summary } = await uploadLocalFile(options, context, async (path) => {
+    const outcome = await buildNativeFile(source, path, context, isUpgradedCluster);
     await source.checkUnchanged();
+    statements = outcome.statements;
+    if (!await isFailedDump(outcome, path, context)) return;
+    const problem = "it ends in ROLLBACK, as the dump of a corrupt database does";
+    const advice = "use sqlite3's .recover, or change that statement to COMMIT to load what the dump has";
+    if (hasTables) throw new Error(`Cannot load ${source.name}: ${problem}; nothing was replaced; ${advice}`);
+    if (outcome.finalRollback === "dump") {
+      context.output.stderr(`Warning: ${source.name}: ${problem}; ${advice}\n`);
+    }
   });
   return `${statements} statements, ${summary}`;
 }
 
+/** Other scripts may end in ROLLBACK on purpose, after they have committed their tables. */
+async function isFailedDump(
+  { finalRollback }: ScriptOutcome,
+  path: string,
+  context: CommandContext,
+): Promise<boolean> {
+  return finalRollback === "dump" ||
+    (finalRollback === "other" && lacksTables((await openSource(path, context)).header));
+}
+
 /** @param build creates the file; if it throws, nothing is uploaded */
 async function uploadLocalFile(
-  client: Client,
-  { database, replace, timeoutMs }: LoadOptions,
-  context: CommandContext,
+  options: LoadOptions,
+  context: ClientContext,
   build: (path: string) => Promise<void>,
 ): Promise<Uploaded> {
+  const { database, replace, timeoutMs } = options;
+  const { client, signal } = context;
   const directory = await Deno.makeTempDir({ prefix: "walraft-load-" });
   try {
     const path = `${directory}/script.db`;
     await build(path);
     const result = await openSource(path, context);
-    const ifUnchangedSince = replace
-      ? undefined
-      : await checkStillEmpty(client, database, { timeoutMs, signal: context.signal });
-    return await upload(client, database, result, { timeoutMs, ifUnchangedSince }, context);
+    const look = { timeoutMs, signal };
+    const { bytes, index } = replace
+      ? await findContent(client, database, look)
+      : { bytes: undefined, index: await checkStillEmpty(client, database, look) };
+    return await uploadFile(options, result, { hasTables: bytes !== undefined, index }, context);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
+}
+
+/** @param index the log index at which the database was inspected */
+function uploadFile(
+  { database, replace, timeoutMs }: LoadOptions,
+  source: Source,
+  { hasTables, index }: { readonly hasTables: boolean; readonly index: number },
+  context: ClientContext,
+): Promise<Uploaded> {
+  const options = { timeoutMs, ifUnchangedSince: replace ? undefined : index };
+  const send = (name: string, file: Source) => upload(context.client, name, file, options, context);
+  return replaceDatabase({ database, hasTables, source, timeoutMs, send }, context);
 }

@@ -3,8 +3,7 @@ import { type Client, isWalraftError, WalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
-import { readChunks } from "./file_stream.ts";
-import { type Source, spool } from "./source.ts";
+import { rereadable, type Source } from "./source.ts";
 import { adviceForError } from "../scripts/script_origin.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { CommittedEarly } from "../scripts/private_transactions.ts";
@@ -13,7 +12,7 @@ import { ScriptReader } from "../scripts/read_script.ts";
 import { SCRIPT_RULES } from "../../client/scripts/script_rules.ts";
 import { MissingCommit, ScriptConnection, ScriptRunner } from "../../client/scripts/script_runner.ts";
 import type { Commit } from "../../client/scripts/script_sender.ts";
-import { ScriptFailure } from "../../client/scripts/script_statement.ts";
+import { controlOf, ScriptFailure } from "../../client/scripts/script_statement.ts";
 import { type LineStatement, ScriptTranslator } from "../scripts/script_translator.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 
@@ -49,8 +48,17 @@ function rejectOtherFiles({ keyword, text }: StatementText): void {
   }
 }
 
+/** The statement that precedes the transaction of a dump. */
+const DUMP_START = "PRAGMA foreign_keys=OFF";
+
+export interface ScriptOutcome {
+  readonly statements: number;
+  /** Set if the last statement is a ROLLBACK. It is `dump` if that transaction began like the output of `.dump`. */
+  readonly finalRollback: "dump" | "other" | undefined;
+}
+
 /**
- * Runs a script in a new SQLite file and returns the number of statements. If the script rolls back changes that
+ * Runs a script in a new SQLite file. If the script rolls back changes that
  * had to be committed early, it runs a second time without the statements that it rolls back.
  */
 export async function buildNativeFile(
@@ -58,14 +66,9 @@ export async function buildNativeFile(
   path: string,
   context: CommandContext,
   isUpgradedCluster?: () => Promise<boolean>,
-): Promise<number> {
+): Promise<ScriptOutcome> {
   const open = (): PrivateDatabase => new PrivateDatabase(path, isUpgradedCluster);
-  using copy = source.path === undefined ? await spool(source) : undefined;
-  const script: Source = copy === undefined ? source : {
-    ...source,
-    bytes: (await copy.stat()).size,
-    open: (onBytes) => ReadableStream.from(readChunks(copy, onBytes)),
-  };
+  using script = await rereadable(source);
   try {
     return await runScript(script, open, context, () => false);
   } catch (error) {
@@ -81,11 +84,15 @@ async function runScript(
   open: () => PrivateDatabase,
   context: CommandContext,
   isSkipped: (statement: StatementText) => boolean,
-): Promise<number> {
+): Promise<ScriptOutcome> {
   using bar = new ProgressBar(context.output, "running", script.bytes);
   using db = open();
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
-  const count = await eachStatement(reader, context.signal, (statement) => {
+  let last: StatementText | undefined;
+  let isDump = false;
+  const statements = await eachStatement(reader, context.signal, (statement) => {
+    if (statement.keyword === "BEGIN") isDump = last?.text.startsWith(DUMP_START) === true;
+    last = statement;
     return isSkipped(statement) ? undefined : db.runAny({ sql: statement.text }, statement.keyword);
   });
   try {
@@ -95,7 +102,8 @@ async function runScript(
   } catch (cause) {
     throw reader.failure(undefined, messageOf(cause), cause);
   }
-  return count;
+  const isRolledBack = last !== undefined && controlOf(last)?.kind === "rollback";
+  return { statements, finalRollback: isRolledBack ? (isDump ? "dump" : "other") : undefined };
 }
 
 /** How much of a script has been committed. */

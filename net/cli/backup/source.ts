@@ -3,8 +3,8 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { standardStreamOf } from "../../common/special_files.ts";
 import type { CommandContext } from "../command.ts";
 import { createUnlinkedFile } from "../tables/spool.ts";
-import { openStream, writeChunks } from "./file_stream.ts";
-import { HEADER_BYTES } from "./sqlite_file.ts";
+import { openStream, readChunks, writeChunks } from "./file_stream.ts";
+import { FIRST_PAGE_BYTES_MAX, HEADER_BYTES, isSqliteFile } from "./sqlite_file.ts";
 
 export interface Source {
   /** The name used in messages. */
@@ -13,7 +13,7 @@ export interface Source {
   readonly path: string | undefined;
   /** The file's size. It is undefined for a pipe, whose size is not known in advance. */
   readonly bytes: number | undefined;
-  /** The first bytes, which identify the format. */
+  /** The first bytes, which identify the format. For a SQLite file, they include the first page. */
   readonly header: Uint8Array;
   /** Streams the content from the start. `onBytes` receives the total read so far. */
   open(onBytes: (bytes: number) => void): ReadableStream<Uint8Array<ArrayBuffer>>;
@@ -40,15 +40,18 @@ export async function openSource(
   }
 }
 
+const headerBytesOf = (start: Uint8Array): number =>
+  isSqliteFile(start) ? FIRST_PAGE_BYTES_MAX : HEADER_BYTES;
+
 async function openFile(path: string, first: Deno.FileInfo): Promise<Source> {
   using file = await Deno.open(path);
-  const header = new Uint8Array(HEADER_BYTES);
+  const header = new Uint8Array(FIRST_PAGE_BYTES_MAX);
   const read = await file.read(header) ?? 0;
   return {
     name: path,
     path,
     bytes: first.size,
-    header: header.subarray(0, read),
+    header: header.subarray(0, Math.min(read, headerBytesOf(header))),
     open: (onBytes) => openStream(path, onBytes),
     checkUnchanged: async () => {
       const now = await Deno.stat(path);
@@ -78,13 +81,13 @@ async function openFifo(path: string, signal: AbortSignal): Promise<ReadableStre
 async function openPipe(name: string, pipe: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<Source> {
   const reader = pipe.getReader();
   const first: Uint8Array<ArrayBuffer>[] = [];
-  const header = new Uint8Array(HEADER_BYTES);
+  const header = new Uint8Array(FIRST_PAGE_BYTES_MAX);
   let length = 0;
-  while (length < HEADER_BYTES) {
+  while (length < headerBytesOf(header)) {
     const { done, value } = await reader.read();
     if (done) break;
     first.push(value);
-    header.set(value.subarray(0, HEADER_BYTES - length), length);
+    header.set(value.subarray(0, header.length - length), length);
     length += value.length;
   }
   if (length === 0) throw new Error("it is empty");
@@ -100,9 +103,21 @@ async function openPipe(name: string, pipe: ReadableStream<Uint8Array<ArrayBuffe
     name,
     path: undefined,
     bytes: undefined,
-    header: header.subarray(0, Math.min(length, HEADER_BYTES)),
+    header: header.subarray(0, Math.min(length, headerBytesOf(header))),
     open: (onBytes) => ReadableStream.from(chunks(onBytes)),
     checkUnchanged: () => Promise.resolve(),
+  };
+}
+
+/** Returns a source that can be read repeatedly. A pipe is copied to a temporary file. */
+export async function rereadable(source: Source): Promise<Source & Disposable> {
+  if (source.path !== undefined) return { ...source, [Symbol.dispose]() {} };
+  const copy = await spool(source);
+  return {
+    ...source,
+    bytes: (await copy.stat()).size,
+    open: (onBytes) => ReadableStream.from(readChunks(copy, onBytes)),
+    [Symbol.dispose]: () => copy.close(),
   };
 }
 

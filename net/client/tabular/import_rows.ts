@@ -12,6 +12,7 @@ import { nameColumns } from "./csv_layout.ts";
 import type { Cell } from "./csv_scanner.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { isUneven, readRows } from "./read_rows.ts";
+import { findReferences, type Reference, replaceReferencedRows } from "./referring_rows.ts";
 import { findRejectedLine, isRejectedRow, rejectedRowError, withMessage } from "./rejected_row.ts";
 import { clearLeftovers, newStagingName } from "./staging_tables.ts";
 import { readTable } from "./target_table.ts";
@@ -50,7 +51,7 @@ export interface ImportOptions {
   readonly onProgress?: (progress: ImportProgress) => void;
   /** The timeout for each request. The last request may have to copy all rows. */
   readonly timeoutMs?: number;
-  /** Whether to delete an existing table's rows first. */
+  /** Whether to delete an existing table's rows first. Rows that refer to keys in the file are kept. */
   readonly replace?: boolean;
   /** Called after all rows are staged. If it throws, nothing is imported. */
   readonly beforeEnd?: () => Promise<void>;
@@ -87,6 +88,8 @@ interface Written {
   readonly index: number;
   /** The number of rows that the table's conflict clauses or triggers ignored. */
   readonly ignored: number;
+  /** Notes about the referring rows that a replacement changed. */
+  readonly notes?: readonly string[];
 }
 
 /** An existing table and its database. */
@@ -111,11 +114,15 @@ export async function importRows(
   const destination = target === undefined ? undefined : { ...target, database };
   const isPlanned = JSON.stringify(target) === JSON.stringify(inspection.options.target);
   const plan = isPlanned ? inspection : await inspectAgain(source, inspection, target, options);
-  const { rows, index, ignored } = await writeRows(database, table, destination, source, plan, options);
+  const written = await writeRows(database, table, destination, source, plan, options);
+  const { rows, index, ignored } = written;
   // The rows are committed, so ignore cleanup errors. Reporting a failure now would lead the user to import
   // the rows a second time.
   const leftovers = await clearLeftovers(database).catch(() => []);
-  const notes = plan.notes.filter((note) => !inspection.notes.includes(note)).concat(leftovers);
+  const notes = plan.notes.filter((note) => !inspection.notes.includes(note)).concat(
+    written.notes ?? [],
+    leftovers,
+  );
   if (ignored > 0) {
     notes.push(`${ignored} of ${rows} rows were ignored by an ON CONFLICT clause or a trigger of ${table}`);
   }
@@ -203,7 +210,8 @@ class ImportJob {
   readonly #inspection: Inspection;
   readonly #options: ImportOptions;
   readonly #columns: readonly ColumnPlan[];
-  /** The quoted, unique name of the staging table. */
+  /** The unique name of the staging table, and its quoted form. */
+  readonly #stagingName: string;
   readonly #staging: string;
   readonly #firstName: string;
   readonly #insert: string;
@@ -234,7 +242,7 @@ class ImportJob {
     this.#inspection = inspection;
     this.#options = options;
     this.#columns = inspection.columns;
-    const staging = newStagingName(this.#table);
+    const staging = this.#stagingName = newStagingName(this.#table);
     this.#staging = quoteName(staging);
     this.#firstName = quoteName(`${staging}_`);
     // When importing into an existing table, each staged row ends with its line number, for use in error
@@ -321,8 +329,10 @@ class ImportJob {
       this.#statements.push({ sql: `ALTER TABLE ${this.#staging} RENAME TO ${quoteName(this.#table)}` });
       return { index: (await this.#send()).index, ignored: 0 };
     }
+    const { database } = this.#target;
     try {
-      if (this.#hasSent) return await this.#copy(this.#target.database, rowCount);
+      const references = this.#options.replace === true ? await findReferences(database, this.#table) : [];
+      if (this.#hasSent || references.length > 0) return await this.#copy(database, rowCount, references);
       // The import is small enough for a single request.
       this.#rolledBack = this.#statements;
       this.#statements = [
@@ -369,20 +379,29 @@ class ImportJob {
    * Copies the staged rows in one transaction, split into several requests to stay within the statement
    * timeout.
    */
-  async #copy(database: ImportDatabase, rowCount: number): Promise<Omit<Written, "rows">> {
+  async #copy(
+    database: ImportDatabase,
+    rowCount: number,
+    references: readonly Reference[],
+  ): Promise<Omit<Written, "rows">> {
     if (this.#statements.length > 0) await this.#send();
     const ends = [...this.#sliceEnds, rowCount];
-    const copied = await database.transaction(async (tx) => {
+    const { copied, notes } = await database.transaction(async (tx) => {
       const run = ({ sql, params }: SqlStatement) => tx.run(sql, params);
       let changes = 0;
-      for (const statement of this.#preparing()) await run(statement);
-      for (const [i, end] of ends.entries()) {
-        changes += (await run(this.#copying(ends[i - 1] ?? 0, end))).changes;
-      }
+      const copyRows = async (): Promise<void> => {
+        for (const statement of this.#preparing()) await run(statement);
+        for (const [i, end] of ends.entries()) {
+          changes += (await run(this.#copying(ends[i - 1] ?? 0, end))).changes;
+        }
+      };
+      const columns = this.#columns.map(({ name, target }) => target?.name ?? name);
+      const replacement = { table: this.#table, staging: this.#stagingName, columns, references, copyRows };
+      const notes = await replaceReferencedRows(tx, replacement);
       await run(this.#dropping());
-      return changes;
+      return { copied: changes, notes };
     }, this.#transactionOptions());
-    return { index: database.lastIndex, ignored: Math.max(0, rowCount - copied) };
+    return { index: database.lastIndex, ignored: Math.max(0, rowCount - copied), notes };
   }
 
   #transactionOptions(): { readonly timeoutMs: number; readonly signal?: AbortSignal } {

@@ -79,7 +79,7 @@ function kindOf(type: string): TargetKind {
  * Converts a column's default value to an expression for use in a query. After DEFAULT, SQLite reads a bare
  * or quoted identifier as a string, but in a query the same identifier would name a column.
  */
-function toExpression(source: string): string {
+export function toExpression(source: string): string {
   if (/^(?:NULL|TRUE|FALSE|CURRENT_(?:TIME|DATE|TIMESTAMP))$/i.test(source)) return source;
   const [, double, other, bare] =
     /^(?:"((?:[^"]|"")*)"|[[`]([^\]`]*)[\]`]|([\p{L}_][\p{L}\p{N}_$]*))$/u.exec(source) ?? [];

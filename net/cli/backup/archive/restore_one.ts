@@ -8,6 +8,8 @@ import type { ClientContext } from "../../connection/client_command.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { formatBytes } from "../../../common/table_format.ts";
 import { openStream } from "../file_stream.ts";
+import { replaceDatabase } from "../kept_copy.ts";
+import { openSource } from "../source.ts";
 import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { findContent } from "../upload.ts";
@@ -80,15 +82,20 @@ export async function restoreOne(
   // that mark. Preserve the mark only if the name is unchanged. Under another name, the copy becomes an
   // ordinary database, like a branch.
   const isUndone = file.isUndone === true && name === directory;
-  await uploadWithMark(
-    name,
-    isUndone,
-    (mark) =>
-      withTokenWarning(name, context, () => client.database(name).restore(open, { ...call, ...mark })),
+  const send = (to: string) =>
+    uploadWithMark(
+      to,
+      isUndone,
+      (mark) => withTokenWarning(to, context, () => client.database(to).restore(open, { ...call, ...mark })),
+      context,
+    ).catch((error) => {
+      throw explainUnknownOutcome(error, to);
+    });
+  const fetched = await openSource(file.path, context);
+  await replaceDatabase(
+    { database: name, hasTables: old !== undefined, source: fetched, timeoutMs, send },
     context,
-  ).catch((error) => {
-    throw explainUnknownOutcome(error, name);
-  });
+  );
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;
   const size = formatBytes(file.pageCount * file.pageSize);
   return { summary: `restored as of ${timeText(file.timeMs)}, ${size}${replaced}`, loss: describeLoss(file) };

@@ -1,0 +1,89 @@
+/**
+ * Keeps a copy of a database before a source without tables replaces it. Such a source is usually a mistake, such as
+ * the dump of a misspelled path.
+ */
+import { messageOf } from "../../../core/base/thrown.ts";
+import { undoneName } from "../../../core/service/undone_name.ts";
+import { isWalraftError } from "../../client/mod.ts";
+import type { ClientContext } from "../connection/client_command.ts";
+import { saveDatabase } from "./save_database.ts";
+import { rereadable, type Source } from "./source.ts";
+import { lacksTables } from "./sqlite_file.ts";
+import { findContent } from "./upload.ts";
+
+/** The errors of a token, a database or an older node that permits no rollback. */
+const NO_ROLLBACK = ["forbidden", "statement_refused", "bad_request", "not_found", "database_not_found"];
+
+interface Replacement<Result> {
+  readonly database: string;
+  /** Whether the database has tables now. */
+  readonly hasTables: boolean;
+  readonly source: Source;
+  readonly timeoutMs: number;
+  /** Uploads the source under the given name. */
+  readonly send: (name: string, source: Source) => Promise<Result>;
+}
+
+/** Replaces a database with a SQLite file. If only the database has tables, keeps a copy and prints a warning. */
+export async function replaceDatabase<Result>(
+  replacement: Replacement<Result>,
+  context: ClientContext,
+): Promise<Result> {
+  const { database, hasTables, timeoutMs, send } = replacement;
+  if (!hasTables || !lacksTables(replacement.source.header)) return await send(database, replacement.source);
+  const { client, output, signal } = context;
+  const warn = (where: string, undo: string): void =>
+    output.stderr(
+      `Warning: the source has no tables, so the previous contents of ${database} were kept ${where}. ` +
+        `To undo the replacement, run walraft ${undo}\n`,
+    );
+  using source = await rereadable(replacement.source);
+  try {
+    const { result, keptAs } = await swapIn({ ...replacement, source }, context);
+    warn(`as database ${keptAs}`, `rollback ${database} --to ${keptAs}`);
+    return result;
+  } catch (error) {
+    if (!isWalraftError(error) || !NO_ROLLBACK.includes(error.code)) throw error;
+  }
+  const file = `${database}-replaced-${Date.now()}.db`;
+  const call = { level: "linearizable", replace: false, timeoutMs, signal } as const;
+  await saveDatabase(client.database(database), file, call, output, () => {}).catch((cause) => {
+    const message =
+      `Cannot replace ${database}: the source has no tables, and the current ones could not be ` +
+      `saved as ${file} (${
+        messageOf(cause)
+      }); run the command in a writable directory, or drop the database first`;
+    throw new Error(message, { cause });
+  });
+  const result = await send(database, source);
+  warn(`in the file ${file}`, `restore ${database} ${file} --replace`);
+  return result;
+}
+
+/** Uploads the source under an unused name, and atomically swaps the two names. */
+async function swapIn<Result>(
+  { database, source, timeoutMs, send }: Replacement<Result>,
+  { client, signal }: ClientContext,
+): Promise<{ readonly result: Result; readonly keptAs: string }> {
+  const call = { timeoutMs, signal };
+  let keptAs: string;
+  let count = 1;
+  do keptAs = undoneName(database, Date.now(), count++); while (
+    (await findContent(client, keptAs, call)).index > 0
+  );
+  const result = await send(keptAs, source);
+  try {
+    await client.database(database).rollback({ to: keptAs, keepAs: keptAs, ...call });
+  } catch (error) {
+    // After any other error, the swap may have happened, and that name would then hold the tables.
+    const isRejected = isWalraftError(error) && !error.mayHaveCommitted && NO_ROLLBACK.includes(error.code);
+    if (isRejected) {
+      await client.dropDatabase(keptAs, call).catch(() => {});
+      throw error;
+    }
+    const message = `Cannot confirm that ${database} was replaced: ${messageOf(error)}; ` +
+      `its tables are now in either ${database} or ${keptAs}`;
+    throw new Error(message, { cause: error });
+  }
+  return { result, keptAs };
+}

@@ -1,5 +1,6 @@
 import { deepStrictEqual, match } from "node:assert/strict";
 import { job, SqlDatabase } from "../../tests/support/sql_database.ts";
+import { listingOptimize } from "../sql_text/pragma.ts";
 import { ENGINE_NAMES } from "./engine.ts";
 
 const PLAN = "EXPLAIN QUERY PLAN SELECT note FROM sale WHERE customer = 7 AND status = 'done'";
@@ -47,4 +48,37 @@ for (const engine of ENGINE_NAMES) {
       }
     });
   }
+}
+
+for (const engine of ENGINE_NAMES) {
+  Deno.test(`${engine}: a reader lists tables for PRAGMA optimize only until it has run`, async () => {
+    const database = await SqlDatabase.open({ engine });
+    const listed = async (): Promise<string> =>
+      String(await database.rows(listingOptimize("PRAGMA optimize"))).replace(/ANALYZE "main"\.|"/g, "");
+    deepStrictEqual(await listed(), "");
+    database.batch([
+      "CREATE TABLE plain (a)",
+      "CREATE TABLE empty (a UNIQUE)",
+      "CREATE TABLE keyed (a PRIMARY KEY) WITHOUT ROWID",
+      "CREATE TABLE partial (a)",
+      "CREATE INDEX negative ON partial (a) WHERE a < 0",
+      "CREATE VIRTUAL TABLE words USING fts5 (a)",
+    ]);
+    const insert = (count: number): string[] =>
+      ["plain", "keyed", "partial"].map((table) => `${numbers(count)} REPLACE INTO ${table} SELECT i FROM n`);
+    const steps: readonly (readonly [string[], string])[] = [
+      [insert(20), "keyed,partial,words_config"],
+      [insert(40), ""],
+      [insert(20_000), "plain,keyed,partial"],
+      [["DELETE FROM keyed WHERE a > 50", "DELETE FROM plain"], "plain,keyed"],
+      [["CREATE INDEX positive ON partial (a)"], "partial"],
+    ];
+    for (const [statements, tables] of steps) {
+      database.batch(statements);
+      deepStrictEqual(await listed(), tables, statements[0]);
+      database.execute("PRAGMA optimize");
+      deepStrictEqual(await listed(), "", statements[0]);
+    }
+    database.close();
+  });
 }

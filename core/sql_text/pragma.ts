@@ -24,9 +24,38 @@ export function parsePragma(sql: string): Pragma | undefined {
   return isWhole ? { name, value } : undefined;
 }
 
-/** Whether `sql` is PRAGMA optimize. Send it as a write if permitted, because as a query it can succeed without effect. */
+/** The bits of PRAGMA optimize's mask. `allTables` includes tables that the connection has not queried. */
+const OPTIMIZE = { defaultMask: 0xfffe, onlyLists: 0x1, analyzes: 0x2, allTables: 0x10000 };
+const LISTS_ALL = OPTIMIZE.onlyLists | OPTIMIZE.analyzes | OPTIMIZE.allTables;
+
+/**
+ * Whether `sql` is PRAGMA optimize. As a query, it can succeed without effect. Run `listingOptimize` first, and send the
+ * statement as a write if that returns rows.
+ */
 export function isOptimize(sql: string): boolean {
   return parsePragma(sql)?.name === "optimize";
+}
+
+/** Returns the mask of a PRAGMA optimize, or undefined for any other SQL. */
+function optimizeMask(sql: string): number | undefined {
+  const pragma = parsePragma(sql);
+  return pragma?.name === "optimize" ? Number(pragma.value ?? OPTIMIZE.defaultMask) : undefined;
+}
+
+/** Makes PRAGMA optimize consider every table, because queries run on other connections than the writer's. */
+export function optimizingAllTables(sql: string): string {
+  const mask = optimizeMask(sql);
+  return mask === undefined ? sql : `PRAGMA main.optimize = ${mask | OPTIMIZE.allTables}`;
+}
+
+/** Returns the query that lists the work of a PRAGMA optimize. An older node may fail it with `read_only` instead. */
+export function listingOptimize(sql: string): string {
+  return `PRAGMA main.optimize = ${(optimizeMask(sql) ?? 0) | OPTIMIZE.onlyLists | OPTIMIZE.allTables}`;
+}
+
+/** Whether `sql` is a PRAGMA optimize that only lists the tables to analyze, and considers all of them. */
+export function listsTablesToAnalyze(sql: string): boolean {
+  return ((optimizeMask(sql) ?? 0) & LISTS_ALL) === LISTS_ALL;
 }
 
 /** Whether `sql` is a PRAGMA that can change the database file. */

@@ -1,4 +1,4 @@
-import { isOptimize } from "../../core/sql_text/pragma.ts";
+import { isOptimize, listingOptimize } from "../../core/sql_text/pragma.ts";
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
 import { type AnyTables, ChangeFeed, type ChangesOptions } from "./changes.ts";
 import { type ChunkSink, downloadStream } from "./calls/bounded_body.ts";
@@ -272,6 +272,10 @@ export class Database {
     const isPast = options.asOf !== undefined;
     const { sql } = toStatement(text, params);
     if (!isPast && isOptimize(sql)) {
+      const listed = await this.query<Row>(listingOptimize(sql), [], options).catch((error) => {
+        if (!isWalraftError(error, "read_only")) throw error;
+      });
+      if (listed?.rows.length === 0) return unchanged(listed);
       try {
         return await this.execute<Row>(text, params, options);
       } catch (error) {
@@ -280,8 +284,7 @@ export class Database {
     }
     if (isPast || mayRead(sql)) {
       try {
-        const { rows, columns, types, index, timeMs } = await this.query<Row>(text, params, options);
-        return { rows, columns, types, index, timeMs, changes: 0, lastInsertRowid: 0, replayed: false };
+        return unchanged(await this.query<Row>(text, params, options));
       } catch (error) {
         // A WITH, PRAGMA or CALL statement may turn out to be a write. In that case, resend it as a write.
         if (isPast || !isWalraftError(error, "read_only")) throw error;
@@ -653,3 +656,10 @@ export type SqlDatabase = Pick<
   Database,
   "name" | "lastIndex" | "query" | "first" | "execute" | "batch" | "module" | "close"
 >;
+
+/** Returns a query's result in the form of a write that changed nothing. */
+function unchanged<Row extends object>(
+  { rows, columns, types, index, timeMs }: QueryResult<Row>,
+): ExecuteResult<Row> {
+  return { rows, columns, types, index, timeMs, changes: 0, lastInsertRowid: 0, replayed: false };
+}

@@ -157,16 +157,6 @@ export function settledPragma(sql: string): string | undefined {
   return values.test(value) ? response.replace("$value", value) : undefined;
 }
 
-/** The default mask of PRAGMA optimize, and the bit that includes tables that the connection has not queried. */
-const OPTIMIZE = { defaultMask: 0xfffe, allTables: 0x10000 };
-
-/** Makes PRAGMA optimize consider every table, because queries run on other connections than the writer's. */
-export function optimizingAllTables(sql: string): string {
-  const pragma = parsePragma(sql);
-  if (pragma?.name !== "optimize") return sql;
-  return `PRAGMA main.optimize = ${Number(pragma.value ?? OPTIMIZE.defaultMask) | OPTIMIZE.allTables}`;
-}
-
 /** Returns the reason for rejecting the PRAGMA, or undefined if it is allowed. */
 export function rejectPragma(name: string, argument: string): string | undefined {
   const pragma = name.toLowerCase();

@@ -1,4 +1,4 @@
-import { isOptimize } from "../../../core/sql_text/pragma.ts";
+import { isOptimize, listingOptimize } from "../../../core/sql_text/pragma.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex } from "../../../core/base/ids.ts";
 import type { Sql } from "../../../core/service/sql.ts";
@@ -64,9 +64,9 @@ async function run(
 ): Promise<Run> {
   const options = { database, timeoutMs, format: FORMATS[format], rowShape: "arrays" } as const;
   const statement = statements[0]!;
-  const query = async (): Promise<Run> => {
+  const query = async (sql = statement.sql): Promise<Run> => {
     const level = commitCount === undefined ? "linearizable" : "index";
-    return await node.query({ ...options, ...statement, level, index: commitCount });
+    return await node.query({ ...options, ...statement, sql, level, index: commitCount });
   };
   const write = async (): Promise<Run> => {
     const request = {
@@ -81,6 +81,10 @@ async function run(
   if (kind === "call") return await calls.run(database, statement.sql, query, write);
   if (kind === "write") return await write();
   if (isOptimize(statement.sql)) {
+    const listed = await query(listingOptimize(statement.sql)).catch((error) => {
+      if (!isForWriter(error, database)) throw error;
+    });
+    if (listed?.fields.outcome?.rowCount === 0) return listed;
     return await write().catch((error) => {
       if (error instanceof NodeError && error.code === "forbidden") return query();
       throw error;

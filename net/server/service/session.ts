@@ -24,7 +24,7 @@ import type { TransactionPhase } from "./transaction_phase.ts";
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
-import { isOptimize, parsePragma } from "../../../core/sql_text/pragma.ts";
+import { isOptimize, listingOptimize, parsePragma } from "../../../core/sql_text/pragma.ts";
 import { legacyAlterPragma } from "../../../core/sql_text/legacy_alter_table.ts";
 import { type TemporaryName, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import { callsOneOf, COUNTS_CHANGES, type StatementText } from "../../../core/sql_text/statements.ts";
@@ -482,8 +482,14 @@ export class Session {
     });
   }
 
-  #optimize(sql: string, signal?: CancelSignal): Promise<EncodedFields> {
-    return this.#write(sql, []).catch((error) => {
+  async #optimize(sql: string, signal?: CancelSignal): Promise<EncodedFields> {
+    const listed = await Promise.resolve(this.#ask(this.#queryOf(listingOptimize(sql), [], signal))).catch(
+      (error) => {
+        if (!(error instanceof NodeError) || error.code !== "read_only") throw error;
+      },
+    );
+    if (listed?.outcome?.rowCount === 0) return listed;
+    return await this.#write(sql, []).catch((error) => {
       if (error instanceof NodeError && error.code === "forbidden") return this.#query(sql, [], signal);
       throw error;
     });

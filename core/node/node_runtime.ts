@@ -29,6 +29,9 @@ import { StatementStatistics } from "../executor/statement_statistics.ts";
 import { StatisticsReports } from "./statistics_reports.ts";
 import { sleepUntil } from "../base/sleep.ts";
 
+/** Long enough for several rounds of an election with the default timeout. */
+const ISOLATED_MS_MIN = 5_000;
+
 /**
  * Owns the components that all Raft groups in this process share, and drives the periodic tick. There is
  * currently one group. Protocols use the runtime through `Node`.
@@ -59,6 +62,8 @@ export class NodeRuntime implements TransportHandler {
   readonly #joinCheck: JoinCheck;
   readonly #recorded: RecordedPeers;
   #cancelTick: () => void = () => {};
+  /** The time of the last tick at which the node was in contact with a leader. */
+  #contactMs: Milliseconds;
   #hasResigned = false;
   #isStopped = false;
   #hasFailed = false;
@@ -66,6 +71,7 @@ export class NodeRuntime implements TransportHandler {
   constructor(options: NodeRuntimeOptions) {
     this.options = options;
     const { clock, random, nodeId, transport } = options;
+    this.#contactMs = clock.nowMs();
     const onFatal = (error: Error): void => this.#fail(error);
     const firstNumber = 1 + Math.floor(random.next() * 2 ** 40);
     const slow = new SlowStatements(options);
@@ -160,11 +166,22 @@ export class NodeRuntime implements TransportHandler {
 
   /** A node is ready if it knows the leader, can serve, and has published all but the most recent commits. */
   get isReady(): boolean {
-    const { driver, known, reads, health } = this.group;
+    const { known, health } = this.group;
+    return !this.#hasResigned && !this.#isStopped && this.#isInContact && (known.isSpare || health.canServe);
+  }
+
+  /** Whether the node has been out of contact with a leader for longer than an election explains. */
+  get isIsolated(): boolean {
+    const { clock, electionTimeoutMs } = this.options;
+    return clock.nowMs() - this.#contactMs > Math.max(ISOLATED_MS_MIN, 1.5 * electionTimeoutMs);
+  }
+
+  /** Whether the node knows a leader and, unless it is a spare, keeps up with it. */
+  get #isInContact(): boolean {
+    const { driver, known, reads } = this.group;
     // On a leader, a slow probe indicates overload rather than missing entries.
     const isCurrent = reads.age.isReady || (driver.role === "leader" && reads.age.isAdvancing);
-    return !this.#hasResigned && !this.#isStopped && driver.leader !== 0 &&
-      (known.isSpare || (isCurrent && health.canServe));
+    return driver.leader !== 0 && (known.isSpare || isCurrent);
   }
 
   /** Starts the groups and the periodic tick. */
@@ -217,6 +234,7 @@ export class NodeRuntime implements TransportHandler {
     this.ticker.tick();
     reserve.tick();
     for (const group of this.groups.values()) group.tick();
+    if (this.#isInContact) this.#contactMs = clock.nowMs();
     this.#announcements.tick();
     this.#search.tick();
     this.#joinCheck.tick();

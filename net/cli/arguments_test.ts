@@ -30,6 +30,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     allowOldMembers: false,
     exitWithParent: false,
     shutdownDelayMs: 0,
+    disconnectsWhenIsolated: false,
     removedExitCode: 1,
     isOlderDirectory: false,
     warnings: [],

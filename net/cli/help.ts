@@ -22,7 +22,7 @@ const CLIENT_GROUPS: OptionGroups = [["Connection options:", "url token token-fi
 const NODE_GROUPS: OptionGroups = [
   [
     "Network options:",
-    "http raft http-port raft-port listen advertise-http advertise-raft advertise shutdown-delay",
+    "http raft http-port raft-port listen advertise-http advertise-raft advertise shutdown-delay disconnect-when-isolated",
   ],
   [
     "Membership options:",

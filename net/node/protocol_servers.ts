@@ -40,7 +40,7 @@ export interface ProtocolServer {
       readonly memory: ClientMemory;
       readonly tls: PortTls | undefined;
     },
-  ): Pick<HttpServer, "stop">;
+  ): Pick<HttpServer, "stop" | "disconnectAll">;
 }
 
 /** Loads the protocols that `--listen` names. Throws UsageError for an unknown protocol. */

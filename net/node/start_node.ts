@@ -41,6 +41,7 @@ import { adminToken, openMemberTls, openTls, tokenVerifiers } from "./credential
 import { ownMember } from "./own_member.ts";
 import { fatal, nodeOptions } from "./core_options.ts";
 import { connectionsOfEach } from "./connection_limit.ts";
+import { watchIsolation } from "./isolation.ts";
 import { hasRun04, lastRelease } from "./last_release.ts";
 import { Drain } from "../server/service/drain.ts";
 import { stopNode } from "./stop_node.ts";
@@ -96,7 +97,8 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const [waits, requests, pages] = [newWaits(clock, events), new Drain(), forPages(node, access, options)];
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
   const libsql = (client: Access) => [new HranaHttp(hrana, version), new ReplicaRoutes(client)];
-  const appDeps = { clock, metrics, ...waits, requests, events, version, ...pages };
+  const isIsolated = (): boolean => node.member.isIsolated;
+  const appDeps = { clock, metrics, ...waits, requests, events, version, isIsolated, ...pages };
   const appFor = (client: Access): HttpHandler => {
     const extensions = [new ConsolePages({ random, origins: pages.memberOrigins }), ...libsql(client)];
     return createApp({ ...appDeps, access: client, extensions });
@@ -110,11 +112,13 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   await pool.start();
   app = appFor(access);
   logStarted(events, version, addresses, protocols, options);
+  const stopChecks = watchIsolation(options, { clock, isIsolated, servers: [server, pool, ...servers] });
   const ownApp = appFor(new Access(node, { clock, random, links: access.links }));
   return {
     app: (request) => requests.during(ownApp(request)),
     events,
     stop: async () => {
+      stopChecks();
       const running = { clock, node, hrana, http: [server, pool], servers, waits, requests };
       await stopNode(running, options.shutdownDelayMs).catch(fatal(events, options));
       archive.close();

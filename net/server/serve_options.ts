@@ -98,6 +98,8 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly removedExitCode: number;
   /** How long a stopping node keeps accepting work after it turns unready. */
   readonly shutdownDelayMs: number;
+  /** Whether to close client connections when the node has lost contact with the leader. */
+  readonly disconnectsWhenIsolated: boolean;
   /**
    * Whether version 0.1 created the data directory. If so, the options that version 0.1 allowed are still
    * accepted.

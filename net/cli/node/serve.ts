@@ -113,6 +113,13 @@ export const SERVE_OPTIONS = [
     max: 600_000,
     help: "how long to keep serving after SIGTERM while /readyz fails, so that proxies can notice",
   },
+  {
+    kind: "boolean",
+    name: "disconnect-when-isolated",
+    default: false,
+    help:
+      "close client connections after about 10 seconds without a leader, so that they move to another node",
+  },
   { kind: "boolean", name: "exit-with-parent", default: false, help: "stop when standard input closes" },
   {
     kind: "integer",
@@ -236,6 +243,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
     allowOldMembers: readAllowOldMembers(given, reader, tuning, checks),
     exitWithParent,
     shutdownDelayMs: given.shutdownDelayMs,
+    disconnectsWhenIsolated: given.disconnectWhenIsolated,
     removedExitCode: given.removedExitCode,
     isOlderDirectory: checks.isOlder,
     warnings: checks.warnings,

@@ -85,7 +85,8 @@ export const SERVICE = command({
   ],
   notes:
     `The command accepts and validates the same options as serve. It omits --bootstrap, which is only for the first
-start. Secrets must be passed as files. In a unit or manifest, --shutdown-delay defaults to 5s.
+start. Secrets must be passed as files. In a unit or manifest, --shutdown-delay defaults to 5s. In a manifest,
+--disconnect-when-isolated is on by default.
 
 A systemd unit requires --data. With --container or --kubernetes, --data is set automatically and files are
 read from /run/secrets. With --kubernetes, host names and addresses are also set automatically; --http, --raft
@@ -176,8 +177,13 @@ function readServiceOptions(
   };
   // Docker kills a container 10 seconds after SIGTERM, which leaves no time for a delay.
   const setsDelay = form !== "container" && reader.source("shutdown-delay") === "default";
-  const delay = setsDelay ? { "shutdown-delay": SHUTDOWN_DELAY } : undefined;
-  const node = SERVE.read(reader.with({ ...chosen, ...delay }));
+  // A failed readiness probe leaves existing connections open.
+  const disconnects = isKubernetes && reader.source("disconnect-when-isolated") === "default";
+  const defaults = {
+    ...(setsDelay && { "shutdown-delay": SHUTDOWN_DELAY }),
+    ...(disconnects && { "disconnect-when-isolated": true }),
+  };
+  const node = SERVE.read(reader.with({ ...chosen, ...defaults }));
   const url = node.archive;
   const archive = url === undefined ? undefined : archivePlace(url);
   const archiveDirectory = archive !== undefined && "directory" in archive
@@ -189,7 +195,7 @@ function readServiceOptions(
     );
   }
   // The archive path must be absolute, because a service has a different working directory.
-  const placed = reader.with({ ...chosen, ...delay, ...archiveDirectory });
+  const placed = reader.with({ ...chosen, ...defaults, ...archiveDirectory });
   placed.given.forEach(rejectStandardStream);
   // The node reads the config file itself, so flags must override the paths that it would resolve differently.
   const isWritten = ({ spec, source, value }: GivenOption): boolean =>

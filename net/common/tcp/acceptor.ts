@@ -136,7 +136,7 @@ export class Acceptor {
     let cancel = () => {};
     const deadline = new Promise<void>((resolve) => {
       cancel = clock.after(drainMs, () => {
-        for (const connection of this.#connections) connection.close();
+        this.disconnectAll();
         resolve();
       });
     });
@@ -145,6 +145,11 @@ export class Acceptor {
     await Promise.race([this.untilEmpty(), deadline]);
     cancel();
     this.#cancelTick?.();
+  }
+
+  /** Closes all connections immediately, and continues to accept new ones. */
+  disconnectAll(): void {
+    for (const connection of this.#connections) connection.close();
   }
 
   /** Whether so few slots are left for this address that its connections should not stay open while idle. */

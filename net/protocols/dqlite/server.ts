@@ -100,6 +100,10 @@ export class DqliteServer implements DqliteConnectionDeps {
     );
   }
 
+  disconnectAll(): void {
+    this.#acceptor.disconnectAll();
+  }
+
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);

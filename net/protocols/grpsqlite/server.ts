@@ -63,6 +63,10 @@ export class PagesServer {
     });
   }
 
+  disconnectAll(): void {
+    this.#acceptor.disconnectAll();
+  }
+
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);

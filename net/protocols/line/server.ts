@@ -68,6 +68,10 @@ export class LineServer {
     });
   }
 
+  disconnectAll(): void {
+    this.#acceptor.disconnectAll();
+  }
+
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);

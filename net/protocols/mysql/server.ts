@@ -78,6 +78,10 @@ export class MysqlServer {
     });
   }
 
+  disconnectAll(): void {
+    this.#acceptor.disconnectAll();
+  }
+
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);

@@ -75,6 +75,8 @@ export interface AppOptions {
   readonly changeWaits?: ChangeWaits;
   /** Closes the WebSockets that carry long polls and event streams when the node stops. */
   readonly requests?: Drain;
+  /** See `NodeRuntime.isIsolated`. */
+  readonly isIsolated?: () => boolean;
   readonly events?: EventSink;
   /** The origins whose web pages may use the API, such as `https://app.example`. */
   readonly corsOrigins?: readonly string[];
@@ -194,6 +196,7 @@ class App {
       requests: options.requests ?? new Drain(),
       streams: options.streams ?? new EventStreams(options.clock, options.events),
       changeWaits: options.changeWaits ?? new ChangeWaits(options.clock),
+      isIsolated: options.isIsolated ?? (() => false),
       version: options.version,
       space: new BodySpace(metrics.memory.requests),
       requestBodyBytesMax: options.requestBodyBytesMax ?? LIMITS.requestBodyBytesMax,

@@ -51,6 +51,7 @@ export interface AppDeps {
   readonly streams: EventStreams;
   readonly requests: Drain;
   readonly changeWaits: ChangeWaits;
+  readonly isIsolated: () => boolean;
   readonly version: string;
   readonly space: BodySpace;
   readonly requestBodyBytesMax: number;

@@ -139,6 +139,10 @@ export class HttpServer implements HttpConnectionDeps {
     if (!this.#acceptor.isListening) this.#acceptor.listenOn(this.#listen(this.hostname, this.port));
   }
 
+  disconnectAll(): void {
+    this.#acceptor.disconnectAll();
+  }
+
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);

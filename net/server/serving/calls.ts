@@ -93,6 +93,8 @@ export interface ServingCalls extends RelayClient {
   shed(_: null): void;
   /** See `HttpServer.shedAll`. */
   shedAll(_: null): void;
+  /** See `Acceptor.disconnectAll`. */
+  disconnectAll(_: null): void;
   /** Leaves the port, and resolves when the last client has disconnected. */
   leave(_: null): Promise<void>;
   /** See `Acceptor.stop`. */

@@ -66,6 +66,11 @@ export class ServingPool {
     for (const process of this.#listening) process.shedAll();
   }
 
+  /** See `Acceptor.disconnectAll`. */
+  disconnectAll(): void {
+    for (const process of this.#processes) if (process.state !== "starting") process.disconnectAll();
+  }
+
   /** Drains and ends all processes. */
   async stop(drainMs: Milliseconds): Promise<void> {
     this.#isStopping = true;

@@ -124,6 +124,10 @@ export class ServingProcess {
     this.#channel.notify("shedAll", null);
   }
 
+  disconnectAll(): void {
+    this.#channel.notify("disconnectAll", null);
+  }
+
   shed(): void {
     this.#channel.notify("shed", null);
   }

@@ -33,8 +33,7 @@ type SqlAdditions = Pick<ExecutorCoreOptions, "formats" | "functions">;
  * @param json the `ServingSettings`
  */
 export async function runServing(json: string, protocols: SqlAdditions): Promise<never> {
-  // These signals are meant for the node, which drains this process before it stops.
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
+  ignoreSignals();
   const settings = JSON.parse(json) as ServingSettings;
   if (IS_COMPILED) revokePermissions("net");
   const { read: readNotice } = new StopWord(settings.dataDirectory, settings.record, settings.nodeProcessId);
@@ -87,6 +86,7 @@ export async function runServing(json: string, protocols: SqlAdditions): Promise
     },
     shed: () => void (server!.shedsBeforeMs = clock.nowMs()),
     shedAll: () => server?.shedAll(),
+    disconnectAll: () => server?.disconnectAll(),
     leave() {
       void server!.leavePort();
       return server!.untilEmpty();
@@ -101,6 +101,11 @@ export async function runServing(json: string, protocols: SqlAdditions): Promise
     onClosed: () => Deno.exit(0),
   });
   return new Promise(() => {});
+}
+
+/** These signals are meant for the node, which drains this process before it stops. */
+function ignoreSignals(): void {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
 }
 
 async function openTls(

@@ -21,7 +21,9 @@ export function live(): HttpResponse {
 /** `GET /readyz` */
 export function ready(exchange: Exchange): HttpResponse {
   if (exchange.node.isReady()) return { status: 200, headers: [TEXT_HEADER], body: ["ready\n"] };
-  return { status: 503, headers: [TEXT_HEADER, "retry-after: 1"], body: ["not ready\n"] };
+  const headers = [TEXT_HEADER, "retry-after: 1"];
+  if (exchange.deps.isIsolated()) headers.push("walraft-isolated: true");
+  return { status: 503, headers, body: ["not ready\n"] };
 }
 
 /** `GET /metrics` */

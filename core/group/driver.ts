@@ -116,6 +116,11 @@ export class Driver {
   }
 
   /** See `DiskReserve`. */
+  hasSpaceToShrink(bytes: number): boolean {
+    return this.#stalled === undefined && this.#deps.reserve.hasSpaceToShrink(bytes);
+  }
+
+  /** See `DiskReserve`. */
   missingForCheckpoint(bytes: number, addedBytes: number): number {
     return this.#deps.reserve.missingForCheckpoint(bytes, addedBytes);
   }

@@ -34,7 +34,8 @@ for (const [size, firstRows] of [[1, 100], [1, 6_000], [3, 100], [3, 6_000]] as 
     while (await writePatiently(cluster, insert(100)));
     const [[count]] = await cluster.rows(1, "SELECT count(*) FROM t") as [[number]];
     ok(count > 6_000, `only ${count} rows fit`);
-    for (let last = 50; last < count - 100; last += 50) {
+    // The remaining rows need more than half of the reserve.
+    for (let last = 50; last < count - 1_000; last += 50) {
       ok(
         await writePatiently(cluster, `DELETE FROM t WHERE id <= ${last}`),
         `cannot delete up to row ${last}`,

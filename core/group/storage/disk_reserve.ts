@@ -10,6 +10,8 @@ const TRY_MS = 1_000;
  * changes and checkpoints that shorten the log.
  */
 const WRITE_SHARE = 1 / 2;
+/** The same for a write that shrinks a database by more than its own size, as VACUUM does after a large DELETE. */
+const SHRINKING_SHARE = 7 / 8;
 /** The fraction of the reserve that a checkpoint may count on. The rest is a margin for writes in flight. */
 const CHECKPOINT_SHARE = 1 / 2;
 /** The size of the reserve, in log segments. */
@@ -89,6 +91,12 @@ export class DiskReserve {
     if (this.#isFull) return bytes <= WRITE_SHARE * Math.min(free - this.#keptOf(free), this.#deps.bytes);
     // An append that does not fit releases the reserve.
     return bytes <= Math.max(free, WRITE_SHARE * this.#deps.bytes);
+  }
+
+  /** Whether the disk has space for a write that frees more than it uses. Such a write may use most of the reserve. */
+  hasSpaceToShrink(bytes: number): boolean {
+    const free = this.#deps.disk.freeBytes() + (this.#isFull ? 0 : this.#deps.bytes);
+    return bytes <= SHRINKING_SHARE * (free - this.#keptOf(free));
   }
 
   /**

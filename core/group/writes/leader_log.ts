@@ -57,7 +57,7 @@ export class LeaderLog {
    */
   proposePages(bodies: readonly Uint8Array[], pageCount: number): EntryAt {
     if (bodies.length === 0) return this.tip();
-    const freesSpace = this.isFull && growthOf(bodies, pageCount) === 0;
+    const freesSpace = this.isFull && growthOf(bodies, pageCount) <= 0;
     const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
     if (freesSpace || bodies.length > 1) this.requireSpaceFor(bytes, growthOf(bodies, pageCount));
     return this.#add(bodies, freesSpace);
@@ -65,12 +65,13 @@ export class LeaderLog {
 
   /**
    * Requires space to log a transaction and to checkpoint it.
-   * @param addedBytes the growth of its database
+   * @param addedBytes the growth of its database, which is negative if it shrinks
    * @throws NodeError `disk_full`
    */
   requireSpaceFor(bytes: number, addedBytes: number): void {
     const driver = this.#driver;
-    const missing = driver.missingForCheckpoint(bytes, addedBytes);
+    if (-addedBytes > bytes && driver.hasSpaceToShrink(bytes)) return;
+    const missing = driver.missingForCheckpoint(bytes, Math.max(0, addedBytes));
     if (missing === 0 && driver.hasSpaceFor(bytes)) return;
     throw noSpaceFor(bytes, Math.max(missing, bytes - driver.spareBytes));
   }
@@ -195,11 +196,11 @@ function noSpaceFor(bytes: number, missingBytes: number): NodeError {
   );
 }
 
-/** Returns the number of bytes by which a transaction grows a database of `pageCount` pages. */
+/** Returns the number of bytes by which a transaction grows a database of `pageCount` pages. It can be negative. */
 function growthOf(bodies: readonly Uint8Array[], pageCount: number): number {
   const last = decodeEntryBody(bodies.at(-1) as Uint8Array);
   assert(last.kind === "pages", "A transaction must end with pages");
-  return Math.max(0, last.pageCount - pageCount) * last.pageSize;
+  return (last.pageCount - pageCount) * last.pageSize;
 }
 
 function mebibytes(bytes: number): number {

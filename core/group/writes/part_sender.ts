@@ -56,7 +56,7 @@ export class PartSender {
       await this.#unlessStopped(largeCommits.enter(this));
       events.event("large_commit_begun", { database: database.name, bytes, parts: count });
       for (;; this.#sentCount++) {
-        log.requireSpaceFor(this.remainingBytes, addedBytes);
+        log.requireSpaceFor(this.remainingBytes, addedPages * database.pageSize);
         if (this.#sentCount % PARTS_PER_CHECK === 0) await this.#checkOthers(addedBytes);
         const body = await this.#fetch(this.#sentCount);
         if (this.#inFlight.length === LIMITS.transactionPartsInFlightMax) {

@@ -1,5 +1,5 @@
 /** Within one `time_zone`, a TIMESTAMP column must give the same results as a DATETIME column. */
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
 const NOON = "'2026-01-01 12:00:00'";
@@ -24,7 +24,11 @@ const OPAQUE = [
   "(VALUES (1))",
   "(SELECT 1 AS a, 2 AS a)",
   "sqlite_schema",
+  "(SELECT * FROM json_each('[1]'))",
+  "(SELECT 1 AS plain_at, j.* FROM json_each('[1]') j)",
 ].flatMap((source) => [
+  `SELECT id FROM $ WHERE EXISTS (SELECT 1 FROM ${source} j WHERE indexed_at = ${NOON})`,
+  `SELECT (SELECT (SELECT plain_at) FROM ${source} j LIMIT 1) FROM $ ORDER BY id`,
   `SELECT at FROM (SELECT indexed_at AS at FROM $) d WHERE EXISTS (SELECT 1 FROM ${source} j WHERE at = ${NOON})`,
   `SELECT * FROM (SELECT indexed_at FROM $ WHERE id = 1) d, ${source} j`,
 ]);
@@ -72,4 +76,43 @@ Deno.test("a TIMESTAMP in the hour that repeats in the fall equals its own local
     for (const from of selections) {
       deepStrictEqual(await client.rows(`SELECT id FROM ${from}`), [["1"]], from);
     }
+  }));
+
+/** The expected IDs are MySQL 8.4's, without and with an index. Rows 2 and 3 have the same local time. */
+const REPEATED_HOUR: readonly (readonly [condition: string, scanned: string, indexed?: string])[] = [
+  ["ts = (SELECT MAX(ts) FROM $)", "2,3", "3"],
+  ["(SELECT MAX(ts) FROM $) <=> ts", "2,3", "3"],
+  ["ts = (SELECT ts FROM $ WHERE id = 3)", "2,3", "3"],
+  ["ts = (SELECT (SELECT MAX(ts) FROM $))", "2,3", "3"],
+  ["ts = (SELECT MAX(ts) FROM $ q WHERE q.id = r.id)", "1,2,3"],
+  ["ts <> (SELECT MAX(ts) FROM $)", "1"],
+  ["ts < (SELECT MAX(ts) FROM $)", "1"],
+  ["ts <= (SELECT MAX(ts) FROM $)", "1,2,3"],
+  ["ts > (SELECT MAX(ts) FROM $)", ""],
+  ["ts BETWEEN (SELECT MIN(ts) FROM $) AND (SELECT MAX(ts) FROM $)", "1,2,3"],
+];
+
+Deno.test("a TIMESTAMP in the repeated hour matches a subquery that returns it", () =>
+  withClient(async (client) => {
+    const rows = "(1, '2026-10-24 01:30:00'), (2, '2026-10-25 00:30:00'), (3, '2026-10-25 01:30:00')";
+    for (const [table, key] of [["scanned", ""], ["keyed", ", KEY (ts)"]]) {
+      await client.run(
+        `CREATE TABLE ${table} (id INT, ts TIMESTAMP NULL${key})`,
+        `INSERT INTO ${table} VALUES ${rows}`,
+      );
+    }
+    await client.run("SET time_zone = 'Europe/Paris'");
+    const ids = async (table: string, condition: string): Promise<string> =>
+      (await client.rows(`SELECT id FROM $ r WHERE ${condition} ORDER BY id`.replaceAll("$", table))).join();
+    for (const [condition, scanned, indexed = scanned] of REPEATED_HOUR) {
+      deepStrictEqual([condition, await ids("scanned", condition), await ids("keyed", condition)], [
+        condition,
+        scanned,
+        indexed,
+      ]);
+    }
+    const plan = await client.rows(
+      "EXPLAIN QUERY PLAN SELECT id FROM keyed WHERE ts = (SELECT MAX(ts) FROM keyed)",
+    );
+    doesNotMatch(plan.join(), /SCAN/);
   }));

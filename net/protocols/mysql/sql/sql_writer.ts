@@ -148,6 +148,8 @@ export class SqlWriter implements Context {
   storedTimes: "forbidden" | "allowed" | "used" = "allowed";
   /** Whether the statement reads a source whose columns are unknown, such as a table-valued function. */
   hasUnknownColumns = false;
+  /** The number of references to tables, views and WITH queries that have been translated. */
+  tableCount = 0;
   zoneTrial: Set<string> | undefined;
   readonly parameterTyping: ParameterTyping = new ParameterTyping();
 

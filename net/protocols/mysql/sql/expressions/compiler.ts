@@ -36,7 +36,18 @@ import { withoutJson } from "./json_values.ts";
 import { indexPart, keyOfName, maySearch, type PrefixValues, requiredValues } from "./key_prefixes.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
-import { asRead, convertsExactly, hasNamedZone, inCommonZone, onInstants, toUtc } from "./session_zone.ts";
+import type { SourceColumn } from "./scope.ts";
+import {
+  asCompared,
+  asRead,
+  convertsExactly,
+  hasNamedZone,
+  holdsUtc,
+  inCommonZone,
+  onInstants,
+  toUtc,
+  zoneOf,
+} from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
 import { rowSpellings, spellingsIn } from "./spellings.ts";
 
@@ -106,7 +117,7 @@ function column(writer: SqlWriter, path: Tokens): Value {
   if (result !== undefined && (scope.prefersResults || scope.ownColumn(table, name) === undefined)) {
     return result;
   }
-  const found = scope.column(table, name);
+  const found = scope.column(table, name) ?? (table === undefined ? outerTimestamp(writer, name) : undefined);
   const sql = columnNearLateral(scope, table, name) ??
     (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   return found?.column === undefined
@@ -120,6 +131,12 @@ function column(writer: SqlWriter, path: Tokens): Value {
     });
 }
 
+/** Finds an enclosing query's TIMESTAMP column behind a source such as `json_each`, because it needs converting. */
+function outerTimestamp(writer: SqlWriter, name: string): SourceColumn | undefined {
+  const found = zoneOf(writer) === undefined ? undefined : writer.scope.columnPastUntyped(name);
+  return holdsUtc(found?.column) ? found : undefined;
+}
+
 export function columnName({ text, word }: Token): string {
   if (text.startsWith("$")) throw syntaxFailure(`The name ${text} needs backticks`);
   // `information_schema.ts` treats this word as a reference to its tables unless it is quoted.
@@ -127,7 +144,7 @@ export function columnName({ text, word }: Token): string {
 }
 
 export function operation(context: Context, name: string, given: readonly Value[]): Value {
-  const values = /^(?:[<>]=?|=|<=?>|IN|BETWEEN)$/.test(name) ? inCommonZone(context, given) : given;
+  const values = /^(?:[<>]=?|=|<=?>|IN|BETWEEN)$/.test(name) ? asCompared(context, name, given) : given;
   const [a, b, c] = values as readonly [Value, Value, Value];
   context.parameterTyping.compare(context, given);
   if (name === ">" && a.isNeverNegative === true && Number(b.constant ?? NaN) === 0) {
@@ -274,22 +291,41 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
       utc: { sql: `(${query.text((value) => toUtc(writer, value))})`, type },
     };
   }
-  if (query.isSingleRow === true || writer.isPortable) {
-    const value = { sql: `(${query.text()})`, type, typedAs };
-    if (type.kind !== "decimal" || writer.isPortable) return value;
-    let exact: Value = value;
-    const text = query.text((result) => exact = unrounded(result));
-    return {
-      ...value,
-      ...exact.type !== type && { intermediate: { sql: `(${text})`, type: exact.type } },
-      unpadded: () => ({ sql: `(${query.text((result) => unpadded(writer, result))})`, type: ASCII_TEXT }),
+  const returnsOneRow = query.isSingleRow === true || writer.isPortable;
+  const scalar = (text: string): Value => ({
+    sql: returnsOneRow ? `(${text})` : onlyRow(text, type),
+    type,
+    typedAs,
+  });
+  const value = scalar(query.text());
+  if (type.kind === "datetime" && hasNamedZone(writer)) {
+    const queriedUtc = (): Value | undefined => {
+      let isExact = true;
+      const text = query.text((result) => {
+        const utc = result.utc ?? result.queriedUtc?.();
+        isExact &&= utc !== undefined;
+        return utc ?? result;
+      });
+      return isExact ? scalar(text) : undefined;
     };
+    return { ...value, queriedUtc };
   }
-  // SQLite would ignore every row after the first.
+  if (type.kind !== "decimal" || !returnsOneRow || writer.isPortable) return value;
+  let exact: Value = value;
+  const text = query.text((result) => exact = unrounded(result));
+  return {
+    ...value,
+    ...exact.type !== type && { intermediate: { sql: `(${text})`, type: exact.type } },
+    unpadded: () => ({ sql: `(${query.text((result) => unpadded(writer, result))})`, type: ASCII_TEXT }),
+  };
+}
+
+/** Returns a query's value, or fails if it has several rows. SQLite would ignore every row after the first. */
+function onlyRow(query: string, type: MysqlType): string {
   const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
   // The empty first SELECT only gives the column a name.
-  const rows = `SELECT NULL AS v WHERE 0 UNION ALL SELECT * FROM (${query.text()})`;
-  return { sql: `(SELECT ${checked} FROM (${rows}))`, type, typedAs };
+  const rows = `SELECT NULL AS v WHERE 0 UNION ALL SELECT * FROM (${query})`;
+  return `(SELECT ${checked} FROM (${rows}))`;
 }
 
 /** Whether a condition contains an expression under AND and OR only, where an index can apply to it. */

@@ -33,6 +33,8 @@ export interface Source {
   readonly alias?: string | undefined;
   /** The columns by key, in order. It is undefined if they are not known, as for a table-valued function. */
   readonly columns: ReadonlyMap<string, SourceColumn> | undefined;
+  /** If `columns` is undefined, this function may still rule out a column key. */
+  readonly mayHave?: ((key: string) => boolean) | undefined;
   /** The unique keys, if the source is a table. */
   readonly keys?: readonly UniqueKey[] | undefined;
   /** Whether only a qualified name can refer to the columns, as with NEW and OLD. */
@@ -87,6 +89,13 @@ export class Scope {
     const isKnown = this.column(table, name) !== undefined &&
       (table !== undefined || !this.results.has(name));
     return this.#ownSource(table, name) ?? (isKnown ? this.outer?.source(table, name) : undefined);
+  }
+
+  /** Finds an unqualified column, and skips the sources with unknown columns that cannot have it. */
+  columnPastUntyped(name: string): SourceColumn | undefined {
+    const mayBeHere = this.results.has(name) ||
+      this.sources.some(({ columns, mayHave }) => columns === undefined && mayHave?.(name) !== false);
+    return this.ownColumn(undefined, name) ?? (mayBeHere ? undefined : this.outer?.columnPastUntyped(name));
   }
 
   /** Finds a column in this scope or an enclosing one. Returns undefined if its type cannot be determined. */

@@ -90,6 +90,29 @@ export function inCommonZone(context: Context, values: readonly Value[]): readon
   );
 }
 
+/** The position of the operand that is a lower bound of the other, or an exclusive upper bound. */
+const EARLIEST_AT: Readonly<Record<string, number>> = { "<": 1, ">=": 1, ">": 0, "<=": 0, BETWEEN: 1 };
+
+/**
+ * Like `inCommonZone`, for the operands of an operator. Converting a subquery's local time to UTC would give the earlier
+ * instant in a repeated hour, so the subquery would not match its own row. As in MySQL, it is compared in local time,
+ * unless an index applies.
+ */
+export function asCompared(context: Context, operator: string, values: readonly Value[]): readonly Value[] {
+  if (values.every(({ queriedUtc }) => queriedUtc === undefined)) return inCommonZone(context, values);
+  const inLocalTime = (): readonly Value[] =>
+    inCommonZone(context, values.map(({ utc: _, ...local }) => local));
+  if (operator === "<>" || !values.some(({ utc }) => utc?.column?.isIndexed)) return inLocalTime();
+  const exact: Value[] = [];
+  for (const [at, value] of values.entries()) {
+    const needsInstant = value.queriedUtc !== undefined && at !== EARLIEST_AT[operator];
+    const utc = needsInstant ? value.queriedUtc() : undefined;
+    if (needsInstant && utc === undefined && holdsUtc(value.typedAs)) return inLocalTime();
+    exact.push(utc === undefined ? value : { ...value, utc });
+  }
+  return inCommonZone(context, exact);
+}
+
 /** The functions that return one of their arguments, or compare them. */
 const CHOOSES = /^(?:CASE|IF|COALESCE|IFNULL|NULLIF|GREATEST|LEAST|ISNULL)$/;
 /** The units whose length is the same on every date, in a zone without daylight saving time. */

@@ -65,6 +65,8 @@ export interface Value {
   readonly unchecked?: Value;
   /** The same instant in UTC, if the value was converted to the client's time zone. */
   readonly utc?: Value;
+  /** Set for a subquery under a named zone. Returns it in UTC, unless that would require guessing an instant. */
+  readonly queriedUtc?: () => Value | undefined;
   /** Whether the expression is a hexadecimal literal, which is a number in arithmetic. */
   readonly isHex?: boolean;
   /** Whether the expression is `BINARY text`. SQLite holds a string, but string functions must count its bytes. */

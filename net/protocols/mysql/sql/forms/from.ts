@@ -14,6 +14,7 @@ import { made, type Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { requireDefault } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { builtInColumns, possibleColumns } from "./built_in_columns.ts";
 import { ignoresCase } from "./key_lookups.ts";
 import { checkMergedColumns, lateralTable } from "./lateral.ts";
 import { queryOf, sourceColumns, withStoredTimes } from "./query.ts";
@@ -138,6 +139,8 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
   let text: string;
   let columns: Source["columns"];
   let keys: Source["keys"];
+  const { tableCount } = writer;
+  if (table.kind !== "group" && builtInColumns(table) === undefined) writer.tableCount++;
   if (item.isLateral === true) [text, columns] = lateralTable(writer, item);
   else if (isQuery(table)) {
     // A subquery in FROM cannot refer to the other tables there.
@@ -171,7 +174,8 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
     requireDefault(writer.facts, "time_zone", "USING instead of ON for this TIMESTAMP column");
   }
   writer.hasUnknownColumns ||= columns === undefined;
-  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged, first, keys });
+  const mayHave = columns === undefined ? possibleColumns(table, writer.tableCount > tableCount) : undefined;
+  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, mayHave, merged, first, keys });
   if (merged !== undefined) checkMergedColumns(writer, item, merged);
   return alias === undefined || item.isLateral === true
     ? text

@@ -18,6 +18,7 @@ import { SystemTableChanges } from "../procedures/system_table_changes.ts";
 import { PROCEDURE_RESPONSE, type ProcedureContext, type Procedures } from "../procedures/procedures.ts";
 import { isOutdatedIndexError, rebuildIndexes } from "./outdated_indexes.ts";
 import { newReservedName, reservedNames } from "./key_table.ts";
+import { requireNoQuotedReference } from "./quoted_references.ts";
 import { hashRequest } from "./request_hash.ts";
 import { type SchemaChange, schemaChangeOf } from "./schema_changes.ts";
 import { reloadSchema } from "./schema_text.ts";
@@ -515,6 +516,7 @@ export class WriteRunner {
     const { engine } = compiled;
     const reserved = compiled.facts.altersTable ? reservedNames(this.#session) : undefined;
     this.#temporary.beforeStatement(compiled.facts);
+    if (compiled.facts.altersTable) requireNoQuotedReference(this.#session, compiled.sql);
     const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
     const { analyzedCount } = this.#session.policy;

@@ -1,0 +1,51 @@
+import { deepStrictEqual, throws } from "node:assert/strict";
+import { SqlDatabase } from "../../../tests/support/sql_database.ts";
+import { ENGINE_NAMES } from "../engine.ts";
+
+const SCHEMA = [
+  "CREATE TABLE person (id INTEGER PRIMARY KEY, email, name)",
+  "CREATE TABLE other (name)",
+  "INSERT INTO person VALUES (1, 'a@x', 'Ann')",
+  "INSERT INTO other VALUES ('Bo')",
+  'CREATE VIEW imported AS SELECT "name", "a string" FROM other',
+];
+const DROP = 'ALTER TABLE person DROP COLUMN "email"';
+const VIEW = 'CREATE VIEW v AS SELECT "Email" FROM "person"';
+const TRIGGER = 'TRIGGER g AFTER INSERT ON other BEGIN INSERT INTO other SELECT "email" FROM person; END';
+const NESTED = [
+  "CREATE VIEW everyone AS SELECT * FROM person",
+  'CREATE VIEW v AS SELECT "email" FROM everyone',
+];
+
+/** The last statement of each batch must fail. */
+const REJECTED: readonly (readonly string[])[] = [
+  [VIEW, DROP],
+  [VIEW, "alter table main.[person] drop EMAIL;"],
+  [VIEW, "PRAGMA legacy_alter_table = ON", DROP],
+  [`CREATE ${TRIGGER}`, DROP],
+  [`CREATE TEMP ${TRIGGER}`, DROP],
+  [...NESTED, DROP],
+  [...NESTED, "ALTER TABLE person RENAME email TO address"],
+];
+
+for (const engine of ENGINE_NAMES) {
+  Deno.test(`${engine}: ALTER TABLE never turns a quoted column name into a string`, async () => {
+    const database = await SqlDatabase.open({ engine });
+    database.batch(SCHEMA);
+    for (const statements of REJECTED) {
+      throws(() => database.batch([...statements]), /no such column: "email"; change/i, statements.join());
+    }
+    database.execute(VIEW);
+    throws(() => database.execute(DROP), /error in view v after drop column/);
+    database.execute("ALTER TABLE person RENAME email TO address");
+    database.execute("ALTER TABLE person DROP name");
+    deepStrictEqual(await database.rows("SELECT * FROM person, v, imported"), [[
+      1,
+      "a@x",
+      "a@x",
+      "Bo",
+      "a string",
+    ]]);
+    database.close();
+  });
+}

@@ -97,6 +97,8 @@ export interface GroupMethods extends WriteMethods {
   remove_member: { request: { id: NodeId }; response: null };
   change_member: { request: MemberChange & { id: NodeId }; response: null };
   transfer: { request: { to?: NodeId }; response: { leaderId: NodeId } };
+  /** Returns the start of the new range. Nodes older than version 0.7 lack this method. */
+  begin_index_range: { request: Record<string, never>; response: LogIndex };
   /** Also updates the weight and failure domain if the request includes them. */
   set_addresses: { request: NewMember & { id: NodeId }; response: null };
   /**

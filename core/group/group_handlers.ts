@@ -10,12 +10,13 @@ import type { Group } from "./group.ts";
 import { type GroupHandlers, WRITE_METHODS, type WriteMethod } from "./group_calls.ts";
 import { readEntry, readPage } from "./health/repair.ts";
 import { describeWithHistory } from "./reads/read_path.ts";
+import { beginIndexRange } from "./storage/range_change.ts";
 
 /** Returns the handlers for peer calls. Leader-only methods fail with `not_leader` on other nodes. */
 export function groupHandlers(group: Group): GroupHandlers {
-  const { admin, driver, forks, known, reads, storage: { repair }, writes } = group;
+  const { admin, driver, forks, known, reads, storage, writes } = group;
   const { catalog } = writes;
-  const { nodeId, clock, log, pool, store, transport } = group.options;
+  const { nodeId, clock, events, log, pool, store, transport } = group.options;
   const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
   const write: GroupHandlers["write"] = (request, timeoutMs, from) => {
     const deadlineMs = until(timeoutMs);
@@ -49,6 +50,8 @@ export function groupHandlers(group: Group): GroupHandlers {
       return null;
     },
     transfer: (request, timeoutMs) => admin.transfer(request.to, until(timeoutMs)),
+    begin_index_range: (_request, timeoutMs) =>
+      beginIndexRange({ clock, events, driver, store, storage }, until(timeoutMs)),
     set_addresses: async ({ id, ...member }, timeoutMs, from) => {
       await admin.announced(id, withCertificate(member, from), until(timeoutMs));
       return null;
@@ -72,7 +75,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     ...readHandlers(group),
     free_bytes: () => Promise.resolve([group.options.reserve.spareBytes].find(Number.isFinite) ?? null),
     health: () => Promise.resolve({ fitness: group.health.fitnessAsSuccessor, wallMs: clock.wallMs() }),
-    log_entry: ({ index }) => Promise.try(() => readEntry(log, index, repair)),
+    log_entry: ({ index }) => Promise.try(() => readEntry(log, index, storage.repair)),
     page: (request) => readPage(store, pool, request),
     archive: (report) => Promise.resolve(group.archive.accept(report)),
     ...snapshotHandlers(group),

@@ -550,6 +550,10 @@ export class Node implements NodeService {
     return this.#atLeader("transfer", to === undefined ? {} : { to }, timeoutMs);
   }
 
+  beginIndexRange(timeoutMs: Milliseconds): Promise<LogIndex> {
+    return this.#atLeader("begin_index_range", {}, timeoutMs);
+  }
+
   async takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover> {
     const { archive } = this.#group.options;
     const isContinued = await this.#group.archive.takeOver(fingerprint);

@@ -270,7 +270,7 @@ Deno.test("recovery keeps both databases of a rollback", async () => {
   await cluster.expect(AFTER);
   for (const id of [1, 2, 3]) cluster.crash(id);
   const { disk } = cluster.member(2);
-  await recoverData(disk, await readRemains(disk), new SeededRandom(1));
+  await recoverData(disk, await readRemains(disk), new SeededRandom(1), cluster.network.clock.wallMs());
   await cluster.boot(2);
   deepStrictEqual(await cluster.contents(2), AFTER);
   await cluster.stop(2);

@@ -13,7 +13,7 @@ import { Uncommitted } from "./uncommitted.ts";
 
 export type ProposalRejection =
   | "not_leader"
-  /** A leadership transfer is in progress. */
+  /** A leadership transfer is in progress, or the log is being sealed. */
   | "transferring"
   /** Too much data is waiting to be committed. */
   | "uncommitted_full";
@@ -71,7 +71,10 @@ export class Leader {
    * rounds ask all followers. Afterward, this is Infinity.
    */
   #choosingRound = 1;
-  #standsDown = false;
+  /** Why this leader steps down after its next output, if it does. */
+  #standsDown: "removed" | "sealed" | undefined;
+  /** The tick at which `seal` was called, until the seal is abandoned. */
+  #sealTick: number | undefined;
   /** A commit index and when it was observed. It is replaced once it is durable on this node. */
   #awaited = { index: 0, tick: 0 };
 
@@ -113,7 +116,7 @@ export class Leader {
   }
 
   propose(data: readonly Uint8Array[]): LogIndex | ProposalRejection {
-    if (this.transferTarget !== 0) return "transferring";
+    if (this.isLeaving) return "transferring";
     if (!this.#uncommitted.accepts(data.reduce((sum, { length }) => sum + length, 0))) {
       return "uncommitted_full";
     }
@@ -125,13 +128,32 @@ export class Leader {
 
   proposeMembership(change: MembershipChange | readonly MembershipChange[]): ProposedChange {
     const state = this.#state;
-    if (this.transferTarget !== 0) return { rejected: "transferring" };
+    if (this.isLeaving) return { rejected: "transferring" };
     if (state.commitIndex < this.#termStart) return { rejected: "term_not_committed" };
     if (this.membershipPending) return { rejected: "change_pending" };
     const planned = planChange(state.membership, change);
     if (planned.membership === undefined) return { rejected: planned.rejected };
     const index = this.#appendMembership(planned.membership);
     return { index, added: planned.added, rejected: undefined };
+  }
+
+  /** See `Raft.seal`. */
+  seal(): boolean {
+    const { id, commitIndex, membership, tickCount } = this.#state;
+    if (this.isLeaving || commitIndex < this.#termStart || this.membershipPending) return false;
+    if (!membership.voters.includes(id)) return false;
+    this.#sealTick = tickCount;
+    this.#appendMembership({ ...membership, votersOutgoing: [id] });
+    return true;
+  }
+
+  get isSealing(): boolean {
+    return this.#sealTick !== undefined;
+  }
+
+  /** Whether this leader is about to step down voluntarily, and therefore accepts no proposals. */
+  get isLeaving(): boolean {
+    return this.transferTarget !== 0 || this.isSealing;
   }
 
   get membershipPending(): boolean {
@@ -144,7 +166,7 @@ export class Leader {
     if (follower === undefined || !this.#state.membership.voters.includes(target)) return;
     // Proposals are rejected during a transfer, so a repeated request must not restart the transfer's
     // timeout.
-    if (target === this.transferTarget) return;
+    if (target === this.transferTarget || this.isSealing) return;
     this.transferTarget = target;
     this.#transferElapsed = 0;
     this.#lease.suspend();
@@ -156,6 +178,7 @@ export class Leader {
     this.#quorumElapsed++;
     this.#heartbeatElapsed++;
     if (this.transferTarget !== 0 && ++this.#transferElapsed >= electionTicks) this.#abortTransfer("timeout");
+    if (this.#state.tickCount - (this.#sealTick ?? Infinity) >= electionTicks) this.#sealTick = undefined;
     const target = this.#progress.get(this.transferTarget);
     if (this.#handOverWaits && target !== undefined) this.#maybeHandOver(target);
     if (this.#quorumElapsed >= electionTicks) {
@@ -319,7 +342,7 @@ export class Leader {
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
     this.#heartbeatDue = false;
-    if (this.#standsDown) this.#standDown("removed");
+    if (this.#standsDown !== undefined) this.#standDown(this.#standsDown);
   }
 
   /**
@@ -364,10 +387,11 @@ export class Leader {
   #onCommitted(): void {
     const state = this.#state;
     if (state.memberships.latestIndex > state.commitIndex) return;
-    if (isJoint(state.membership)) this.#appendMembership(leaveJoint(state.membership));
+    if (this.isSealing) this.#standsDown = "sealed";
+    else if (isJoint(state.membership)) this.#appendMembership(leaveJoint(state.membership));
     // This leader's removal has committed. Notify the followers, and then step down (thesis, 4.2.2).
     else if (!state.membership.voters.includes(state.id)) {
-      this.#standsDown = true;
+      this.#standsDown = "removed";
       this.#heartbeatDue = true;
     }
   }

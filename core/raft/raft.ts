@@ -7,7 +7,7 @@ import { askAgain, onVotePersisted, onVoteReply, startCampaign } from "./candida
 import { admit, onVote } from "./election.ts";
 import { onAppend, onHeartbeat, onReadIndexReply, onSnapshot, onSnapshotInstalled } from "./follower.ts";
 import type { ProposalRejection, ProposedChange } from "./leader.ts";
-import { encodeMembership, isVoter, type Membership } from "./membership.ts";
+import { encodeMembership, isVoter, leaveJoint, type Membership } from "./membership.ts";
 import type { Message, SnapshotMetadata } from "./message.ts";
 import { checkRaftOptions, type RaftOptions } from "./options.ts";
 import type { HardState, Output, Role } from "./output.ts";
@@ -216,12 +216,42 @@ export class Raft {
   }
 
   get isTransferring(): boolean {
-    return (this.#state.leading?.transferTarget ?? 0) !== 0;
+    return this.#state.leading?.isLeaving ?? false;
   }
 
   /** Transfers leadership to a voter once it has caught up. The transfer is aborted after an election timeout. */
   transferLeadership(to: NodeId): void {
     this.#state.leading?.transferTo(to);
+  }
+
+  /**
+   * Begins to skip indexes; see README.md. The leader appends a membership in which every quorum includes it,
+   * and steps down once that entry commits. It abandons the attempt after an election timeout.
+   * @returns false if this node is not the leader or cannot change the membership now
+   */
+  seal(): boolean {
+    return this.#state.leading?.seal() ?? false;
+  }
+
+  get isSealing(): boolean {
+    return this.#state.leading?.isSealing ?? false;
+  }
+
+  /**
+   * Returns the metadata of a snapshot that gives the current state the higher `index`, or undefined unless
+   * this node has sealed the log. The driver must install it before it provides any other input.
+   */
+  skippingTo(index: LogIndex): SnapshotMetadata | undefined {
+    const { id, term, leading, log, commitIndex, membership } = this.#state;
+    const isSealed = leading === undefined && membership.votersOutgoing.join() === String(id) &&
+      commitIndex === log.lastIndex && term === log.lastTerm;
+    if (!isSealed || index <= commitIndex) return undefined;
+    return { index, term, hash: log.lastHash, membership: encodeMembership(leaveJoint(membership)) };
+  }
+
+  /** Campaigns after `seal`. The followers vote immediately, although they still consider this node the leader. */
+  reclaimLeadership(): void {
+    if (this.#mayCampaign) startCampaign(this.#state, "transfer");
   }
 
   /**

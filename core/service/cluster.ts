@@ -35,6 +35,11 @@ export interface Cluster {
   /** Transfers leadership. Without `to`, a voter is chosen by weight and failure domain (`succession.ts`). */
   transferLeadership(to: NodeId | undefined, timeoutMs: Milliseconds): Promise<{ leaderId: NodeId }>;
   /**
+   * Continues the Raft log in an index range that no earlier cluster used, and returns the range's start. This
+   * causes an election and discards the history in the log. See `core/base/index_range.ts`.
+   */
+  beginIndexRange(timeoutMs: Milliseconds): Promise<LogIndex>;
+  /**
    * Makes the cluster the owner of its archive, provided that the cluster was restored from that archive. The
    * call is idempotent.
    * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). Pass undefined to

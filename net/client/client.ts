@@ -358,6 +358,15 @@ export class Client {
   }
 
   /**
+   * Continues the Raft log at indexes that no earlier cluster used. This is the first step of
+   * `walraft restore --all`. It causes an election and discards the history in the Raft log.
+   */
+  async beginIndexRange(options: CallOptions = {}): Promise<{ index: number }> {
+    const { index } = await this.#change("POST", "/v1/cluster/index-range", {}, options, "always");
+    return { index: Number(index) };
+  }
+
+  /**
    * Makes the cluster resume writing to its configured archive, provided that the archive has the given
    * fingerprint. This is the last step of `walraft restore --all`. With `{ force: true }`, the call works
    * like `walraft take-archive`: it reclaims the archive even from another cluster or from a copy of this

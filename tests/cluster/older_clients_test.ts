@@ -41,6 +41,13 @@ async function useClient(
   await copy.restore(file);
   deepEqual(await copy.first("SELECT count(*) AS n FROM city"), { n: 3 });
   ok((await db.checkpoint()).checkpointIndex > 0);
+  if (db.consumers !== undefined) {
+    const { position } = await db.consumers.create("reader");
+    await db.execute("DELETE FROM city WHERE name = 'k'");
+    const changes: OldModule[] = await Array.fromAsync(db.changes({ after: position, follow: false }));
+    deepEqual(changes.map(({ op }) => op), ["delete"]);
+    await db.consumers.delete("reader");
+  }
   deepEqual((await client.databases()).map(({ name }: { name: string }) => name).sort(), ["copy", "main"]);
   await client.createDatabase("made");
   await client.dropDatabase("made");
@@ -72,6 +79,8 @@ Deno.test("clients of older versions work with current nodes", async (test) => {
   cluster.addNode();
   for (const node of cluster.nodes) node.start();
   await cluster.ready();
+  // The upgrade tests cover small log indexes.
+  await connect(first.url).beginIndexRange();
   for (const commit of COVERED_RELEASES) {
     await releaseStep(test, commit, async ({ directory }) => {
       await useClient(await import(`${directory}/net/client/mod.ts`), cluster.nodes.map(({ url }) => url));

@@ -379,6 +379,11 @@ export class FakeNodeService implements NodeService {
     return this.#respond(() => ({ leaderId: to ?? 2 }));
   }
 
+  beginIndexRange(timeoutMs: number): Promise<number> {
+    this.calls.push(`beginIndexRange(${timeoutMs})`);
+    return this.#respond(() => 2 ** 40);
+  }
+
   takeOverArchive(fingerprint: string): Promise<{ archive: string; isContinued: boolean }> {
     this.calls.push(`takeOverArchive(${fingerprint})`);
     return this.#respond(() => ({ archive: "s3://bucket", isContinued: true }));

@@ -87,6 +87,7 @@ export class SqliteNode extends ScriptedNode {
   #respond(request: SeenRequest): Response {
     const [, , area, encodedName, call] = request.path.replace(/\?.*/, "").split("/");
     if (area === "cluster") return clusterResponse([this], this);
+    if (area === "tokens" || area === "quotas") return answer({ [area]: [] });
     const name = decodeURIComponent(encodedName ?? "");
     if (name === "") {
       return answer({ databases: [...this.databases.keys()].map((each) => this.#describe(each)) });
@@ -98,6 +99,7 @@ export class SqliteNode extends ScriptedNode {
       db = new DatabaseSync(":memory:");
       this.databases.set(name, db);
     }
+    if (call === "consumers") return answer({ consumers: [] });
     const body = request.json as unknown as StatementBody & { statements: StatementBody[] };
     forgetInsertId(db);
     if (call === "query") return this.#query(db, body);

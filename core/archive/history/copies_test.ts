@@ -258,7 +258,7 @@ async function recovered(original: CopiedCluster): Promise<CopiedCluster> {
   copy.cluster.members.length = 1;
   const { disk } = copy.cluster.member(1);
   await copy.cluster.finish(
-    recoverData(disk, await copy.cluster.finish(readRemains(disk)), new SeededRandom(3)),
+    recoverData(disk, await copy.cluster.finish(readRemains(disk)), new SeededRandom(3), copy.wallMs),
   );
   await copy.start();
   await copy.write(insert("copy"));

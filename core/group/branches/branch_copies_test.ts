@@ -274,7 +274,7 @@ Deno.test("verify reports an uncopied branch, and recover copies it", async () =
   deepStrictEqual((await verifyData(disk)).filter(({ state }) => state !== "ok"), [
     { what: "branch test", state: "note", text: "will be copied from main at the next start" },
   ]);
-  await recoverData(disk, await readRemains(disk), new SeededRandom(1));
+  await recoverData(disk, await readRemains(disk), new SeededRandom(1), cluster.network.clock.wallMs());
   await cluster.boot(3);
   deepStrictEqual([await cluster.pages(3, "main"), await cluster.pages(3, "test")], pages);
   await cluster.finish(cluster.node(3).stop());
@@ -293,7 +293,7 @@ Deno.test("recover abandons a branch if its source has a corrupt log entry befor
     "test",
     "lost",
   ]]);
-  await recoverData(disk, remains, new SeededRandom(1));
+  await recoverData(disk, remains, new SeededRandom(1), cluster.network.clock.wallMs());
   await cluster.boot(3);
   deepStrictEqual((await cluster.finish(cluster.node(3).listDatabases())).map(({ name }) => name), ["main"]);
   await cluster.finish(cluster.node(3).stop());
@@ -321,7 +321,7 @@ Deno.test("recover copies a database that was created from a template's uncopied
   await cluster.catchUp(3);
   for (const id of [1, 2, 3]) cluster.crash(id);
   const { disk } = cluster.member(3);
-  await recoverData(disk, await readRemains(disk), new SeededRandom(1));
+  await recoverData(disk, await readRemains(disk), new SeededRandom(1), cluster.network.clock.wallMs());
   await cluster.boot(3);
   deepStrictEqual(await cluster.pages(3, "b"), pages);
   await cluster.finish(cluster.node(3).stop());

@@ -131,21 +131,24 @@ export class HistoryHolds {
     return this.#holds.get(name)?.find(({ position }) => position === undefined)?.expiresMs ?? 0;
   }
 
-  /** The names that have consumers but no database. */
+  /**
+   * The names that have consumers but no database. Consumers from another cluster do not count, because their
+   * database may not have been restored yet.
+   */
   get orphans(): string[] {
     const { store } = this.#deps;
     return [...this.#holds.keys()].filter((name) =>
-      store.find(name) === undefined && this.#hasConsumers(name)
+      store.find(name) === undefined && this.#consumersOf(name).some(({ isRestored }) => !isRestored)
     );
   }
 
   /** Returns true if the database has consumers, or if the table has unread changes. */
   mayHaveConsumers(name: string): boolean {
-    return this.#hasConsumers(name) || this.#reader.isOutdated;
+    return this.#consumersOf(name).length > 0 || this.#reader.isOutdated;
   }
 
-  #hasConsumers(name: string): boolean {
-    return this.#holds.get(name)?.some(({ expiresMs }) => expiresMs === Infinity) ?? false;
+  #consumersOf(name: string): Hold[] {
+    return this.#holds.get(name)?.filter(({ expiresMs }) => expiresMs === Infinity) ?? [];
   }
 
   /** Returns the lag of every consumer. */

@@ -17,7 +17,13 @@ import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import type { Retention } from "./retention.ts";
 import { type OwnPages, SnapshotFetch } from "./snapshot_fetch.ts";
-import { type Manifest, placeSnapshot, removeManifest, writeManifest } from "./snapshot_files.ts";
+import {
+  type Manifest,
+  placeSnapshot,
+  removeManifest,
+  SNAPSHOT_DIRECTORY,
+  writeManifest,
+} from "./snapshot_files.ts";
 
 interface SnapshotInstallDeps {
   readonly nodeId: NodeId;
@@ -74,6 +80,52 @@ export class SnapshotInstall {
       this.#deps.onFatal(toError(error));
     }).finally(() => {
       this.#fetching = false;
+    });
+  }
+
+  /**
+   * Installs this node's own state as a snapshot at a higher index. See `Raft.seal`.
+   * @returns false if nothing changed, because the log is not sealed or is still needed
+   */
+  async skipTo(index: LogIndex): Promise<boolean> {
+    const { driver, onFatal } = this.#deps;
+    if (this.#fetching || this.#stopped || driver.raft.skippingTo(index) === undefined) return false;
+    this.#fetching = this.#isSettling = true;
+    try {
+      await driver.suspend();
+      const isSkipped = await this.#checkpointAll() && await this.#putOwn(index);
+      driver.raft.reclaimLeadership();
+      driver.resume();
+      return isSkipped;
+    } catch (error) {
+      onFatal(toError(error));
+      throw error;
+    } finally {
+      this.#fetching = this.#isSettling = false;
+    }
+  }
+
+  /** Returns whether the `.db` files now hold all data. */
+  async #checkpointAll(): Promise<boolean> {
+    const { checkpoints, log, store } = this.#deps;
+    if (store.snapshotIndex !== log.lastIndex() || store.uncopied.size > 0) return false;
+    for (const database of [...store.uncheckpointed]) {
+      if (database.droppedAt !== undefined) continue;
+      // A failed checkpoint, as on a full disk, leaves all data in the log.
+      if (!await checkpoints.now(database).catch(() => false)) return false;
+    }
+    return true;
+  }
+
+  #putOwn(index: LogIndex): Promise<boolean> {
+    const { checkpoints, disk, driver, retention, store } = this.#deps;
+    return checkpoints.alone(async () => {
+      await retention.stop();
+      const metadata = driver.raft.skippingTo(index);
+      if (metadata === undefined || this.#stopped) return false;
+      disk.makeDirectory(SNAPSHOT_DIRECTORY);
+      await this.#put({ metadata, catalog: { ...store.catalog(), index }, staged: [], discardLog: false });
+      return true;
     });
   }
 

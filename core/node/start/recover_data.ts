@@ -5,7 +5,8 @@
  */
 import { drawSuccessorId } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
-import type { LogIndex, LogPosition, NodeId, Term } from "../../base/ids.ts";
+import type { LogIndex, LogPosition, Milliseconds, NodeId, Term } from "../../base/ids.ts";
+import { nextRangeStart } from "../../base/index_range.ts";
 import type { Disk, Random } from "../../base/ports.ts";
 import { type CorruptRange, DamageError } from "../../log/corruption.ts";
 import { decodeState, HARD_STATE_PATH, HardStateFile } from "../../log/hard_state.ts";
@@ -137,7 +138,12 @@ export async function readRemains(disk: Disk): Promise<Remains> {
  * again.
  * @returns the id of the new cluster
  */
-export async function recoverData(disk: Disk, remains: Remains, random: Random): Promise<string> {
+export async function recoverData(
+  disk: Disk,
+  remains: Remains,
+  random: Random,
+  wallMs: Milliseconds,
+): Promise<string> {
   const { store, segments } = remains;
   const clusterId = drawSuccessorId(remains.identity.clusterId, random);
   const identity = { ...remains.identity, clusterId, peers: [] };
@@ -165,14 +171,18 @@ export async function recoverData(disk: Disk, remains: Remains, random: Random):
   } finally {
     log.close();
   }
-  await beginLog(disk, remains);
+  await beginLog(disk, remains, nextRangeStart(remains.plan.lastIndex, wallMs));
   await writeNodeIdentity(disk, { ...identity, state: "member" });
   return clusterId;
 }
 
-/** Starts a new log with this node as the only member, once all data is in the `.db` files. */
-async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Remains): Promise<void> {
-  const { lastIndex: index, lastTerm } = plan;
+/** Starts a new log after `index` with this node as the only member, once all data is in the `.db` files. */
+async function beginLog(
+  disk: Disk,
+  { plan, identity, membership, catalog }: Remains,
+  index: LogIndex,
+): Promise<void> {
+  const { lastIndex, lastTerm } = plan;
   const { nodeId: id, peers } = identity;
   const self = membership.members.find((member) => member.id === id) ??
     { id, raftAddress: "", httpAddress: "" };
@@ -189,7 +199,7 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
       Math.max(membership.nextNodeId, id + 1),
     ),
   };
-  await writeCatalog(disk, { index, databases: catalog });
+  await writeCatalog(disk, { index: lastIndex, databases: catalog });
   if (readState(disk) === undefined && disk.exists(HARD_STATE_PATH)) disk.remove(HARD_STATE_PATH);
   const hardState = await HardStateFile.open(disk);
   const term = Math.max(hardState.value.term, lastTerm) + 1;
@@ -197,6 +207,17 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
   await hardState.saveBase({ index, term, hash: 0, membership: encodeMembership(alone) });
   for (const path of listLogFiles(disk)) disk.remove(path);
   await disk.syncDirectory(LOG_DIRECTORY);
+  // This comes last, because a repeated recovery would take a catalog beyond the log for a sign of lost entries.
+  await writeCatalog(disk, { index, databases: catalog.map((database) => beginningAt(database, index)) });
+}
+
+/**
+ * Makes a database begin at `index`, like a restored one. An index from the former log may refer to a lost state,
+ * so it must not select the recovered state.
+ */
+function beginningAt(database: CatalogDatabase, index: LogIndex): CatalogDatabase {
+  const names = database.names?.slice(-1).map((naming) => ({ ...naming, from: index }));
+  return toCatalog({ ...database, visibleFrom: index, names });
 }
 
 /** Returns the lines that tell the operator what is kept, what is lost, and what to do next. */

@@ -5,15 +5,27 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { crc32 } from "../../codec/crc32.ts";
 import { type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
+import { readCatalog } from "../../pages/catalog.ts";
 import { encodeRequest } from "../calls/peer_calls.ts";
 import { isSuccessor } from "../../base/cluster_lineage.ts";
 import { readRemains, recoverData, type RecoveryPlan } from "./recover_data.ts";
 
+const WALL_MS = Date.UTC(2026, 5, 1);
 const INSERT = "INSERT INTO t (bytes) VALUES (randomblob(3000))";
 
 /** Returns the names and checksums of the files in a directory. */
 function filesIn(disk: SimDisk, directory: string): [string, number][] {
   return disk.list(directory).map((name) => [name, crc32(disk.contentOf(`${directory}/${name}`))]);
+}
+
+/** Returns the result of a recovery without its index range, which changes if the recovery is repeated. */
+function outcomeOn(disk: SimDisk): unknown {
+  const { index, databases } = assertDefined(readCatalog(disk), "catalog");
+  return [
+    databases.map(({ id, name, visibleFrom }) => [id, name, visibleFrom === index]),
+    filesIn(disk, "db").filter(([name]) => name !== "catalog"),
+    filesIn(disk, "raft/log"),
+  ];
 }
 
 /** Returns three crashed nodes with 30 rows, ten of which are only in the Raft log. */
@@ -38,7 +50,7 @@ Deno.test("recoverData() turns a surviving node into a single-node cluster with 
     { name: "main", state: "complete" },
   ]);
   deepStrictEqual(remains.plan.cutOff.map(({ id }) => id), [1, 3]);
-  const clusterId = await recoverData(disk, remains, new SeededRandom(1));
+  const clusterId = await recoverData(disk, remains, new SeededRandom(1), WALL_MS);
   notStrictEqual(clusterId, before?.clusterId);
   ok(isSuccessor(clusterId, before!.clusterId), "the new cluster may continue the archive");
   const { birthId: _, ...identity } = assertDefined(readNodeIdentity(disk), "identity");
@@ -80,7 +92,7 @@ async function recoveredAlone(
   corruption(disk, path, disk.contentOf(path).findLastIndex((byte) => byte !== 0));
   await rejects(cluster.boot(1), /walraft recover/);
   const remains = await readRemains(disk);
-  await recoverData(disk, remains, new SeededRandom(1));
+  await recoverData(disk, remains, new SeededRandom(1), WALL_MS);
   await cluster.boot(1);
   await cluster.until(() => cluster.node(1).isReady());
   deepStrictEqual(await cluster.rows(1, "PRAGMA integrity_check"), [["ok"]]);
@@ -122,12 +134,15 @@ Deno.test("after an interruption at any point, the node does not start until rec
   // The reserve file is large, and would be copied with every clone of the disk.
   disk.remove("reserve");
   const whole = disk.clone(1);
-  await recoverData(whole, await readRemains(whole), new SeededRandom(1));
+  await recoverData(whole, await readRemains(whole), new SeededRandom(1), WALL_MS);
   for (let at = 1;; at++) {
     const copy = disk.clone(at);
     const remains = await readRemains(copy);
     copy.crashAtOperation(copy.operationCount + at);
-    const isDone = await recoverData(copy, remains, new SeededRandom(2)).then(() => true, () => false);
+    const isDone = await recoverData(copy, remains, new SeededRandom(2), WALL_MS).then(
+      () => true,
+      () => false,
+    );
     if (isDone) break;
     copy.crash();
     const { state, clusterId } = readNodeIdentity(copy) as NodeIdentity;
@@ -138,11 +153,11 @@ Deno.test("after an interruption at any point, the node does not start until rec
       }
       continue;
     }
-    if (state === "recovering") await recoverData(copy, await readRemains(copy), new SeededRandom(3));
-    strictEqual(readNodeIdentity(copy)?.state, "member");
-    for (const directory of ["db", "raft/log"]) {
-      deepStrictEqual(filesIn(copy, directory), filesIn(whole, directory));
+    if (state === "recovering") {
+      await recoverData(copy, await readRemains(copy), new SeededRandom(3), WALL_MS);
     }
+    strictEqual(readNodeIdentity(copy)?.state, "member");
+    deepStrictEqual(outcomeOn(copy), outcomeOn(whole));
   }
   await writeNodeIdentity(disk, { ...(readNodeIdentity(disk) as NodeIdentity), state: "recovering" });
   await rejects(cluster.boot(2), /walraft recover was interrupted/);

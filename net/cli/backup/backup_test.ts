@@ -84,7 +84,7 @@ Deno.test("backup saves one or all databases and overwrites only with --replace"
       "the replaced file's mode is kept",
     );
     assert.equal((await run("backup URL --all DIR/of/today")).code, 0);
-    assert.deepEqual(files("of/today"), ["main.db", "stock.db"]);
+    assert.deepEqual(files("of/today"), ["_walraft.origin", "main.db", "stock.db"]);
     assert.match((await run("backup URL nope DIR/b.db")).err, /Database nope does not exist/);
     assert.deepEqual(files(), ["a.db", "of"]);
   });
@@ -175,7 +175,7 @@ Deno.test("backup continues after a failure, reports it, and leaves no partial f
         err,
         /^main: Cannot write DIR\/main\.db: it .*(is truncated: .*|not a SQLite database)\nwalraft backup: 1 of 2 databases failed: main\n$/,
       );
-      assert.deepEqual(files(), ["main.db", "stock.db"]);
+      assert.deepEqual(files(), ["_walraft.origin", "main.db", "stock.db"]);
       assert.deepEqual(await Deno.readFile(`${directory}/main.db`), before);
     }
   });
@@ -275,7 +275,7 @@ Deno.test("backup --all and restore --all keep names that differ only in case on
     node.databases.set("Main", db);
     for (const line of ["backup URL --all DIR/all", "backup URL --all DIR/all --replace"]) {
       assert.equal((await run(line)).code, 0);
-      assert.deepEqual(files("all"), ["Main~case-1.db", "main.db", "stock.db"]);
+      assert.deepEqual(files("all"), ["Main~case-1.db", "_walraft.origin", "main.db", "stock.db"]);
     }
     for (const each of node.databases.values()) each.exec("UPDATE t SET a = 'changed'");
     assert.equal((await run("restore URL --all DIR/all --replace")).code, 0);

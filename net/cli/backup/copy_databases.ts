@@ -1,11 +1,16 @@
 /** Implements `backup` and `restore` for SQLite files. */
 import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { isWalraftError } from "../../client/mod.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { CopyOptions, StateOptions } from "./file_options.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
+import { savedOrigin, saveOrigin } from "./backup_origin.ts";
+import { leaveUsedIndexes } from "./index_range.ts";
+import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
 import { replaceDatabase } from "./kept_copy.ts";
@@ -42,7 +47,7 @@ export async function runBackup(
     name,
     file: path,
   }));
-  return await copyEach(copies, context, async ({ name }) => {
+  const code = await copyEach(copies, context, async ({ name }) => {
     const file = entries === undefined ? path : await pathForName(path, entries, name, ".db");
     using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name)?.bytes : undefined);
     const pointInTime = asOf === undefined ? {} : { asOf };
@@ -52,11 +57,26 @@ export async function runBackup(
     if (!isStandardOutput(file)) await saveRelease(name, file, { level, ...pointInTime }, context);
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   });
+  if (database === undefined) await saveOrigin(path, context);
+  // Reading the settings needs a leader, which a stale backup must not wait for.
+  const note = database === undefined
+    ? await omittedWithAll(context)
+    : level === "stale"
+    ? undefined
+    : await omittedWith(database, context);
+  if (note !== undefined) output[isStandardOutput(path) ? "stderr" : "stdout"](`${note}\n`);
+  return code;
 }
 
 export async function runRestore(options: Connected<CopyOptions>, context: ClientContext): Promise<number> {
-  const { database, path, replace, timeoutMs } = options;
+  const { database, path, timeoutMs } = options;
   const copies = database === undefined ? await copiesIn(path) : [{ name: database, file: path }];
+  const names = copies.map(({ name }) => name);
+  const hadNoSettings = database === undefined && names.includes(SETTINGS_DATABASE) &&
+    await lacksSettings(context);
+  if (database === undefined) {
+    await leaveUsedIndexes({ names, replace: options.replace, origin: await savedOrigin(path) }, context);
+  }
   const restored: Copy[] = [];
   return await copyEach(copies, context, async ({ name, file }) => {
     const source = await openSource(file, context);
@@ -65,6 +85,9 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
       timeoutMs,
       signal: context.signal,
     });
+    // Restoring the other databases can make the nodes create the settings database.
+    const replace = options.replace ||
+      (name === SETTINGS_DATABASE && hadNoSettings && await lacksTokensAndQuotas(context));
     if (old !== undefined && !replace) {
       throw new Error(
         `Cannot restore ${name}: it already exists (${
@@ -96,6 +119,24 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
   });
 }
 
+async function lacksSettings({ client, signal }: ClientContext): Promise<boolean> {
+  try {
+    return (await findContent(client, SETTINGS_DATABASE, { signal })).bytes === undefined;
+  } catch (error) {
+    if (isWalraftError(error, "forbidden")) return false;
+    throw error;
+  }
+}
+
+async function lacksTokensAndQuotas({ client, signal }: ClientContext): Promise<boolean> {
+  const lists = await Promise.all([client.tokens({ signal }), client.quotas({ signal })]);
+  return lists.every(({ length }) => length === 0);
+}
+
+/**
+ * Lists a directory's backups, with the settings database last. Otherwise, its tokens would admit clients before
+ * their databases exist, and its quotas could reject a database that already exceeded its limit.
+ */
 async function copiesIn(directory: string): Promise<Copy[]> {
   const files = new Map<string, string>();
   for await (const { name: file } of Deno.readDir(directory)) {
@@ -111,7 +152,11 @@ async function copiesIn(directory: string): Promise<Copy[]> {
     files.set(name, file);
   }
   if (files.size === 0) throw new Error(`Nothing to restore: ${directory} has no NAME.db files`);
-  return [...files.keys()].sort().map((name) => ({ name, file: `${directory}/${files.get(name)}` }));
+  const isLast = (name: string): number => Number(name === SETTINGS_DATABASE);
+  return [...files.keys()].sort().sort((a, b) => isLast(a) - isLast(b)).map((name) => ({
+    name,
+    file: `${directory}/${files.get(name)}`,
+  }));
 }
 
 /** Copies each database in turn. A failure does not stop the remaining copies. */

@@ -41,7 +41,7 @@ Exits with code 1 if nothing was recovered.`,
         output.stdout("Nothing was changed. To recover, run the same command with --yes\n");
         return EXIT.failure;
       }
-      const clusterId = await recoverData(disk, remains, new SystemRandom());
+      const clusterId = await recoverData(disk, remains, new SystemRandom(), Date.now());
       output.stdout(`Done. Start the node as before; its new cluster ID is ${clusterId}\n`);
       return EXIT.ok;
     });

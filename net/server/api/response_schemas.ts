@@ -402,6 +402,8 @@ export const Traffic = z.strictObject({
 });
 export const MemberId = z.strictObject({ id: z.int() });
 export const TransferAnswer = z.strictObject({ leader_id: z.int() });
+/** The index after which the Raft log continues. */
+export const IndexRange = z.strictObject({ index: z.int() });
 /** The cluster's archive, if any, and whether the cluster was restored from that archive. */
 export const TakeoverAnswer = z.strictObject({ archive: z.string().nullable(), continued: z.boolean() });
 /** The only response that contains the secret token. */
@@ -582,6 +584,7 @@ export const RESPONSE_SCHEMAS = {
   Traffic,
   MemberId,
   TransferAnswer,
+  IndexRange,
   TakeoverAnswer,
   CreateTokenAnswer,
   Me,

@@ -45,6 +45,7 @@ export type RouteId =
   | "change_member"
   | "remove_member"
   | "transfer"
+  | "begin_index_range"
   | "take_over_archive"
   | "me"
   | "create_token"

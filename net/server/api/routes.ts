@@ -470,6 +470,20 @@ export const ROUTES: readonly Route[] = [
     errors: [...BODY, ...LEADER, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
+    id: "begin_index_range",
+    method: "POST",
+    path: "/v1/cluster/index-range",
+    needs: "admin",
+    summary:
+      "Continue the Raft log at indexes that no earlier cluster used, as the first step of `walraft restore --all`. " +
+      "This causes an election and discards the history in the Raft log",
+    takes: "body",
+    request: "IndexRangeRequest",
+    status: 200,
+    response: "IndexRange",
+    errors: [...BODY, ...LEADER],
+  },
+  {
     id: "take_over_archive",
     method: "POST",
     path: "/v1/cluster/archive/takeover",

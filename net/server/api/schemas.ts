@@ -294,6 +294,8 @@ export const ChangeMemberRequestBody = z.strictObject(MEMBER_CHANGE);
 
 export const TransferRequestBody = z.strictObject({ to: z.int().min(1).optional(), timeout_ms: TimeoutMs });
 
+export const IndexRangeRequestBody = z.strictObject({ timeout_ms: TimeoutMs });
+
 export const TakeoverRequestBody = z.strictObject({
   fingerprint: z.string().max(100).optional().describe(
     "Identifies the archive that was restored; any other archive is left alone",
@@ -473,6 +475,7 @@ export const REQUEST_SCHEMAS = {
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,
+  IndexRangeRequest: IndexRangeRequestBody,
   TakeoverRequest: TakeoverRequestBody,
   CreateTokenRequest: CreateTokenRequestBody,
   SetQuotaRequest: SetQuotaRequestBody,

@@ -123,6 +123,12 @@ const CASES: { readonly [name: string]: RequestCase } = {
     required: [],
     wrong: { to: [null, "3", 0, -1, 1.5], timeout_ms: TIMEOUT },
   },
+  beginIndexRange: {
+    schema: REQUEST_SCHEMAS.IndexRangeRequest,
+    valid: { timeout_ms: 1 },
+    required: [],
+    wrong: { timeout_ms: TIMEOUT },
+  },
   takeOverArchive: {
     schema: REQUEST_SCHEMAS.TakeoverRequest,
     valid: { fingerprint: "1-a", timeout_ms: 1 },

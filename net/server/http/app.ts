@@ -22,6 +22,7 @@ import { call } from "./handlers/call.ts";
 import { changes } from "./handlers/changes.ts";
 import {
   addMember,
+  beginIndexRange,
   changeMember,
   cluster,
   removeMember,
@@ -148,6 +149,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   change_member: changeMember,
   remove_member: removeMember,
   transfer,
+  begin_index_range: beginIndexRange,
   take_over_archive: takeOverArchive,
   me,
   create_token: createToken,

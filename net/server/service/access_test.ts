@@ -297,6 +297,7 @@ const CALLS: {
   isUpgraded: ["nothing", (node) => node.isUpgraded()],
   traits: ["nothing", (node) => node.traits()],
   transferLeadership: ["admin", (node) => node.transferLeadership(9, 1_000)],
+  beginIndexRange: ["admin", (node) => node.beginIndexRange(1_000)],
   takeOverArchive: ["admin", (node) => node.takeOverArchive("1-a")],
   runsHere: ["nothing", (node) => node.runsHere("read")],
   isReady: ["nothing", (node) => node.isReady()],

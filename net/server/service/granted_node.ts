@@ -110,6 +110,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   removeMember: ["admin", "remove a member"],
   changeMember: ["admin", "change a member"],
   transferLeadership: ["admin", "transfer leadership"],
+  beginIndexRange: ["admin", "start a new range of log indexes"],
   takeOverArchive: ["admin", "take over an archive"],
   forward: ["member", "forward a message"],
   handleForwarded: ["member", "handle forwarded messages"],

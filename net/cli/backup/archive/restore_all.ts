@@ -18,7 +18,8 @@ import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { restoreReleases } from "./archived_release.ts";
 import { copySettings } from "./archived_settings.ts";
 import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
-import { beginRestore, endRestore } from "./unfinished_restore.ts";
+import { beginRestore, endRestore, isUnfinished } from "./unfinished_restore.ts";
+import { leaveUsedIndexes } from "../index_range.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
 interface RestoreAllOptions extends RestoreOptions {
@@ -57,11 +58,16 @@ export async function runRestoreAll(
   if (unknown.length > 0) {
     throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has no such database`);
   }
-  const isOwn = (await readOwner(store))?.clusterId === (await client.cluster({ signal })).clusterId;
+  const origin = (await readOwner(store))?.clusterId;
+  const isOwn = origin === (await client.cluster({ signal })).clusterId;
   // When restoring from the cluster's own archive, keep the live settings, which are newer than the archived
   // ones.
   using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
   const time = asOf === undefined ? "" : timeText(asOf.wallMs);
+  if (!await isUnfinished(store.name, context)) {
+    const names = source.directories.filter((name) => !skip.includes(name));
+    await leaveUsedIndexes({ names, replace, origin }, context);
+  }
   const sinceIndex = await beginRestore(store.name, time, context);
   if (time !== "") output.stdout(`If the restore is interrupted, run it again with --as-of ${time}\n`);
   if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);

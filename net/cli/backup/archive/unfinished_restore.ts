@@ -4,6 +4,7 @@
  * unreliable, because a crash could occur between the upload and its record.
  */
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { isWalraftError } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 
 const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
@@ -16,6 +17,16 @@ const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
  * those restores must not count as restored.
  */
 const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
+
+/** Whether an earlier run began to restore the archive. */
+export async function isUnfinished(archive: string, { client, signal }: ClientContext): Promise<boolean> {
+  try {
+    return (await client.database(SETTINGS_DATABASE).query(SELECT, [archive], { signal })).rows.length > 0;
+  } catch (error) {
+    if (isWalraftError(error, "database_not_found") || isWalraftError(error, "sql_error")) return false;
+    throw error;
+  }
+}
 
 /**
  * Records the start of a restore, unless an earlier run already recorded it.

@@ -11,6 +11,7 @@ import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
   AddMemberRequestBody,
   ChangeMemberRequestBody,
+  IndexRangeRequestBody,
   TakeoverRequestBody,
   TransferRequestBody,
 } from "../../api/schemas.ts";
@@ -96,6 +97,13 @@ export async function transfer(exchange: Exchange): Promise<HttpResponse> {
     () => exchange.node.transferLeadership(body.to, body.timeout_ms),
   );
   return exchange.respond(200, { leader_id: leaderId } satisfies ResponseBody<"TransferAnswer">);
+}
+
+/** `POST /v1/cluster/index-range` */
+export async function beginIndexRange(exchange: Exchange): Promise<HttpResponse> {
+  const body = await exchange.body(IndexRangeRequestBody);
+  const index = await exchange.node.beginIndexRange(body.timeout_ms);
+  return exchange.respond(200, { index } satisfies ResponseBody<"IndexRange">);
 }
 
 /** `POST /v1/cluster/archive/takeover` */

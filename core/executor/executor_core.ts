@@ -4,6 +4,7 @@ import { assertDefined } from "../base/assert.ts";
 import { NodeError, toErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random, TemporaryDisk } from "../base/ports.ts";
+import { toBytes } from "../codec/frames.ts";
 import { SegmentReader } from "../log/segment_reader.ts";
 import { OpenFiles } from "../pages/open_files.ts";
 import type { PageCorruption } from "../pages/page_corruption.ts";
@@ -359,6 +360,10 @@ export class ExecutorCore {
           ok: true,
           value: { format: job.format, count: 0, bytes: runChangesJob(job.changes, job, deps) },
         };
+      }
+      if (job.kind === "key_pages") {
+        const bytes = toBytes({ keyPages: session.keyPages(job.viewIndex) });
+        return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
       if (job.kind === "live") {
         const context = { ...job, session, deadlineMs, prepareCalls: () => this.#prepareCalls(session) };

@@ -50,6 +50,8 @@ export type ReadTask =
   | { readonly kind: "diff"; readonly diff: DiffJob }
   /** Reads the change feed. */
   | { readonly kind: "changes"; readonly changes: ChangesJob }
+  /** Counts the pages that are due to idempotency keys. The result is `{ keyPages }`, serialized. */
+  | { readonly kind: "key_pages" }
   /** Runs live queries. */
   | { readonly kind: "live"; readonly live: LiveJob };
 

@@ -2,6 +2,7 @@ import type { LtxHeader } from "../archive/ltx/header.ts";
 import { fromErrorRecord, NodeError } from "../base/errors.ts";
 import type { GroupId, Milliseconds } from "../base/ids.ts";
 import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
+import type { CheckedFile } from "../sql/check_file.ts";
 import type { Database, View } from "../pages/database.ts";
 import type {
   InlineSql,
@@ -253,7 +254,7 @@ export class SqlPool {
     if (slot?.isBusy === true) this.supervisor.retire(slot);
   }
 
-  checkFile(groupId: GroupId, file: string, runMsMax: number): Promise<FileSize> {
+  checkFile(groupId: GroupId, file: string, runMsMax: number): Promise<CheckedFile> {
     if (this.supervisor.isStopping) return Promise.reject(stopping());
     return this.#files.run({ kind: "check_file", groupId, file, runMsMax, jobId: this.#newJobId() });
   }

@@ -3,6 +3,7 @@
  * unaffected.
  */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { ClientCluster } from "../../tests/support/client_cluster.ts";
 import { type Member, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { type ErrorCode, NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
@@ -90,6 +91,32 @@ Deno.test("a database whose idempotency keys exceed its quota can be restored fr
   await cluster.untilInline(1, "writes", () => run(cluster, "main", "INSERT INTO t VALUES (1)"));
   await run(cluster, "main", fill(20_000));
   strictEqual((await rejection(run(cluster, "main", fill(MIB / 8)))).code, "database_full");
+  await cluster.close();
+});
+
+Deno.test("a database whose idempotency keys exceed its quota can be copied and rolled back to", async () => {
+  const cluster = await NodeCluster.start(2, { retainMs: 3_600_000 });
+  const { client, db } = new ClientCluster(cluster);
+  await run(cluster, "main", "CREATE TABLE t AS SELECT zeroblob(120000) AS v");
+  await setQuota(cluster, "*", { size: MIB / 8 });
+  await setQuota(cluster, "small", { size: MIB / 16 });
+  for (let i = 0; i < 5; i++) await run(cluster, "main", "UPDATE t SET v = v RETURNING v", 1, `key ${i}`);
+  const node = cluster.node(2);
+  const upload = async (name: string) =>
+    await node.restore(name, (await node.backup("main", 10_000)).chunks, 10_000);
+  const branch = (name: string) => node.branch("main", { name, timeoutMs: 10_000 });
+  for (const copy of [upload, branch]) {
+    await cluster.finish<unknown>(copy(copy.name));
+    strictEqual((await rejection(run(cluster, copy.name, fill(20_000)))).code, "database_full");
+    strictEqual((await rejection(cluster.finish<unknown>(copy("small")))).code, "database_full");
+  }
+  await cluster.finish(client.createDatabase("tenant", { from: "main" }));
+  const { index } = await cluster.finish(db.query("SELECT 1"));
+  await cluster.finish(client.createDatabase("empty"));
+  await cluster.finish(db.rollback({ to: "empty", keepAs: "kept" }));
+  await cluster.finish(db.rollback({ to: "kept" }));
+  await cluster.finish(db.branch("earlier", { asOf: index }));
+  deepStrictEqual(await cluster.rows(1, "SELECT length(v) FROM t", { database: "earlier" }), [[120_000]]);
   await cluster.close();
 });
 

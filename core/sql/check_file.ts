@@ -11,6 +11,13 @@ import { ReaderSession } from "./reader_session.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "./session_limits.ts";
 import type { SqlParameters } from "./values.ts";
 
+export interface CheckedFile {
+  readonly pageSize: number;
+  readonly pageCount: number;
+  /** See `storedKeyPages`. */
+  readonly keyPages: number;
+}
+
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
 
 /**
@@ -28,7 +35,7 @@ export async function checkDatabaseFile(
     runMsMax: Milliseconds;
     limits?: Partial<SessionLimits>;
   },
-): Promise<{ pageSize: number; pageCount: number }> {
+): Promise<CheckedFile> {
   const file = options.disk.openFile(path, "read");
   try {
     const header = new Uint8Array(HEADER_BYTES);
@@ -51,10 +58,10 @@ export async function checkDatabaseFile(
     });
     try {
       checkContent(new FileQueries(session, options.clock.nowMs() + options.runMsMax), module.name);
+      return { pageSize, pageCount, keyPages: session.keyPages(1) };
     } finally {
       session.close();
     }
-    return { pageSize, pageCount };
   } finally {
     file.close();
   }

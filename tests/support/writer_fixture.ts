@@ -46,7 +46,12 @@ export class WriterFixture {
   /** The executor result that the writer is waiting for. */
   #running = Promise.withResolvers<WriteResults | TransactionResults>();
   readonly writer = new DatabaseWriter(new Database(1, "main", 512, true), {
-    quotas: { of: () => ({}), countWrite: () => {}, requireWithinQuota: () => {} },
+    quotas: {
+      of: () => ({}),
+      countWrite: () => {},
+      requireWithinQuota: () => {},
+      requireFit: async () => {},
+    },
     clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs, after: () => () => {} },
     endOfTurn: (callback) => callback(),
     slow: new SlowStatements({ clock: { nowMs: () => this.nowMs }, events: { event: () => {} } }),

@@ -10,6 +10,8 @@ import type { BranchRequest, CopyState } from "../call_types.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
+import type { Quotas } from "../quotas/quotas.ts";
+import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { BranchCopies } from "./branch_copies.ts";
 import { CleanTemplates, type TemplateVersion } from "./clean_templates.ts";
@@ -21,6 +23,8 @@ interface BranchMakerDeps
   readonly writes: Pick<WritePath, "catalog" | "runStaged">;
   readonly featureGate: Pick<FeatureGate, "areReadByAll" | "requireSupportOnAllNodes">;
   readonly copies: Pick<BranchCopies, "stateOf">;
+  readonly quotas: Pick<Quotas, "fitsWhole" | "requireFit">;
+  readonly reads: Pick<ReadPath, "copied">;
 }
 
 /** A branch that has been proposed but is not yet visible under its name. */
@@ -104,8 +108,13 @@ export class BranchMaker {
   }
 
   async #run(request: BranchRequest, key: string, term: number, deadlineMs: Milliseconds) {
-    const { onFatal, store, writes: { catalog } } = this.#deps;
+    const { onFatal, quotas, reads, store, writes: { catalog } } = this.#deps;
     const { from, name, isTemplate } = request;
+    const original = store.findAtTip(from);
+    if (original !== undefined && !quotas.fitsWhole(name, original)) {
+      await reads.copied(from, deadlineMs);
+      await quotas.requireFit(name, original, deadlineMs);
+    }
     const pending = isTemplate ? this.#templates.find(store.findAtTip(from)) : undefined;
     if (pending?.isReady === false) await this.#untilCleaned(pending, deadlineMs);
     const source = catalog.branchSource(from, name) ?? await catalog.notFound(from, deadlineMs);

@@ -1,8 +1,9 @@
 import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Clock } from "../../base/ports.ts";
 import { ALL_DATABASES, type QuotaRow, SELECT_QUOTAS } from "../../service/quota_table.ts";
-import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import { AS_ROWS, SETTINGS_DATABASE } from "../../base/settings.ts";
+import { fromBytes } from "../../codec/frames.ts";
 import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
 import { TokenBucket } from "./token_bucket.ts";
@@ -19,15 +20,13 @@ const NONE: Quota = {};
 
 /** Caches the `quotas` table of the settings database, so that writes and queries never have to read it. */
 export class Quotas {
-  readonly #clock: Clock;
-  readonly #store: SettingsReaderDeps["store"];
+  readonly #deps: SettingsReaderDeps;
   #rows: ReadonlyMap<string, QuotaRow> = new Map();
   readonly #buckets = new WeakMap<Database, TokenBucket>();
   readonly #reader: SettingsReader<QuotaRow>;
 
   constructor(deps: SettingsReaderDeps) {
-    this.#clock = deps.clock;
-    this.#store = deps.store;
+    this.#deps = deps;
     this.#reader = new SettingsReader(deps, {
       sql: SELECT_QUOTAS,
       onFailed: (facts) => deps.events.event("quotas_unreadable", facts),
@@ -68,7 +67,7 @@ export class Quotas {
     if (writesPerSecond === undefined) return;
     const bucket = this.#buckets.get(database) ?? new TokenBucket();
     this.#buckets.set(database, bucket);
-    if (bucket.take(writesPerSecond, this.#clock.nowMs())) return;
+    if (bucket.take(writesPerSecond, this.#deps.clock.nowMs())) return;
     throw new NodeError(
       "rate_limited",
       `Cannot write to database ${database.name}: its quota is ${writesPerSecond} writes per second; try again in a second`,
@@ -79,19 +78,41 @@ export class Quotas {
   /**
    * Checks the size quota when a database receives pages by means other than SQL, such as an upload, a branch
    * or a rollback.
+   * @param keyBytes the part of `bytes` that is due to idempotency keys, which do not count. Pass Infinity if it is
+   * checked separately.
    * @throws NodeError `database_full`
    */
-  requireWithinQuota(name: string, bytes: number): void {
+  requireWithinQuota(name: string, bytes: number, keyBytes = 0): void {
     const { sizeBytes = Infinity } = this.of(name);
     if (bytes <= sizeBytes) return;
-    // Idempotency keys can take a file beyond its quota. That must not prevent restoring its earlier states.
-    const { pageCount = 0, pageSize = 0 } = this.#store.find(name) ?? {};
-    const keyBytes = Math.max(sizeBytes * LIMITS.idempotencyQuotaFactor, LIMITS.idempotencyKeyBytesMin);
-    if (bytes <= Math.min(pageCount * pageSize, sizeBytes + keyBytes)) return;
+    // A file can claim any size for its keys, so exempt no more than the writer does.
+    const exemptMax = 2 * Math.max(sizeBytes * LIMITS.idempotencyQuotaFactor, LIMITS.idempotencyKeyBytesMin);
+    const { pageCount = 0, pageSize = 0 } = this.#deps.store.find(name) ?? {};
+    const allowed = Math.max(sizeBytes + keyBytes, pageCount * pageSize);
+    if (bytes <= Math.min(allowed, sizeBytes + exemptMax)) return;
     throw new NodeError(
       "database_full",
       `Cannot store ${bytes} bytes as database ${name}: this exceeds its quota of ${sizeBytes} bytes`,
       { limit: { name: "size_bytes", value: sizeBytes } },
     );
+  }
+
+  /** Whether `source` can take the name whatever its pages hold. */
+  fitsWhole(name: string, { tipPageCount, pageSize }: Database): boolean {
+    return tipPageCount * pageSize <= (this.of(name).sizeBytes ?? Infinity);
+  }
+
+  /**
+   * Checks the size quota for giving `source`, or a copy of it, another name. The source must have its files.
+   * @throws NodeError `database_full`
+   */
+  async requireFit(name: string, source: Database, deadlineMs: Milliseconds): Promise<void> {
+    if (this.fitsWhole(name, source)) return;
+    const { pageCount, pageSize } = source;
+    const view = source.openView();
+    const job = { kind: "key_pages", sql: "key pages", parameters: [], ...AS_ROWS, deadlineMs } as const;
+    const { bytes } = await this.#deps.pool.read(view, job).finally(() => view.close());
+    const { keyPages } = fromBytes(bytes) as { keyPages: number };
+    this.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
   }
 }

@@ -73,7 +73,11 @@ export class Uploads {
   ): Promise<Result> {
     const { disk, quotas } = this.#deps;
     const write = (path: string): Promise<void> =>
-      writeChunks(disk.openFile(path, "write"), chunks, (bytes) => quotas.requireWithinQuota(name, bytes));
+      writeChunks(
+        disk.openFile(path, "write"),
+        chunks,
+        (bytes) => quotas.requireWithinQuota(name, bytes, Infinity),
+      );
     return await this.restoreFile(name, write, timeoutMs, replacing, storing);
   }
 
@@ -95,7 +99,12 @@ export class Uploads {
     try {
       await make(path);
       return await storing(async (commit) => {
-        const { pageSize, pageCount } = await pool.checkFile(store.groupId, path, this.#checkMsMax(path));
+        const { pageSize, pageCount, keyPages } = await pool.checkFile(
+          store.groupId,
+          path,
+          this.#checkMsMax(path),
+        );
+        quotas.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
         return await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing, commit);
       });
     } finally {

@@ -160,7 +160,9 @@ export class CatalogChanges {
     if (problem !== undefined) throw problem;
     this.#log.requireLeadership();
     const source = store.findAtTip(from);
-    if (source !== undefined) quotas.requireWithinQuota(name, source.tipPageCount * source.pageSize);
+    if (source !== undefined) {
+      quotas.requireWithinQuota(name, source.tipPageCount * source.pageSize, Infinity);
+    }
     return source;
   }
 
@@ -201,7 +203,7 @@ export class CatalogChanges {
     const database = this.stagedOrThrow(databaseId);
     const pages = decodeEntryBody(body);
     if (pages.kind === "pages") {
-      this.#deps.quotas.requireWithinQuota(database.name, pages.pageCount * database.pageSize);
+      this.#deps.quotas.requireWithinQuota(database.name, pages.pageCount * database.pageSize, Infinity);
     }
     const follows = pages.kind === "pages" && pages.databaseId === databaseId &&
       pages.pageNumbers[0] === database.tipPageCount + 1;

@@ -22,7 +22,7 @@ export interface RollbackEntriesDeps {
   readonly clock: Clock;
   readonly events: EventSink;
   readonly reads: Pick<ReadPath, "copied">;
-  readonly quotas: Pick<Quotas, "requireWithinQuota">;
+  readonly quotas: Pick<Quotas, "requireFit">;
   readonly featureGate: Pick<FeatureGate, "requireSupportOnAllNodes">;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep">;
 }
@@ -43,11 +43,18 @@ export class RollbackEntries {
    * @throws NodeError if `swap` would fail now
    */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
-    const { log } = this.#deps;
+    const { log, quotas, reads } = this.#deps;
     log.requireLeadership();
     // Confirm leadership, because a newer leader may have different databases.
     await log.confirmed(log.tip(), deadlineMs);
-    this.#findUndone(names);
+    const { name, keepAs, to } = names;
+    const undone = this.#findUndone(names);
+    // Either database may be a branch that this node has not copied yet.
+    await Promise.all([name, to ?? name].map((each) => reads.copied(each, deadlineMs)));
+    // If `keepAs` is the automatically generated name, skip the quota check. That name has the default quota,
+    // so the check would prevent the rollback of any database that exceeds the default.
+    if (!isUndoneNameOf(name, keepAs)) await this.#checkQuotaAs(undone, keepAs, deadlineMs);
+    if (to !== undefined) await quotas.requireFit(name, this.#findVisible(name, to), deadlineMs);
   }
 
   /**
@@ -55,14 +62,12 @@ export class RollbackEntries {
    * is set
    */
   async swap(names: RollbackNames, deadlineMs: Milliseconds, findStaged?: () => Database): Promise<LogIndex> {
-    const { log, writers, clock, events, systemTables, reads } = this.#deps;
+    const { log, writers, clock, events, systemTables } = this.#deps;
     const { name, keepAs, to } = names;
     const find = () =>
       [this.#findUndone(names), findStaged?.() ?? this.#findVisible(name, to ?? "")] as const;
     await this.check(names, deadlineMs);
     const [undone, next] = find();
-    // Either database may be a branch that this node has not copied yet.
-    await Promise.all([name, to ?? name].map((each) => reads.copied(each, deadlineMs)));
     const undoneTables = await systemTables.addFrom(undone, keepAs);
     const nextTables = await systemTables.addFrom(next, name);
     // Nothing is awaited from here to the proposal, so every write either precedes the entry or is rejected.
@@ -116,28 +121,23 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    // If `keepAs` is the automatically generated name, skip the quota check. That name has the default quota,
-    // so the check would prevent the rollback of any database that exceeds the default.
-    if (!isUndoneNameOf(name, keepAs)) this.#checkQuotaAs(undone, keepAs);
     return undone;
   }
 
-  #checkQuotaAs({ name, tipPageCount, pageSize }: Database, keepAs: string): void {
+  async #checkQuotaAs(undone: Database, keepAs: string, deadlineMs: Milliseconds): Promise<void> {
     try {
-      this.#deps.quotas.requireWithinQuota(keepAs, tipPageCount * pageSize);
+      await this.#deps.quotas.requireFit(keepAs, undone, deadlineMs);
     } catch (error) {
-      if (!(error instanceof NodeError)) throw error;
+      if (!(error instanceof NodeError) || error.code !== "database_full") throw error;
       const message =
-        `${error.message}. Raise that quota, or roll back ${name} without choosing a name to keep it as`;
+        `${error.message}. Raise that quota, or roll back ${undone.name} without choosing a name to keep it as`;
       throw new NodeError(error.code, message, error.details, { cause: error });
     }
   }
 
   #findVisible(name: string, to: string): Database {
-    const { store, quotas } = this.#deps;
-    const database = store.findAtTip(to);
+    const database = this.#deps.store.findAtTip(to);
     if (database === undefined) throw cannot("database_not_found", name, `there is no database ${to}`);
-    quotas.requireWithinQuota(name, database.tipPageCount * database.pageSize);
     return database;
   }
 }

@@ -52,7 +52,7 @@ export interface WriterDeps {
   readonly commits: Pick<CommitQueue, "add">;
   readonly versions: Pick<MemberVersions, "keyTable" | "partsRejection">;
   readonly largeCommits: Pick<LargeCommits, "enter" | "leave" | "requireSpaceOnOthers">;
-  readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota">;
+  readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota" | "requireFit">;
   readonly systemTables: Pick<SystemTableList, "rejection" | "moduleRejection" | "add" | "addFrom" | "keep">;
   /**
    * Returns a number that identifies a batch's pages until they are in the log. It never repeats within a

@@ -4,10 +4,13 @@
  */
 import type { EngineStatement } from "../engine.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
-import type { KeyTable } from "./key_table.ts";
+import { KEY_TABLES, type KeyTable } from "./key_table.ts";
 
 /** The key of that row is its format version. A blob never equals a client's key. */
 const ROW_KEY = "x'01'";
+
+/** The counts are taken before their own row is stored, which can split pages of the table and of its index. */
+const ROW_PAGES_MAX = 4;
 
 const firstNumber = (row: EngineStatement): number => Number(row.columnInteger(0));
 
@@ -34,6 +37,24 @@ export function addedPages(session: SqlSession, tables: readonly KeyTable[]): nu
   if (tables[0] === undefined) return 0;
   const find = `SELECT substr(answer, 12) FROM ${tables[0].name} WHERE key = ${ROW_KEY}`;
   return Math.max(0, session.internal(find, [], firstNumber) ?? 0);
+}
+
+/**
+ * Returns how many of a file's pages are due to keys, including those that expired keys freed. It only reads the
+ * stored counts, so it works on any session, and needs no transaction.
+ */
+export function storedKeyPages(session: SqlSession): number {
+  const counts = Object.values(KEY_TABLES).map(({ name }) => {
+    const exists = session.internal(
+      "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?",
+      [name],
+      firstNumber,
+    );
+    const find =
+      `SELECT max(answer + 0, substr(answer, 12) + 0) + ${ROW_PAGES_MAX} FROM ${name} WHERE key = ${ROW_KEY}`;
+    return exists === undefined ? 0 : session.internal(find, [], firstNumber) ?? 0;
+  });
+  return counts.reduce((most, count) => Math.max(most, count), 0);
 }
 
 /** @returns the count, including any page that its own row needed */

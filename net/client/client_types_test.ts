@@ -197,12 +197,10 @@ export async function inferredTypes(db: Database, tx: Transaction, city: City): 
   await db.execute("", { ...city, at: new Date() });
   // @ts-expect-error a single value is not a list
   await db.execute("", "Oslo");
-  // @ts-expect-error the options come third
-  await db.query(sql``, { level: "stale" });
   const arrays = await db.execute(sql<City>``, undefined, { rows: "arrays" });
   same<typeof arrays, ExecuteResult<SqlRowArray>>();
   const { results: [cities, plain] } = await db.batch([sql<City>``, ""]);
-  same<typeof cities.rows[0]["name"], string>();
+  cities.rows satisfies City[];
   same<typeof plain.rows, SqlRow[]>();
   void cities.rows[0]![city.name];
   (await tx.batch([1, 2].map((n) => sql<City>`${n}`))).results[0]!.rows[0]!.name.trim();

@@ -36,6 +36,14 @@ export type {
   PatternWorkerOptions,
 } from "./jobs/jobs.ts";
 export type { JobOptions } from "./procedures/procedure_types.ts";
+export type {
+  ParametersLike,
+  RowAs,
+  RowTypes,
+  Statements,
+  TextWith,
+  WithFormat,
+} from "./values/inferred_types.ts";
 export { type GeneratedSql, Sql, sql, type SqlTag, type SqlTagValue } from "./values/sql_tag.ts";
 export {
   type ClientErrorCode,

@@ -33,11 +33,11 @@ type Named<Given> = [keyof Given] extends [never] ? never
  */
 type Choose<Key extends string, Special, Usual> = ({ special: Special } & { [key: string]: Usual })[Key];
 
-/** Like `SqlText`, but rejects a `sql` template that is followed by options in the position of the parameters. */
+/** Like `SqlText`, but rejects a generated query that is followed by options in the position of the parameters. */
 export type TextWith<Row extends object, Given> =
   | string
   | SqlQuery<Row>
-    & Choose<IfOptions<Given>, { readonly "pass undefined before the options": never }, unknown>;
+    & Choose<IfOptions<Given>, { readonly isGenerated?: "pass undefined before the options" }, unknown>;
 type IfOptions<Given> = [keyof Given] extends [never] ? string
   : [keyof Given, Given] extends [keyof RunOptions, RunOptions] ? "special"
   : string;
@@ -57,26 +57,54 @@ export type Statements = readonly (string | SqlStatement)[];
 
 /** Gives each result of a batch the row type of its statement, or `Fallback` if that has none. */
 export type RowTypes<List extends Statements, Fallback extends object, Format> = Choose<
-  [Format] extends ["arrays"] ? string : ResultOf<List[number], never> extends never ? string : "special",
-  { readonly results: Results<List, StatementResult<Fallback>> },
+  [Format] extends ["arrays"] ? string : DeclaredRow<List[number], never> extends never ? string : "special",
+  { readonly results: Results<List, Fallback> },
   unknown
 >;
 
 /** Not a tuple, because a fixed length would restrict how the caller can compare and reassign the results. */
-type Results<List extends Statements, Fallback> =
-  & ResultOf<List[number], Fallback>[]
-  & ("isGenerated" extends keyof List[number] ? ByPosition<List, Fallback>
-    : UnlessUniform<ByPosition<List, Fallback>>);
-type ByPosition<List, Fallback> = { [At in keyof List & `${number}`]: ResultOf<List[At], Fallback> };
-type UnlessUniform<Fields> = Record<keyof Fields, Fields[keyof Fields]> extends Fields ? unknown : Fields;
+type Results<List extends Statements, Fallback extends object> = [Generated<List[number]>] extends [never] ?
+    & StatementResult<TemplateRow>[]
+    & (NeedsPositions<List> extends true ? ByPosition<List, Fallback> : unknown)
+  : ResultOf<List[number], Fallback>[] & ByPosition<List, Fallback>;
+type ByPosition<List, Fallback extends object> = {
+  [At in keyof List & `${number}`]: ResultOf<List[At], Fallback>;
+};
+
+/**
+ * Positions prevent assigning other results to the same variable. Templates therefore get them only where version
+ * 0.6 let programs depend on them: with different row types, under `noUncheckedIndexedAccess`.
+ */
+type NeedsPositions<List extends Statements> = undefined extends typeof indexed.element
+  ? IsMixed<{ [At in keyof List & `${number}`]: DeclaredRow<List[At], SqlRow> }>
+  : false;
+declare const indexed: Record<string, true>;
+type IsMixed<Fields> = Record<keyof Fields, Fields[keyof Fields]> extends Fields ? false : true;
+
+/**
+ * A template's row type is an unchecked claim. Programs use its rows in a batch both as that type and as `SqlRow`,
+ * and no narrower type allows both.
+ */
+// deno-lint-ignore no-explicit-any walraft/no-any -- see above
+type TemplateRow = any;
+
+type ResultOf<Statement, Fallback extends object> = Statement extends unknown
+  ? [DeclaredRow<Statement, never>] extends [never] ? StatementResult<Fallback>
+  : StatementResult<[Generated<Statement>] extends [never] ? TemplateRow : DeclaredRow<Statement, never>>
+  : never;
+
+/** The first condition matches a statement of type `any`. */
+type Generated<Statement> = unknown extends Statement ? never
+  : Statement extends unknown ? "isGenerated" extends keyof Statement ? Statement : never
+  : never;
 
 /**
  * Only a generated row type is known to list all columns. The mapped type, unlike an interface, is assignable
- * to `SqlRow`. The first condition matches a statement of type `any`.
+ * to `SqlRow`.
  */
-type ResultOf<Statement, Fallback> = unknown extends Statement ? Fallback
+type DeclaredRow<Statement, Fallback extends object> = unknown extends Statement ? Fallback
   : Statement extends SqlQuery<infer Row>
-    ? "isGenerated" extends keyof Statement ? StatementResult<{ [Name in keyof Row]: Row[Name] }>
-    : "rowType" extends keyof Statement ? string extends keyof Row ? Fallback : StatementResult<Row & SqlRow>
+    ? "isGenerated" extends keyof Statement ? { [Name in keyof Row]: Row[Name] }
+    : "rowType" extends keyof Statement ? string extends keyof Row ? Fallback : Row & SqlRow
     : Fallback
   : Fallback;

@@ -79,11 +79,11 @@ export class Subclass extends Database {
 export async function misplacedOptions(text: string | Sql, params?: { level: number }): Promise<void> {
   await db.query(text, params);
   // @ts-expect-error the options come third
-  await db.first(cities, { level: "stale" });
+  await db.first(generated, { level: "stale" });
   // @ts-expect-error the options come third
-  await db.execute(cities, { guard: true, timeoutMs: 5 });
+  await db.execute(generated, { guard: true, timeoutMs: 5 });
   // @ts-expect-error the options come third
-  await tx.run(cities, { rows: "arrays" });
+  await tx.run(generated, { rows: "arrays" });
 }
 
 export async function arrayRows<Row extends object>(text: Sql<Row>, options: WriteOptions): Promise<void> {

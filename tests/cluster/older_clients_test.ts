@@ -41,13 +41,6 @@ async function useClient(
   await copy.restore(file);
   deepEqual(await copy.first("SELECT count(*) AS n FROM city"), { n: 3 });
   ok((await db.checkpoint()).checkpointIndex > 0);
-  if (db.consumers !== undefined) {
-    const { position } = await db.consumers.create("reader");
-    await db.execute("DELETE FROM city WHERE name = 'k'");
-    const changes: OldModule[] = await Array.fromAsync(db.changes({ after: position, follow: false }));
-    deepEqual(changes.map(({ op }) => op), ["delete"]);
-    await db.consumers.delete("reader");
-  }
   deepEqual((await client.databases()).map(({ name }: { name: string }) => name).sort(), ["copy", "main"]);
   await client.createDatabase("made");
   await client.dropDatabase("made");
@@ -57,6 +50,16 @@ async function useClient(
   ok(client.lastIndex >= index);
   db.close?.();
   await Promise.all(["copy", "main"].map((name) => client.dropDatabase(name)));
+}
+
+/** Reads the change feed from a position, if the release has a feed. */
+async function useChangeFeed(db: OldModule): Promise<void> {
+  if (db.consumers === undefined) return;
+  await db.execute("CREATE TABLE t AS SELECT 1 AS a");
+  const { position } = await db.consumers.create("reader");
+  await db.execute("DELETE FROM t");
+  const changes: OldModule[] = await Array.fromAsync(db.changes({ after: position, follow: false }));
+  deepEqual(changes.map(({ op }) => op), ["delete"]);
 }
 
 /** Exercises the `walraft/wire` client. */
@@ -88,6 +91,13 @@ Deno.test("clients of older versions work with current nodes", async (test) => {
       if (wire === undefined) return;
       await useWireClient(await import(`${directory}/${wire}`), `127.0.0.1:${port}`);
       await connect(first.url).dropDatabase("wire");
+    });
+  }
+  // This comes last, because the feed's history would stop the checkpoints above.
+  for (const commit of COVERED_RELEASES) {
+    await releaseStep(test, commit, async ({ directory }) => {
+      const old: OldModule = await import(`${directory}/net/client/mod.ts`);
+      await useChangeFeed(old.connect(first.url).database(`feed-${commit}`));
     });
   }
 });

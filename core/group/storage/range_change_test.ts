@@ -127,7 +127,9 @@ Deno.test("consumers from another cluster are not retired while their database i
   await lost.finish(original.db.execute(CREATE));
   await lost.finish(original.db.consumers.create("search"));
   const [settings, main] = await lost.finish(
-    Promise.all(["_walraft", "main"].map((name) => new Response(original.client.database(name).backup()).bytes())),
+    Promise.all(
+      ["_walraft", "main"].map((name) => new Response(original.client.database(name).backup()).bytes()),
+    ),
   );
   await lost.close();
   const cluster = await NodeCluster.start(1, {}, 2);

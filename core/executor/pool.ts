@@ -230,6 +230,13 @@ export class SqlPool {
     for (const slot of [...this.#executors.all, ...this.otherReaders]) slot.forget(database);
   }
 
+  /** Closes deleted log segments, which keep their disk space while any process has them open. */
+  closeDeletedSegments(): void {
+    for (const slot of [...this.#executors.all, ...this.#files.all, ...this.otherReaders]) {
+      slot.updateSegments();
+    }
+  }
+
   /** Discards all reader state for a group whose databases were replaced. */
   forgetDatabases(groupId: GroupId): void {
     for (const slot of [...this.#executors.all, ...this.otherReaders]) slot.forgetGroup(groupId);

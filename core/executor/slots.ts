@@ -160,6 +160,14 @@ export class ExecutorSlot {
     return this.#segmentsVersions.get(groupId) === this.#segments(groupId).version;
   }
 
+  /** Sends an idle executor the current segment lists, so that it closes the files of deleted segments. */
+  updateSegments(): void {
+    if (this.isLost || this.#jobs.size > 0) return;
+    for (const groupId of this.#segmentsVersions.keys()) {
+      if (!this.knowsSegments(groupId)) this.post({ kind: "read", groupId, jobs: [], updates: [] });
+    }
+  }
+
   /**
    * Returns the feed cursor for a database that the executor is about to read.
    * @param sessionBytesMax the executor's limit for sessions. Page indexes may take a sixteenth as much, beyond

@@ -2,6 +2,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { NodeError } from "../base/errors.ts";
+import type { DiskFile } from "../base/ports.ts";
 
 const MIB = 1024 * 1024;
 
@@ -47,3 +48,20 @@ for (const [size, firstRows] of [[1, 100], [1, 6_000], [3, 100], [3, 6_000]] as 
     await cluster.close();
   });
 }
+
+Deno.test("on a full disk, idle executors close the deleted segments that they have read", async () => {
+  const cluster = await start(1);
+  const { disk } = cluster.member(1);
+  const open = new Map<DiskFile, string>();
+  const openFile = disk.openFile.bind(disk);
+  disk.openFile = (path, mode) => {
+    const file = openFile(path, mode);
+    const close = file.close.bind(file);
+    open.set(file, path);
+    file.close = () => void (open.delete(file), close());
+    return file;
+  };
+  while (await writePatiently(cluster, insert(100))) await cluster.rows(1, "SELECT count(*) FROM t");
+  deepStrictEqual([...open.values()].filter((path) => path.endsWith(".seg") && !disk.exists(path)), []);
+  await cluster.close();
+});

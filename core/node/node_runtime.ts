@@ -232,6 +232,7 @@ export class NodeRuntime implements TransportHandler {
     const { clock, tickMs, reserve } = this.options;
     this.#cancelTick = clock.after(tickMs, () => this.#tick());
     this.ticker.tick();
+    if (reserve.isFull) this.pool.closeDeletedSegments();
     reserve.tick();
     for (const group of this.groups.values()) group.tick();
     if (this.#isInContact) this.#contactMs = clock.nowMs();

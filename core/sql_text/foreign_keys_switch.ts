@@ -8,7 +8,10 @@ export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
  */
 export const CHECK_ORPHANS = "PRAGMA walraft_foreign_keys = orphans";
 
-/** With `guarded`, foreign keys are enforced, but a statement fails if a foreign key action changes rows. */
+/**
+ * The mode `guarded` is for a client that may believe that foreign keys are off. They are enforced, but a statement
+ * fails if a foreign key action changes rows. Since release 0.7, DROP TABLE runs with foreign keys off instead.
+ */
 export type ForeignKeyMode = "on" | "off" | "guarded";
 
 /** Returns the statement that changes the mode of an interactive transaction. Release 0.4 and earlier reject it. */

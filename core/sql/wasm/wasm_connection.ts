@@ -25,6 +25,8 @@ import { WasmStatement } from "./wasm_statement.ts";
 
 const PREPARE_PERSISTENT = 1;
 const CACHE_STATUS = { hit: 7, miss: 8, write: 9 };
+/** `SQLITE_DBSTATUS_DEFERRED_FKS`. Reading it resets nothing. */
+const DEFERRED_KEYS_STATUS = 10;
 const PRAGMA_ACTION = 19;
 const VERDICTS: Readonly<Record<AuthorizerVerdict, number>> = { allow: 0, deny: 1, ignore: 2 };
 /** SQLITE_DELETE, SQLITE_INSERT and SQLITE_UPDATE. */
@@ -199,6 +201,10 @@ export class WasmConnection implements EngineConnection {
 
   isAutocommit(): boolean {
     return this.#module._sqlite3_get_autocommit(this.#db) !== 0;
+  }
+
+  hasDeferredViolations(): boolean {
+    return this.#takeStatus(DEFERRED_KEYS_STATUS) !== 0;
   }
 
   resetRandom(): boolean {

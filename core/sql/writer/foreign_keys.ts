@@ -5,19 +5,22 @@ import {
   modeOf,
   modeStatement,
 } from "../../sql_text/foreign_keys_switch.ts";
+import type { CompiledStatement } from "../compiled_statement.ts";
 import type { StatementFacts } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
-import type { SqlSession } from "../sql_session.ts";
+import { finishing, type SqlSession } from "../sql_session.ts";
 import type { ClientState } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
+import { Rebuilds } from "./rebuilds.ts";
 
 /** A no-op statement. It replaces a client's `PRAGMA foreign_keys` after `obey` has applied the setting. */
 const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";
+const REBUILDS_SAVEPOINT = "walraft_rebuilds";
 const MODES = (["on", "off", "guarded"] as const).map((mode) => ({ mode, sql: modeStatement(mode) }));
 
 /**
  * Controls whether the writer's connection enforces foreign keys. While enforcement is off, a
- * `ForeignKeyCheck` detects new violations instead.
+ * `ForeignKeyCheck` detects new violations instead. While it is on, `Rebuilds` keeps the rows that refer to a rebuilt table.
  */
 export class ForeignKeys {
   readonly #session: SqlSession;
@@ -30,19 +33,21 @@ export class ForeignKeys {
    * turned off, unless the client opted out of it.
    */
   #check: ForeignKeyCheck | undefined;
+  /** Undefined until the transaction runs a statement that `Rebuilds.concerns`. */
+  #rebuilds: Rebuilds | undefined;
 
   constructor(session: SqlSession) {
     this.#session = session;
   }
 
-  /** Whether `checkActions` can fail a statement that has already changed rows. */
+  /** Whether `afterStatement` can fail a statement that has already changed rows. */
   get isGuarded(): boolean {
     return this.#isGuarded;
   }
 
   /** Sets the mode for a client's request or transaction. */
   load(client: ClientState | undefined): void {
-    this.#check = undefined;
+    this.#check = this.#rebuilds = undefined;
     this.#setMode(modeOf(client));
   }
 
@@ -52,6 +57,7 @@ export class ForeignKeys {
    */
   obeyMode(sql: string): string {
     if (sql === CHECK_ORPHANS) {
+      if (this.#check !== undefined) this.finishRebuilds();
       (this.#check ??= new ForeignKeyCheck(this.#session)).finish();
       return SETTLED_SWITCH;
     }
@@ -69,11 +75,57 @@ export class ForeignKeys {
   }
 
   /**
-   * In the mode `guarded`, rejects a finished statement that has foreign key actions and changed more than its own rows.
-   * @param totalBefore the connection's total change count before the statement
+   * Runs a statement's first step, which makes all of its changes.
+   * @returns whether it produced a row
+   * @throws NodeError, SqliteError
    */
-  checkActions({ writes }: StatementFacts, totalBefore: number | bigint): void {
-    if (!this.#isGuarded) return;
+  step(compiled: CompiledStatement, step: () => boolean): boolean {
+    if (Rebuilds.concerns(compiled)) this.#rebuilds ??= new Rebuilds(this.#session);
+    if (!this.#areOn || compiled.isReadOnly || !this.#rebuilds?.beforeStatement(compiled, this.#isGuarded)) {
+      return step();
+    }
+    this.enforce(false);
+    return finishing(step, () => this.enforce(true));
+  }
+
+  /**
+   * Must be called after each statement that succeeded.
+   * @param totalBefore the connection's total change count before the statement
+   * @throws NodeError
+   */
+  afterStatement(compiled: CompiledStatement, totalBefore: number | bigint): void {
+    if (this.#isGuarded) this.#checkActions(compiled.facts, totalBefore);
+    this.#rebuilds?.afterStatement(compiled, this.#areOn && !this.#isGuarded);
+  }
+
+  /** Must be called if an error has undone statements that succeeded, and the transaction continues. */
+  noteFailure(): void {
+    this.#rebuilds?.noteFailure();
+  }
+
+  /**
+   * Must be called before a commit. It changes nothing if it fails, so the transaction can continue.
+   * @throws NodeError, SqliteError
+   */
+  finishRebuilds(): void {
+    const [session, rebuilds, areOn] = [this.#session, this.#rebuilds, this.#areOn];
+    if (rebuilds?.isPending !== true) return;
+    this.enforce(true);
+    session.internal(`SAVEPOINT ${REBUILDS_SAVEPOINT}`);
+    let isDone = false;
+    finishing(() => {
+      rebuilds.finish();
+      isDone = true;
+    }, () => {
+      this.enforce(areOn);
+      if (session.connection.failure !== undefined || session.connection.isAutocommit()) return;
+      if (!isDone) session.internal(`ROLLBACK TO ${REBUILDS_SAVEPOINT}`);
+      session.internal(`RELEASE ${REBUILDS_SAVEPOINT}`);
+    });
+  }
+
+  /** Rejects a finished statement that has foreign key actions and changed more than its own rows. */
+  #checkActions({ writes }: StatementFacts, totalBefore: number | bigint): void {
     const { connection } = this.#session;
     if (Number(connection.totalChanges()) - Number(totalBefore) <= Number(connection.changes())) return;
     const [own, ...others] = writes.filter(({ trigger }) => trigger === "");
@@ -157,6 +209,7 @@ export class ForeignKeys {
    * @throws NodeError
    */
   endBatch(): void {
+    this.finishRebuilds();
     this.#check?.finish();
   }
 }

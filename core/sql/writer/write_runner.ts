@@ -1,6 +1,7 @@
 import type { Caller } from "../../base/caller.ts";
 import { assert } from "../../base/assert.ts";
 import { isCall } from "../../sql_text/call_statement.ts";
+import { REBUILD_MARK } from "../../sql_text/copied_tables.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -69,6 +70,8 @@ export class WriteRunner {
   /** The caller of the running request. */
   #caller: Caller | undefined;
   #dryRun: DryRun | undefined;
+  /** The time limit for finishing an interactive transaction's rebuilds: the longest that one of its statements had. */
+  #finishMsMax = 0;
   /** Whether the client may be a session or a script, which keep `changes()` and `last_insert_rowid()` between requests. */
   #keepsCounters = false;
   /** The value of `changes()` if the request fails. Undefined until it starts to change rows. */
@@ -205,6 +208,7 @@ export class WriteRunner {
   begin(client: ClientState | undefined): void {
     this.#forgetOutdated();
     this.#mayUndoSchema = false;
+    this.#finishMsMax = LIMITS.statementMsMax;
     this.#isReadOnly = this.#wal.onlyDeletes = true;
     this.#loadClientState(client);
     this.#session.internal("BEGIN IMMEDIATE");
@@ -222,6 +226,7 @@ export class WriteRunner {
     const { policy } = this.#session;
     const { sql, parameters, caller } = job.statement;
     this.#caller = caller;
+    this.#finishMsMax = Math.max(this.#finishMsMax, job.runMsMax);
     const target = this.#target(job);
     const change = job.isDescribed ? undefined : schemaChangeOf(sql, parameters);
     const run = () => {
@@ -340,6 +345,7 @@ export class WriteRunner {
       // the statement, except for changes that `OR FAIL` keeps.
       if (compiled === undefined || !(error instanceof SqliteError)) {
         this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);
+        this.foreignKeys.noteFailure();
       }
       this.#session.internal(`RELEASE ${STATEMENT_SAVEPOINT}`);
       throw error;
@@ -357,6 +363,10 @@ export class WriteRunner {
       this.#temporary.commit();
     };
     finishing(() => {
+      this.#session.withDeadline(
+        this.#clock.nowMs() + this.#finishMsMax,
+        () => this.foreignKeys.finishRebuilds(),
+      );
       if (key === undefined || this.#isReadOnly) return commitAfter(() => this.#quota.checkData());
       if (!mayChangeSchema && !this.#keys.hasTable(keyTable)) {
         throw new Error("An executor must create the key table");
@@ -422,7 +432,8 @@ export class WriteRunner {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
-      const needsCheck = this.foreignKeys.isGuarded || (this.#quota.isSet && compiled.facts.adds);
+      const needsCheck = this.foreignKeys.isGuarded || sql.startsWith(REBUILD_MARK) ||
+        (this.#quota.isSet && compiled.facts.adds);
       if (compiled.needsTransaction || needsCheck) return this.#inTransaction(run);
       return this.#checked(() => {
         const fields = run();
@@ -521,8 +532,9 @@ export class WriteRunner {
     const rowidBefore = connection.lastInsertRowid();
     const { analyzedCount } = this.#session.policy;
     let hasRow = false;
-    if (compiled.columnChange === undefined) hasRow = this.#legacyAlter.step(compiled);
-    else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
+    if (compiled.columnChange === undefined) {
+      hasRow = this.foreignKeys.step(compiled, () => this.#legacyAlter.step(compiled));
+    } else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
     let rowCount = 0;
     if (compiled.returnsRows) {
       rowCount = writeRows(writer, engine, hasRow, compiled.columns(), target.limits);
@@ -531,7 +543,7 @@ export class WriteRunner {
       while (hasRow) hasRow = engine.step();
     }
     this.#temporary.afterStatement(compiled.facts);
-    this.foreignKeys.checkActions(compiled.facts, totalBefore);
+    this.foreignKeys.afterStatement(compiled, totalBefore);
     // Check for reserved names here, because SQLite does not pass a renamed table's new name to the
     // authorizer.
     const taken = reserved === undefined ? undefined : newReservedName(this.#session, reserved);
@@ -624,6 +636,7 @@ export class WriteRunner {
       this.#session.internal("BEGIN IMMEDIATE");
       this.#quota.onBegin();
       const result = work();
+      this.foreignKeys.finishRebuilds();
       // A request with a key was checked before the key was added.
       if (this.#wal.isWithinQuota === undefined) this.#quota.checkData();
       this.#end();

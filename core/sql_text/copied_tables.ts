@@ -1,0 +1,113 @@
+/**
+ * Recognizes table rebuilds. A DROP TABLE is part of a rebuild if the same transaction or script has already copied
+ * that table's rows into another table. `core/sql/writer/rebuilds.ts` keeps the rows that refer to it.
+ */
+import { type Control, parseControl } from "./control.ts";
+import { copySourcesOf } from "./copy_sources.ts";
+import { SavepointStack } from "./savepoint_stack.ts";
+import { keywordOf } from "./statements.ts";
+import { schemaStatementOf } from "./temporary_names.ts";
+
+/**
+ * Starts a DROP TABLE whose script copied the table, possibly in an earlier transaction, which the writer cannot
+ * know. It is a comment, so releases before 0.7 ignore it.
+ */
+export const REBUILD_MARK = "/*rebuild*/";
+
+/** All names are in lowercase. */
+type Step =
+  | { readonly kind: "copy" | "create" | "drop"; readonly table: string }
+  | { readonly kind: "rename"; readonly table: string; readonly to: string }
+  /** A statement failed, and may have undone any of the earlier steps. */
+  | { readonly kind: "failure" };
+
+const MAY_COPY = /^(?:INSERT|REPLACE|WITH|CREATE)$/;
+const CONTROL = /^(?:BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)$/;
+
+/** Returns the name of the permanent table that a DROP TABLE statement may drop. */
+export function droppedTableOf(sql: string): string | undefined {
+  const { verb, type, schema, name } = schemaStatementOf(sql) ?? {};
+  return verb === "drop" && type === "table" && schema !== "temp" ? name : undefined;
+}
+
+/** Returns the tables whose rows the statement copies into another table. */
+export function copiedBy(sql: string, keyword: string = keywordOf(sql)): readonly string[] {
+  if (!MAY_COPY.test(keyword) || !/\bSELECT\b/i.test(sql)) return [];
+  const created = schemaStatementOf(sql);
+  if (created !== undefined && created.type !== "table") return [];
+  const { into, sources } = copySourcesOf(sql);
+  return (into ?? created) === undefined ? [] : sources.filter((source) => source !== into);
+}
+
+/** Follows the statements of a transaction or script. Its size grows with their schema changes, not with their rows. */
+export class CopiedTables {
+  readonly #steps: Step[] = [];
+  /** The number of steps at each open transaction and savepoint. */
+  readonly #savepoints = new SavepointStack<number>();
+
+  get stepCount(): number {
+    return this.#steps.length;
+  }
+
+  /** The names of the tables that were created. Some may have been renamed or dropped since. */
+  get created(): string[] {
+    return this.#steps.flatMap((step) => step.kind === "create" ? [step.table] : []);
+  }
+
+  /** Records a statement that succeeded, and returns whether it changed the schema or copied a table. */
+  note(sql: string, keyword: string = keywordOf(sql)): boolean {
+    if (CONTROL.test(keyword)) this.#noteControl(parseControl(sql));
+    const sources = copiedBy(sql, keyword);
+    this.noteCopies(sources);
+    if (keyword !== "CREATE" && keyword !== "DROP" && keyword !== "ALTER") return sources.length > 0;
+    const { type, schema, name: table, other } = schemaStatementOf(sql) ?? {};
+    if (type !== "table" || table === undefined) return true;
+    if (keyword === "CREATE") this.#steps.push({ kind: "create", table });
+    else if (schema === "temp") return true;
+    else if (keyword === "DROP") this.#steps.push({ kind: "drop", table });
+    else if (other !== undefined) this.#steps.push({ kind: "rename", table, to: other.name });
+    return true;
+  }
+
+  noteCopies(tables: readonly string[]): void {
+    for (const table of tables) if (!this.has(table)) this.#steps.push({ kind: "copy", table });
+  }
+
+  /** Call this after an error that may have undone statements that were already noted. */
+  noteFailure(): void {
+    if (this.#steps.length > 0 && this.#steps.at(-1)!.kind !== "failure") {
+      this.#steps.push({ kind: "failure" });
+    }
+  }
+
+  /** Whether the rows of the table that now has this name were copied. If a failure left that unknown, they were. */
+  has(table: string): boolean {
+    const names = new Set([table]);
+    let isCertain = true;
+    for (let at = this.#steps.length - 1; at >= 0 && names.size > 0; at--) {
+      const step = this.#steps[at]!;
+      if (step.kind === "failure") isCertain = false;
+      else if (step.kind === "copy" && names.has(step.table)) return true;
+      else if (step.kind === "rename" && names.has(step.to)) {
+        names.add(step.table);
+        if (isCertain) names.delete(step.to);
+      } else if (isCertain && (step.kind === "drop" || step.kind === "rename")) names.delete(step.table);
+    }
+    return false;
+  }
+
+  /** Returns the SQL to send: with `REBUILD_MARK` if it drops a copied table, and otherwise unchanged. */
+  mark(sql: string): string {
+    const table = this.#steps.length === 0 ? undefined : droppedTableOf(sql);
+    return table !== undefined && this.has(table) ? REBUILD_MARK + sql : sql;
+  }
+
+  #noteControl(control: Control | undefined): void {
+    if (control === undefined) return;
+    const count = this.#savepoints.note(control, this.#steps.length);
+    const isRollback = control.kind === "savepoint"
+      ? control.action === "rollback"
+      : control.kind === "rollback";
+    if (isRollback && count !== undefined) this.#steps.splice(count);
+  }
+}

@@ -1,0 +1,86 @@
+/** Builds the SQL that finds the rows that refer to a table. */
+import { foldCase } from "./sql_tokens.ts";
+
+/** Runs a query on the database, and returns its rows. All values in these queries are text. */
+export type TextQuery = (sql: string, parameters: readonly string[]) => readonly (readonly string[])[];
+
+/** One foreign key. Its expressions use the alias `child` for the referring table. */
+export interface Reference {
+  readonly child: string;
+  readonly parent: string;
+  readonly columns: readonly { readonly from: string; readonly to: string }[];
+  /** `CASCADE`, `SET NULL`, `SET DEFAULT`, `RESTRICT` or `NO ACTION`. */
+  readonly onDelete: string;
+}
+
+const REFERENCES = `SELECT s.name, CAST(k.id AS TEXT), k."from", ifnull(k."to", ''), k.on_delete
+  FROM main.sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS k
+  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND k."table" = ? COLLATE NOCASE
+  ORDER BY s.name, k.id, k.seq`;
+const COLUMNS = `SELECT c.name, CAST(c.pk AS TEXT), ifnull(c.dflt_value, 'NULL')
+  FROM main.sqlite_schema AS s, pragma_table_xinfo(s.name, 'main') AS c
+  WHERE s.type = 'table' AND s.name = ? COLLATE NOCASE ORDER BY c.pk`;
+
+export function quotedName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+/** Returns a table's columns, with the primary key's in their order. A missing table has none. */
+export function columnsOf(
+  query: TextQuery,
+  table: string,
+): { readonly name: string; readonly isKey: boolean; readonly defaultSql: string }[] {
+  return query(COLUMNS, [table]).map(([name, pk, defaultSql]) => ({
+    name: foldCase(name!),
+    isKey: pk !== "0",
+    defaultSql: defaultSql!,
+  }));
+}
+
+/** Returns the foreign keys to a table, which need not exist. `to` is empty if the table lacks that column. */
+export function referencesTo(query: TextQuery, parent: string): Reference[] {
+  const own = columnsOf(query, parent);
+  const key = own.filter(({ isKey }) => isKey);
+  const keys = new Map<string, { readonly columns: Reference["columns"][number][] } & Reference>();
+  for (const [child = "", id, from = "", to = "", onDelete = ""] of query(REFERENCES, [parent])) {
+    const reference = keys.get(`${id} ${child}`) ?? { child, parent, columns: [], onDelete };
+    const column = to === "" ? key[reference.columns.length] : own.find(({ name }) => name === foldCase(to));
+    reference.columns.push({ from, to: column?.name ?? "" });
+    keys.set(`${id} ${child}`, reference);
+  }
+  return [...keys.values()];
+}
+
+/** Returns a table, other than `parent` itself, that has a row that refers to `parent`. */
+export function findReferringTable(query: TextQuery, parent: string): string | undefined {
+  return referencesTo(query, parent).find((reference) =>
+    foldCase(reference.child) !== parent &&
+    query(`SELECT '' FROM ${childOf(reference)} WHERE ${hasKey(reference)} LIMIT 1`, []).length > 0
+  )?.child;
+}
+
+export function childOf({ child }: Reference): string {
+  return `main.${quotedName(child)} AS child`;
+}
+
+function hasKey({ columns }: Reference): string {
+  return columns.map(({ from }) => `child.${quotedName(from)} IS NOT NULL`).join(" AND ");
+}
+
+export function isResolved({ columns }: Reference): boolean {
+  return columns.every(({ to }) => to !== "");
+}
+
+/** The condition for a row without a parent. As in SQLite, the parent's affinity and collation apply. */
+export function isOrphan(reference: Reference): string {
+  if (!isResolved(reference)) return hasKey(reference);
+  const { parent, columns } = reference;
+  const matches = columns.map(({ from, to }) => `parent.${quotedName(to)} = +child.${quotedName(from)}`);
+  const parents = `SELECT 1 FROM main.${quotedName(parent)} AS parent WHERE ${matches.join(" AND ")}`;
+  return `${hasKey(reference)} AND NOT EXISTS (${parents})`;
+}
+
+/** A text that identifies a row's foreign key value, even after its table is rebuilt with other column types. */
+export function keyText({ columns }: Reference): string {
+  return columns.map(({ from }) => `hex(child.${quotedName(from)})`).join(" || ',' || ");
+}

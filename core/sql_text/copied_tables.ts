@@ -4,8 +4,10 @@
  */
 import { type Control, parseControl } from "./control.ts";
 import { copySourcesOf } from "./copy_sources.ts";
+import { throughViews, wasCopiedByRow } from "./hidden_copies.ts";
 import { SavepointStack } from "./savepoint_stack.ts";
 import { keywordOf } from "./statements.ts";
+import type { TextQuery } from "./table_references.ts";
 import { schemaStatementOf } from "./temporary_names.ts";
 
 /**
@@ -44,21 +46,27 @@ export class CopiedTables {
   readonly #steps: Step[] = [];
   /** The number of steps at each open transaction and savepoint. */
   readonly #savepoints = new SavepointStack<number>();
+  readonly #query: TextQuery | undefined;
+
+  /** @param query if the database is at hand, copies through views or through the application are recognized too */
+  constructor(query?: TextQuery) {
+    this.#query = query;
+  }
 
   get stepCount(): number {
     return this.#steps.length;
   }
 
-  /** The names of the tables that were created. Some may have been renamed or dropped since. */
-  get created(): string[] {
-    return this.#steps.flatMap((step) => step.kind === "create" ? [step.table] : []);
-  }
-
-  /** Records a statement that succeeded, and returns whether it changed the schema or copied a table. */
-  note(sql: string, keyword: string = keywordOf(sql)): boolean {
+  /**
+   * Records a statement that succeeded.
+   * @returns whether it changed the schema or copied a table
+   */
+  note(sql: string, keyword: string = keywordOf(sql), mayUseViews = true): boolean {
     if (CONTROL.test(keyword)) this.#noteControl(parseControl(sql));
     const sources = copiedBy(sql, keyword);
-    this.noteCopies(sources);
+    for (const table of this.#query && mayUseViews ? throughViews(this.#query, sources) : sources) {
+      if (!this.#hasCopy(table)) this.#steps.push({ kind: "copy", table });
+    }
     if (keyword !== "CREATE" && keyword !== "DROP" && keyword !== "ALTER") return sources.length > 0;
     const { type, schema, name: table, other } = schemaStatementOf(sql) ?? {};
     if (type !== "table" || table === undefined) return true;
@@ -69,10 +77,6 @@ export class CopiedTables {
     return true;
   }
 
-  noteCopies(tables: readonly string[]): void {
-    for (const table of tables) if (!this.has(table)) this.#steps.push({ kind: "copy", table });
-  }
-
   /** Call this after an error that may have undone statements that were already noted. */
   noteFailure(): void {
     if (this.#steps.length > 0 && this.#steps.at(-1)!.kind !== "failure") {
@@ -80,8 +84,16 @@ export class CopiedTables {
     }
   }
 
-  /** Whether the rows of the table that now has this name were copied. If a failure left that unknown, they were. */
+  /** Whether the rows of the table that now has this name were copied. */
   has(table: string): boolean {
+    if (this.#hasCopy(table)) return true;
+    if (this.#query === undefined) return false;
+    const created = this.#steps.flatMap((step) => step.kind === "create" ? [step.table] : []);
+    return wasCopiedByRow(this.#query, table, new Set(created));
+  }
+
+  /** If a failure has left the answer unknown, it is true. */
+  #hasCopy(table: string): boolean {
     const names = new Set([table]);
     let isCertain = true;
     for (let at = this.#steps.length - 1; at >= 0 && names.size > 0; at--) {
@@ -108,6 +120,7 @@ export class CopiedTables {
     const isRollback = control.kind === "savepoint"
       ? control.action === "rollback"
       : control.kind === "rollback";
-    if (isRollback && count !== undefined) this.#steps.splice(count);
+    // An unknown transaction or savepoint began before the first step.
+    if (isRollback) this.#steps.splice(count ?? 0);
   }
 }

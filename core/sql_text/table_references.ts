@@ -63,7 +63,7 @@ export function childOf({ child }: Reference): string {
   return `main.${quotedName(child)} AS child`;
 }
 
-function hasKey({ columns }: Reference): string {
+export function hasKey({ columns }: Reference): string {
   return columns.map(({ from }) => `child.${quotedName(from)} IS NOT NULL`).join(" AND ");
 }
 

@@ -362,8 +362,8 @@ export class Database {
    * concurrently or crash partway. `timeoutMs` applies to each migration, and defaults to the longest that the
    * token allows. Add new migrations only at the end of the list.
    *
-   * Editing an applied migration makes the call fail. To rebuild a table that is referenced by
-   * foreign keys, start the migration with `PRAGMA foreign_keys = OFF`, as drizzle-kit and Prisma do.
+   * Editing an applied migration makes the call fail. A migration that rebuilds a table keeps the rows that
+   * refer to it.
    */
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {
     checkOptions("migrate", options);

@@ -2,6 +2,7 @@ import {
   ADD_MIGRATION,
   ADD_POSITION,
   type AppliedMigration,
+  callsCounter,
   changedMigration,
   conflictingList,
   CREATE_MIGRATIONS,
@@ -9,9 +10,9 @@ import {
   inMigration,
   isSameMigration,
   MODULES_WITH_SHARED_LIST,
+  RESET_COUNTERS,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
-import { callsOneOf } from "../../core/sql_text/statements.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
@@ -26,11 +27,6 @@ import { invalidArgument, isWalraftError, WalraftError } from "./walraft_error.t
 
 /** A statement, a script or an array of these. Each migration is applied atomically. */
 export type Migration = MigrationStatement | readonly MigrationStatement[];
-
-const callsCounter = callsOneOf("last_insert_rowid", "changes");
-const REMOVE_ZERO = "DELETE FROM applied_migration WHERE number = 0";
-/** Sets both counters back to 0 after the history row, as on a new connection. */
-const RESET_COUNTERS = [{ sql: ADD_MIGRATION, params: [0, ""] }, REMOVE_ZERO, REMOVE_ZERO];
 
 interface Step {
   /**

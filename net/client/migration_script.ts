@@ -2,6 +2,7 @@
  * Selects the statements of a migration that must run. Scripts written for other migration tools often have
  * their own BEGIN and COMMIT, and a "down" section that undoes the migration.
  */
+import { foreignKeysSwitch } from "../../core/sql_text/foreign_keys_switch.ts";
 import { LineEndings } from "../../core/sql_text/line_endings.ts";
 import { type OpenPart, StatementScanner } from "../../core/sql_text/statements.ts";
 import { warnOnce } from "../common/warn_once.ts";
@@ -200,10 +201,20 @@ function checkTransactions(statements: readonly MigrationStatement[]): void {
   throw new MigrationScriptError(`it has ${missing}; check that the script is complete`);
 }
 
-/** Returns the batch that a node runs for a module's migration, which is already inside a transaction. */
+/**
+ * Returns the batch that a node runs for a module's migration, which is already inside a transaction. As in a script,
+ * ON between BEGIN and COMMIT only restores the foreign key setting that was last made outside them.
+ */
 export function toModuleBatch(statements: readonly MigrationStatement[]): MigrationStatement[] {
+  const levels = new SavepointStack<void>();
+  let outerSetting = "on";
   return statements.map((statement) => {
-    const kind = controlOf(toScriptStatement(statement))?.kind;
-    return kind === undefined || kind === "savepoint" ? statement : PLACEHOLDER;
+    const parsed = toScriptStatement(statement);
+    const setting = foreignKeysSwitch(parsed.text);
+    if (!levels.isOpen) outerSetting = setting ?? outerSetting;
+    if (setting === "on" && outerSetting === "off") return PLACEHOLDER;
+    const control = controlOf(parsed);
+    if (control !== undefined && levels.problemWith(control) === undefined) levels.note(control);
+    return control === undefined || control.kind === "savepoint" ? statement : PLACEHOLDER;
   });
 }

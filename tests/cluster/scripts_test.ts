@@ -54,7 +54,7 @@ Deno.test("a referenced table can be rebuilt through the leader and a follower w
     strictEqual(await childRows(db), 3);
 
     const inTransaction = db.transaction((tx) => tx.execute("PRAGMA foreign_keys = OFF"));
-    await rejects(inTransaction, /to rebuild a referenced table, send this PRAGMA/);
+    await rejects(inTransaction, /a table rebuild does not need that/);
     await rejects(
       db.execute("PRAGMA foreign_keys = OFF"),
       /send this PRAGMA and the other statements as one batch/,

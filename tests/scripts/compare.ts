@@ -73,7 +73,8 @@ export async function check(node: ScriptNode, entry: EntryName, whole: Script): 
   const result = await ENTRIES[entry](node, script).catch((cause) => {
     throw new Error(`Cannot run this script through ${entry}:\n${script.join("\n")}`, { cause });
   });
-  const state = await node.takeState(statements.some((sql) => /CREATE|DROP|ALTER/.test(sql)));
+  const state = ("state" in result ? result.state : undefined) ??
+    await node.takeState(statements.some((sql) => /CREATE|DROP|ALTER/.test(sql)));
   return judge(entry, statements, result, state);
 }
 

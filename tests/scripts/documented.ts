@@ -1,11 +1,11 @@
 /**
- * The allowed differences from SQLite. Each one is in the manual of release 0.5.0. Delete a row when the
+ * The allowed differences from SQLite. Each one is in the manual. Delete a row when the
  * difference disappears, and never add one to make a script pass.
  *
- * `Reference` applies one more difference to all entry points: `PRAGMA foreign_keys` may take effect inside a
- * transaction (guarantees.md, "Differences from SQLite").
+ * `Reference` applies two more differences to all entry points: `PRAGMA foreign_keys` may take effect inside a
+ * transaction, and a rebuild keeps the rows that refer to its table (foreign-keys.md).
  */
-import type { EntryName } from "./entries.ts";
+import { ENTRY_NAMES, type EntryName } from "./entries.ts";
 import type { Step } from "./reference.ts";
 
 export interface Difference {
@@ -25,6 +25,9 @@ export interface Difference {
 const CONNECTIONS: readonly EntryName[] = ["terminal", "libsql", "dqlite", "mysql"];
 const SEQUENCES: readonly EntryName[] = ["libsql-sequence", "dqlite-sequence"];
 const REQUESTS: readonly EntryName[] = ["batch", "line"];
+const MODULES: readonly EntryName[] = ["module", "local-module"];
+const LOCAL: readonly EntryName[] = ["local-migrate", "local-module"];
+const MIGRATIONS: readonly EntryName[] = ["migrate", "local-migrate", ...MODULES];
 export const CONTROL = /^(BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)\b/i;
 export const CREATES_TEMPORARY = /^CREATE (TEMP|TABLE temp\.)/;
 
@@ -35,12 +38,12 @@ const usesOutlived = ({ sql, outlivedNames }: Step): boolean =>
 
 export const DIFFERENCES: readonly Difference[] = [
   // import-export.md and http-api.md: a migration, a load into a new database and a request are atomic.
-  { entries: ["migrate", "load-new", ...REQUESTS], isAtomic: true },
+  { entries: [...MIGRATIONS, "load-new", ...REQUESTS], isAtomic: true },
   // http-api.md and other-protocols.md: a request cannot control its transaction.
   { entries: REQUESTS, rejects: ({ sql }, message) => CONTROL.test(sql) && /transaction/i.test(message) },
   // import-export.md and `load --help`: BEGIN and COMMIT are ignored, and ROLLBACK is an error.
   {
-    entries: ["migrate", "load-existing"],
+    entries: [...MIGRATIONS, "load-existing"],
     rejects: ({ sql }, message) => sql.startsWith("ROLLBACK") && message.includes("ROLLBACK"),
     ignores: (_, error) => /cannot (start a transaction|commit)/.test(error),
   },
@@ -58,12 +61,27 @@ export const DIFFERENCES: readonly Difference[] = [
       isInTransaction &&
       /^ROLLBACK;?$/.test(rest.find((sql) => /^(COMMIT|END|ROLLBACK;?$)/i.test(sql)) ?? ""),
   },
-  // http-api.md: with foreign keys off, a batch still cannot orphan rows.
+  // foreign-keys.md: a rebuild fails if its transaction ends before the table is replaced.
   {
-    entries: ["migrate", ...REQUESTS],
+    entries: ENTRY_NAMES,
+    rejects: ({ isRebuilding }, message) => isRebuilding && /Cannot rebuild the table p/.test(message),
+  },
+  // foreign-keys.md: a local database cannot switch foreign keys inside a transaction.
+  {
+    entries: LOCAL,
+    rejects: ({ sql }, message) => /^(DROP|DELETE|REPLACE)/.test(sql) && /local database/.test(message),
+  },
+  // reference/modules.md: a module's migration cannot have savepoints.
+  {
+    entries: ["module"],
+    rejects: ({ sql }, message) => /^(SAVEPOINT|RELEASE|ROLLBACK TO)/.test(sql) && /SAVEPOINT/.test(message),
+  },
+  // foreign-keys.md: with foreign keys off, a batch still cannot orphan rows.
+  {
+    entries: [...MIGRATIONS, ...REQUESTS],
     rejects: ({ hasKeysOff }, message) => hasKeysOff && /foreign.key/i.test(message),
   },
-  // import-export.md and guarantees.md: neither can a transaction, in which cascading statements may fail.
+  // foreign-keys.md: neither can a transaction, in which cascading statements may fail.
   {
     entries: ["shell", "console", ...CONNECTIONS, ...SEQUENCES],
     rejects: ({ hasKeysOff, isInTransaction, temporaryNames }, message) =>

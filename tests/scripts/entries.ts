@@ -1,4 +1,5 @@
 import { batch, loadExisting, loadNew, migrate, shell, terminal, webConsole } from "./commands.ts";
+import { localMigrate, localModule, moduleMigration } from "./modules.ts";
 import { dqlite, dqliteSequence, libsql, libsqlSequence, line, mysql } from "./protocols.ts";
 import { returnsRows, type Script } from "./script.ts";
 
@@ -10,6 +11,9 @@ export const ENTRIES = {
   "load-new": loadNew,
   "load-existing": loadExisting,
   "migrate": migrate,
+  "module": moduleMigration,
+  "local-migrate": localMigrate,
+  "local-module": localModule,
   "batch": batch,
   "libsql": libsql,
   "libsql-sequence": libsqlSequence,

@@ -118,6 +118,7 @@ const FEATURES: readonly Feature[] = [
   aborted,
   temporary,
   foreignKeys,
+  ({ random, isInTransaction }) => isInTransaction || random.chance(0.4) ? REBUILD : [BEGIN, ...REBUILD, END],
   ({ random }) => [random.pick(WRITES), random.pick(COUNTERS)],
   ({ random }) => [...random.chance(0.3) ? [random.pick(FAILURES)] : [], random.pick(COUNTERS)],
   ({ random }) => [random.pick(random.chance(0.6) ? FAILURES : BAD_CONTROL)],

@@ -11,6 +11,8 @@ export interface Step {
   readonly isAborted: boolean;
   /** Whether foreign keys are off, or were turned off earlier in the transaction. */
   readonly hasKeysOff: boolean;
+  /** Whether the statement drops a copied table with foreign keys on, or that table has not been replaced yet. */
+  readonly isRebuilding: boolean;
   readonly temporaryNames: readonly string[];
   /** The temporary names that have outlived the transaction that created them. */
   readonly outlivedNames: readonly string[];
@@ -33,6 +35,8 @@ export class Reference implements Disposable {
   #isAborted = false;
   /** Whether part of the open transaction was committed in order to switch foreign keys. */
   #isSplit = false;
+  #isCopied = false;
+  #isParentMissing = false;
 
   /** @param switchesKeys whether `PRAGMA foreign_keys` takes effect inside a transaction */
   constructor(readonly switchesKeys: boolean) {
@@ -45,6 +49,7 @@ export class Reference implements Disposable {
       isInTransaction: this.#db.isTransaction,
       isAborted: this.#isAborted,
       hasKeysOff: this.#hasKeysOff,
+      isRebuilding: this.#isParentMissing || this.#rebuildsParent(sql),
       temporaryNames: this.#temporaryNames,
       outlivedNames: this.#outlivedNames,
     };
@@ -55,7 +60,9 @@ export class Reference implements Disposable {
     const wasInTransaction = this.#db.isTransaction;
     const keysBefore = sql.startsWith("PRAGMA") ? this.#values("PRAGMA foreign_keys")[0] : undefined;
     try {
+      if (this.#rebuildsParent(sql)) return this.#dropCopiedParent();
       const output = outputIn(this.#values(sql).join());
+      this.#followRebuild(sql);
       if (this.#db.isTransaction && sql.startsWith("PRAGMA foreign_keys")) this.#switchKeys(sql);
       return { output };
     } catch (error) {
@@ -87,6 +94,29 @@ export class Reference implements Disposable {
 
   [Symbol.dispose](): void {
     this.#db.close();
+  }
+
+  #rebuildsParent(sql: string): boolean {
+    return this.#isCopied && /^DROP TABLE p;?$/.test(sql) && this.#values("PRAGMA foreign_keys")[0] === "1" &&
+      this.#values("SELECT 1 FROM c WHERE v IS NOT NULL").length > 0;
+  }
+
+  /** A rebuild keeps the rows that refer to its table (foreign-keys.md). Here, its copy always has all rows. */
+  #dropCopiedParent(): StatementResult {
+    const isOpen = this.#db.isTransaction;
+    if (isOpen && this.#values("PRAGMA defer_foreign_keys")[0] === "1") throw new NoReference();
+    const drop = "PRAGMA foreign_keys = OFF; DROP TABLE p; PRAGMA foreign_keys = ON";
+    this.#db.exec(isOpen ? `COMMIT; ${drop}; BEGIN` : drop);
+    this.#isSplit = isOpen;
+    this.#isParentMissing = true;
+    return { output: [] };
+  }
+
+  #followRebuild(sql: string): void {
+    if (/^(?:INSERT INTO rebuilt|CREATE TEMPORARY TABLE . AS) SELECT \* FROM p\b/.test(sql)) {
+      this.#isCopied = true;
+    }
+    if (sql.startsWith("ALTER TABLE rebuilt RENAME TO p")) this.#isCopied = this.#isParentMissing = false;
   }
 
   /** SQLite ignores this PRAGMA in a transaction, but walraft may apply it; see `documented.ts`. */

@@ -13,6 +13,8 @@ export interface ScriptResult {
   readonly output?: readonly string[];
   /** See `ShellInput`. */
   readonly targets?: readonly string[];
+  /** The final rows, if the script did not run on the node. */
+  readonly state?: string;
 }
 
 /** A connection continues after errors, and has a result for each statement. */

@@ -82,7 +82,7 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ["encoding", "every database is created in UTF-8"],
   [
     "foreign_keys",
-    "foreign keys are always enforced for single statements; to rebuild a referenced table, send this PRAGMA and the " +
+    "foreign keys are always enforced for single statements; to turn them off, send this PRAGMA and the " +
     "other statements as one batch",
   ],
   ["legacy_alter_table", "send it in the same batch, script or transaction as the ALTER TABLE that needs it"],

@@ -1,12 +1,7 @@
-import { copiedBy, CopiedTables, droppedTableOf, REBUILD_MARK } from "../../sql_text/copied_tables.ts";
-import { copySourcesOf } from "../../sql_text/copy_sources.ts";
+import { CopiedTables, droppedTableOf, REBUILD_MARK } from "../../sql_text/copied_tables.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
-import {
-  columnsOf,
-  findReferringTable,
-  quotedName,
-  type TextQuery,
-} from "../../sql_text/table_references.ts";
+import { keywordOf } from "../../sql_text/statements.ts";
+import type { TextQuery } from "../../sql_text/table_references.ts";
 import { schemaStatementOf } from "../../sql_text/temporary_names.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { bindParameters } from "../parameters.ts";
@@ -14,8 +9,6 @@ import type { SqlSession } from "../sql_session.ts";
 import { RebuiltParents } from "./rebuilt_parents.ts";
 
 const UTF8 = new TextDecoder();
-const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
-const ANY_VIEW = `${VIEW} UNION ALL ${VIEW.replace("sqlite_", "sqlite_temp_")}`;
 
 /**
  * The table rebuilds of one transaction. Most migration tools change a table by copying it, dropping it and renaming
@@ -23,13 +16,13 @@ const ANY_VIEW = `${VIEW} UNION ALL ${VIEW.replace("sqlite_", "sqlite_temp_")}`;
  */
 export class Rebuilds {
   readonly #session: SqlSession;
-  readonly #copies = new CopiedTables();
   readonly #query: TextQuery = (sql, parameters) =>
     this.#session.examine(
       sql,
       parameters,
       (row) => Array.from({ length: row.columnCount() }, (_, column) => UTF8.decode(row.columnText(column))),
     );
+  readonly #copies = new CopiedTables(this.#query);
   readonly #parents = new RebuiltParents(this.#query);
 
   constructor(session: SqlSession) {
@@ -56,8 +49,7 @@ export class Rebuilds {
   beforeStatement({ sql, facts }: CompiledStatement, isGuarded: boolean): boolean {
     const table = facts.changesSchema ? droppedTableOf(sql) : undefined;
     if (table === undefined || !facts.changedTables.some((name) => foldCase(name) === table)) return false;
-    const isRebuild = this.#copies.has(table) || (sql.startsWith(REBUILD_MARK) && !isGuarded) ||
-      this.#wasCopiedByRow(table);
+    const isRebuild = this.#copies.has(table) || (sql.startsWith(REBUILD_MARK) && !isGuarded);
     return isRebuild ? this.#parents.add(table) : isGuarded;
   }
 
@@ -74,8 +66,7 @@ export class Rebuilds {
     const { verb, name = "", other } = schemaStatementOf(sql) ?? {};
     if ((verb === "drop" || verb === "alter") && !isPermanent) return;
     if (verb === "alter" && other !== undefined) this.#parents.noteRename(name, other.name);
-    this.#copies.note(sql);
-    if (compiled.copiesRows && facts.hasInner) this.#copies.noteCopies(this.#throughViews(copiedBy(sql)));
+    this.#copies.note(sql, keywordOf(sql), facts.hasInner);
   }
 
   /** Must be called if an error has undone statements that succeeded. */
@@ -97,35 +88,5 @@ export class Rebuilds {
         engine.step();
       })
     );
-  }
-
-  #throughViews(names: readonly string[]): string[] {
-    const found = new Set(names);
-    for (const name of found) {
-      for (const [sql = ""] of this.#query(this.#session.policy.usesTemporary ? ANY_VIEW : VIEW, [name])) {
-        for (const source of copySourcesOf(sql).sources) found.add(source);
-      }
-    }
-    return [...found];
-  }
-
-  /**
-   * Whether the application has read the rows and inserted them itself: a table that this transaction created has
-   * all of them, in the columns that both tables have. One column would match unrelated tables by their IDs.
-   */
-  #wasCopiedByRow(table: string): boolean {
-    const { created } = this.#copies;
-    if (created.length === 0 || created.includes(table)) return false;
-    if (findReferringTable(this.#query, table) === undefined) return false;
-    const names = columnsOf(this.#query, table).map(({ name }) => name);
-    return [...new Set(created)].some((copy) => {
-      const shared = columnsOf(this.#query, copy).map(({ name }) => name).filter((name) =>
-        names.includes(name)
-      );
-      const rowsOf = (name: string): string =>
-        `SELECT ${shared.map(quotedName)} FROM main.${quotedName(name)}`;
-      const has = (rows: string): boolean => this.#query(`SELECT '' FROM (${rows}) LIMIT 1`, []).length > 0;
-      return shared.length > 1 && has(rowsOf(copy)) && !has(`${rowsOf(table)} EXCEPT ${rowsOf(copy)}`);
-    });
   }
 }

@@ -127,10 +127,7 @@ export class PrivateDatabase implements Disposable {
       });
     if (GROUPED.has(keyword)) return this.#foreignKeys.write(sql, keyword, run);
     const control = parseControl(sql);
-    if (control !== undefined) {
-      if (!this.#transactions.isExplicit) this.#foreignKeys.beforeTransaction();
-      return this.#transactions.control(control, sql);
-    }
+    if (control !== undefined) return this.#foreignKeys.control(control, sql);
     this.#transactions.endGroup();
     const foreignKeys = foreignKeysSwitch(sql);
     if (foreignKeys !== undefined) return this.#foreignKeys.set(foreignKeys);
@@ -162,6 +159,7 @@ export class PrivateDatabase implements Disposable {
   /** Completes the file and returns warnings about its data. Throws if the script left a transaction open. */
   finish(): string[] {
     if (this.#transactions.isExplicit) throw new Error("its last transaction has no COMMIT");
+    this.#foreignKeys.finishRebuilds();
     this.#transactions.endGroup();
     this.#createFirstPage();
     return this.#foreignKeys.warnings().map((warning) => visible(warning));

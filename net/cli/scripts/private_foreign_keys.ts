@@ -1,5 +1,10 @@
 import type { DatabaseSync } from "node:sqlite";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
+import type { Control } from "../../../core/sql_text/control.ts";
+import { CopiedTables, droppedTableOf } from "../../../core/sql_text/copied_tables.ts";
+import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
+import { RebuiltParents } from "../../../core/sql/writer/rebuilt_parents.ts";
+import { type Sqlite, textQueryOf } from "../../client/native/native_sqlite.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";
 import { nameAt } from "./sql_names.ts";
@@ -41,12 +46,19 @@ export class PrivateForeignKeys {
   #hasReferences = false;
   #needsCheck = false;
   #insertedLength = 0;
+  /** A rebuild outside a transaction ends with the script, which is atomic. */
+  #isRebuildingOutside = false;
   /** The results of `SIDE_EFFECTS` by table, since the last schema change. */
   readonly #sideEffects = new Map<string, boolean>();
+  readonly #copies: CopiedTables;
+  readonly #rebuilt: RebuiltParents;
 
   constructor(db: DatabaseSync, transactions: PrivateTransactions) {
     this.#db = db;
     this.#transactions = transactions;
+    const query = textQueryOf(db as unknown as Sqlite);
+    this.#copies = new CopiedTables(query);
+    this.#rebuilt = new RebuiltParents(query);
   }
 
   get areOn(): boolean {
@@ -68,7 +80,10 @@ export class PrivateForeignKeys {
 
   /** Applies `PRAGMA foreign_keys`. SQLite ignores it in a transaction, so it must not make a script fail there. */
   set(to: "on" | "off"): void {
-    if (!this.#transactions.isExplicit) this.#isOffOutside = to === "off";
+    if (!this.#transactions.isExplicit) {
+      if (to === "off") this.finishRebuilds();
+      this.#isOffOutside = to === "off";
+    }
     if ((this.followsSqlite || this.#isOffOutside) && this.#isLateSwitch(to)) {
       this.#hasIgnoredSwitch = true;
       return;
@@ -77,20 +92,47 @@ export class PrivateForeignKeys {
     this.#setting = isLenient ? "lenient" : to;
   }
 
-  /** Call this before the script opens a transaction. */
-  beforeTransaction(): void {
-    this.#insertedLength = 0;
-    this.#enforce(this.areOn);
+  /** Runs BEGIN, COMMIT, ROLLBACK or a savepoint statement. */
+  control(control: Control, sql: string): void {
+    const transactions = this.#transactions;
+    if (!transactions.isExplicit) {
+      this.#insertedLength = 0;
+      this.#enforce(this.areOn);
+    }
+    transactions.control(control, sql);
+    this.#copies.note(sql);
+    if (!transactions.isExplicit && !this.#isRebuildingOutside) this.finishRebuilds();
+  }
+
+  /** Applies the actions for the rows that a rebuild has left without a parent. No transaction of the script's may be open. */
+  finishRebuilds(): void {
+    if (this.#rebuilt.isEmpty) return;
+    // The commit reports any deferred violation, which an action could otherwise hide.
+    this.#transactions.endGroup();
+    this.#enforce(true);
+    this.#rebuilt.finish((sql, parameters) => this.#db.prepare(sql).run(...parameters));
+    this.#isRebuildingOutside = false;
   }
 
   /** Calls `run`, which runs the write `sql`, in a transaction with the enforcement that the write needs. */
   write(sql: string, keyword: string, run: () => void): void {
+    const dropped = keyword === "DROP" && this.#setting === "on" ? droppedTableOf(sql) : undefined;
+    const isRebuild = dropped !== undefined && this.#copies.has(dropped) && this.#rebuilt.add(dropped);
+    this.#isRebuildingOutside ||= isRebuild && !this.#transactions.isExplicit;
+    if (this.#setting !== "on") this.#rebuilt.forbidActions();
+    this.#write(sql, keyword, isRebuild, run);
+    this.#copies.note(sql, keyword);
+    const { name, other } = keyword === "ALTER" && schemaStatementOf(sql) || {};
+    if (name !== undefined && other !== undefined) this.#rebuilt.noteRename(name, other.name);
+  }
+
+  #write(sql: string, keyword: string, isRebuild: boolean, run: () => void): void {
     const changesSchema = keyword === "CREATE" || keyword === "ALTER" || keyword === "DROP";
     if (changesSchema) {
       this.#hasReferences ||= /\bREFERENCES\b/i.test(sql);
       this.#sideEffects.clear();
     }
-    if (this.#setting !== "lenient") this.#enforce(this.areOn);
+    if (this.#setting !== "lenient") this.#enforce(this.areOn && !isRebuild);
     else if (this.#hasReferences) {
       this.#needsCheck = true;
       this.#enforce(changesSchema ? this.#isEnforced && !REBUILDS.test(sql) : this.#shouldEnforce(sql));

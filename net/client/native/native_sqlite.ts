@@ -1,3 +1,5 @@
+import type { TextQuery } from "../../../core/sql_text/table_references.ts";
+
 /**
  * The part of `node:sqlite` that the client uses. Declaring it here keeps the package's types independent of
  * that module.
@@ -30,4 +32,8 @@ export function rowsOf(db: Sqlite, sql: string, values: readonly SqliteValue[] =
   statement.setReadBigInts(true);
   statement.setReturnArrays(true);
   return statement.all(...values) as SqliteValue[][];
+}
+
+export function textQueryOf(db: Sqlite): TextQuery {
+  return (sql, parameters) => rowsOf(db, sql, parameters) as string[][];
 }

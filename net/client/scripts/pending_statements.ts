@@ -1,6 +1,8 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type Control, opens } from "../../../core/sql_text/control.ts";
+import { droppedTableOf, REBUILD_MARK } from "../../../core/sql_text/copied_tables.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
+import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 import type { ScriptRules } from "./script_rules.ts";
@@ -46,6 +48,8 @@ export class PendingStatements<Statement extends ScriptStatement> {
   #batchSize = { count: 0, bytes: 0 };
   /** The latest statement. `endsParts` means that it is the last part of a split statement. */
   #last: { request: Request; statement: Statement; endsParts: boolean } | undefined;
+  /** A table that was dropped for a rebuild, and may not have all its rows yet. A commit would then cascade. */
+  #rebuilt: string | undefined;
   /** The mark of a transaction that nothing precedes, which needs no savepoint. */
   #wholeUnit: Entry<Statement> | undefined;
 
@@ -62,14 +66,21 @@ export class PendingStatements<Statement extends ScriptStatement> {
     return [...this.#fullBatches, this.#batch].flat().flatMap(({ request }) => request ?? []);
   }
 
-  /** @param canSplit whether a batch may end before this statement */
-  add(statement: Statement, canSplit: boolean): void {
-    const { text: sql, params } = statement;
+  /**
+   * @param sql the statement's text, with `REBUILD_MARK` if it needs that
+   * @param canSplit whether a batch may end before this statement
+   */
+  add(statement: Statement, sql: string, canSplit: boolean): void {
+    const { params } = statement;
     const request = this.#requestOf(params === undefined ? { sql } : { sql, params });
     const bytes = requestBytesOf(request);
-    if (canSplit && this.#endsBatch(request, bytes)) {
+    if (canSplit && this.#rebuilt === undefined && this.#endsBatch(request, bytes)) {
       this.#fullBatches.push(this.#batch.splice(0));
       this.#batchSize = { count: 0, bytes: 0 };
+    }
+    if (sql.startsWith(REBUILD_MARK)) this.#rebuilt = droppedTableOf(sql);
+    else if (this.#rebuilt !== undefined && !continuesRebuild(statement, this.#rebuilt)) {
+      this.#rebuilt = undefined;
     }
     this.#last = { request, statement, endsParts: !!this.#last?.statement.continues && !statement.continues };
     for (const setting of this.#settings.before(statement)) this.addOwn(setting);
@@ -171,4 +182,10 @@ export class PendingStatements<Statement extends ScriptStatement> {
     const { foreignKeys, timeoutMs } = this.#settings;
     return params === undefined ? { sql, foreignKeys, timeoutMs } : { sql, params, foreignKeys, timeoutMs };
   }
+}
+
+/** Whether the statement changes the schema, or inserts into the rebuilt table. */
+function continuesRebuild({ keyword, text }: ScriptStatement, table: string): boolean {
+  return /^(?:CREATE|DROP|ALTER)$/.test(keyword) ||
+    tableUsesOf(text).find(({ action }) => action === "insert")?.name === table;
 }

@@ -1,4 +1,5 @@
 import { type Control, opens } from "../../../core/sql_text/control.ts";
+import { CopiedTables } from "../../../core/sql_text/copied_tables.ts";
 import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { Database } from "../database.ts";
@@ -17,6 +18,7 @@ export class ScriptConnection {
   readonly database: Database;
   readonly lastWrite: LastWrite = new LastWrite();
   readonly temporary: TemporaryNames = new TemporaryNames();
+  readonly copies: CopiedTables = new CopiedTables();
 
   constructor(database: Database) {
     this.database = database;
@@ -95,6 +97,17 @@ export class ScriptRunner<Statement extends ScriptStatement> {
    * @throws ScriptFailure if a request fails
    */
   async run(statement: Statement, options: SendOptions, isTyped = false): Promise<string | undefined> {
+    try {
+      const message = await this.#run(statement, options, isTyped);
+      this.connection.copies.note(statement.text, statement.keyword);
+      return message;
+    } catch (error) {
+      this.connection.copies.noteFailure();
+      throw error;
+    }
+  }
+
+  async #run(statement: Statement, options: SendOptions, isTyped: boolean): Promise<string | undefined> {
     // Settings work even in an ended transaction, so that a failed script turns foreign keys back on.
     const note = this.settings.apply(statement, this.isInTransaction && this.stream?.state !== "ended");
     if (note !== undefined) return note;
@@ -184,7 +197,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       return "The temporary object's name is free again.";
     }
     if (kind === "write" && statement.keyword !== "") this.#requireWritable();
-    this.#pending.add(statement, temporary.isEmpty);
+    this.#pending.add(statement, this.connection.copies.mark(text), temporary.isEmpty);
     if (isTyped && !this.isInTransaction) return await this.#commitTyped(text, options);
     if (this.#isTyped) await this.#sendPart(options);
     temporary.note(text);

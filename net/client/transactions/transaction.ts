@@ -125,7 +125,7 @@ export class Transaction {
       // This PRAGMA cannot turn foreign keys off inside a transaction.
       if (foreignKeysSwitch(statement.sql) === "off") {
         throw invalidArgument(
-          "Cannot switch foreign keys off in a transaction: to rebuild a referenced table, send this PRAGMA and the " +
+          "Cannot switch foreign keys off in a transaction: a table rebuild does not need that; otherwise, send this PRAGMA and the " +
             "other statements as one batch or as a migration",
         );
       }

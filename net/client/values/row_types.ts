@@ -164,9 +164,8 @@ export type WriteOutcome<Row extends object = SqlRow> =
 
 export interface ForeignKeyOptions {
   /**
-   * Foreign key enforcement. Default: `on`. `off` disables cascades so that a referenced table can be
-   * rebuilt, but the batch still fails if it leaves dangling references. `unchecked` is like `off` but allows
-   * dangling references.
+   * Foreign key enforcement. Default: `on`. `off` disables actions such as cascades, but the batch still fails if
+   * it leaves dangling references. `unchecked` is like `off` but allows dangling references.
    */
   readonly foreignKeys?: "on" | "off" | "unchecked";
 }

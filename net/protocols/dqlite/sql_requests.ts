@@ -150,6 +150,7 @@ export class SqlRequests {
     let changes = 0;
     let taken = 0;
     let hasCommitted = false;
+    session.copies.beginRequest();
     for (const statement of statements) {
       if (this.#isClosed) break;
       const own = parametersFor(statement, parameters.slice(taken));

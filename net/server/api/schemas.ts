@@ -142,7 +142,7 @@ export const ExecuteRequestBody = StatementRequest.extend(WRITE_OPTIONS);
 export const BatchRequestBody = z.strictObject({
   statements: z.array(StatementOrText).min(1).max(LIMITS.statementsPerBatchMax),
   foreign_keys: z.enum(["on", "off", "unchecked"]).default("on").describe(
-    "Foreign key enforcement. off: disable cascades, so that a referenced table can be rebuilt, but reject the batch " +
+    "Foreign key enforcement. off: disable actions such as cascades, but reject the batch " +
       "if it leaves foreign key violations. unchecked: like off, but allow violations. " +
       "PRAGMA foreign_keys = OFF in the batch selects off for the remaining statements.",
   ),

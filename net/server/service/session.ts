@@ -17,6 +17,7 @@ import type { ClientRetries } from "./expected_retries.ts";
 import { ForeignKeySetting } from "./foreign_key_setting.ts";
 import type { PendingResponses } from "./pending_responses.ts";
 import { ScriptTransaction } from "./script_transaction.ts";
+import { SessionCopies } from "./session_copies.ts";
 import { SessionCounters } from "./session_counters.ts";
 import { rejection, sessionClosed, SessionTransaction, transactionLost } from "./session_transaction.ts";
 import { type StatementDescription, toDescription } from "./statement_description.ts";
@@ -99,6 +100,7 @@ export class Session {
   readonly timeout: TimeoutSetting;
   readonly #options: SessionOptions;
   readonly counters: SessionCounters = new SessionCounters();
+  readonly copies: SessionCopies = new SessionCopies();
   readonly temporary: TemporaryNames;
   readonly transaction: SessionTransaction;
   /**
@@ -209,6 +211,7 @@ export class Session {
    */
   beginRequest(): void {
     this.#observedIndex = 0;
+    this.copies.beginRequest();
   }
 
   /**
@@ -220,6 +223,15 @@ export class Session {
    * @returns the result, or undefined for BEGIN, COMMIT, ROLLBACK and settings
    */
   run(
+    statement: StatementText,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): MaybePromise<EncodedFields | undefined> {
+    if (statement.kind === "read") return this.#run(statement, parameters, signal);
+    return this.copies.run(statement, (marked) => this.#run(marked, parameters, signal));
+  }
+
+  #run(
     statement: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,

@@ -102,7 +102,6 @@ Deno.test("Session: after PRAGMA foreign_keys = OFF in a transaction, only state
       INSERT INTO a (id) VALUES (1), (2), (3); INSERT INTO b VALUES (1); INSERT INTO tree VALUES (1, NULL), (2, 1);
       BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM a WHERE id = 2`);
     const cascading = [
-      "DROP TABLE a",
       "DELETE FROM a",
       "UPDATE a SET id = id + 5",
       "REPLACE INTO a (id) VALUES (1)",
@@ -111,7 +110,8 @@ Deno.test("Session: after PRAGMA foreign_keys = OFF in a transaction, only state
     await rejects(one.run("DELETE FROM tree WHERE id = 1"), /would change rows of tree/);
     deepStrictEqual(await one.run("DROP TABLE tree; COMMIT; SELECT id, a FROM a, b"), [[1, 1], [3, 1]]);
     deepStrictEqual(await one.run("DELETE FROM a WHERE id = 1; SELECT a FROM b"), []);
-    await one.run("INSERT INTO a (id) VALUES (4); BEGIN; PRAGMA foreign_keys = OFF; DROP TABLE a; COMMIT");
+    await one.run("INSERT INTO b VALUES (3); BEGIN; PRAGMA foreign_keys = OFF; DROP TABLE a; COMMIT");
+    deepStrictEqual(await one.run("SELECT a FROM b"), [[3]]);
   }));
 
 Deno.test("Session: an upgraded cluster ignores PRAGMA foreign_keys = OFF in a transaction, with one warning", async () => {

@@ -1,5 +1,6 @@
 import type { ErrorDetails } from "../../../base/errors.ts";
 import { COMMENT, QUOTED, WORD } from "../../../sql_text/sql_tokens.ts";
+import { callsOneOf } from "../../../sql_text/statements.ts";
 
 /** The table that records a database's applied migrations. Clients and module deployments both use this table. */
 const TABLE = "applied_migration";
@@ -8,6 +9,8 @@ const TABLE = "applied_migration";
 export interface MigrationList {
   readonly create: string;
   readonly add: string;
+  /** After `add`, these set `last_insert_rowid()` and `changes()` back to 0, as on a new connection. */
+  readonly resetCounters: readonly string[];
   /** Returns no row if no migration has been applied. */
   readonly find: string;
   readonly select: string;
@@ -16,10 +19,12 @@ export interface MigrationList {
 /** @param module the name of a module that has its own migration table */
 export function migrationList(module?: string): MigrationList {
   const table = module === undefined ? TABLE : `${TABLE}_${module}`;
+  const removeZero = `DELETE FROM ${table} WHERE number = 0`;
   return {
     create: `CREATE TABLE IF NOT EXISTS ${table} (
   number INTEGER PRIMARY KEY, sql TEXT NOT NULL, applied_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)`,
     add: `INSERT INTO ${table} (number, sql) VALUES (?, ?)`,
+    resetCounters: [`INSERT INTO ${table} (number, sql) VALUES (0, '')`, removeZero, removeZero],
     find: `SELECT 1 FROM sqlite_schema WHERE name = '${table}' COLLATE NOCASE`,
     select: `SELECT * FROM ${table} ORDER BY number`,
   };
@@ -28,6 +33,7 @@ export function migrationList(module?: string): MigrationList {
 export const {
   create: CREATE_MIGRATIONS,
   add: ADD_MIGRATION,
+  resetCounters: RESET_COUNTERS,
   find: FIND_MIGRATIONS,
   select: SELECT_MIGRATIONS,
 } = migrationList();
@@ -37,6 +43,8 @@ export const MODULES_WITH_SHARED_LIST =
   AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = ('${TABLE}_' || m.name) COLLATE NOCASE)`;
 /** Index of ADD_MIGRATION in a migration's batch. The migration's own statements follow it. */
 export const ADD_POSITION = 1;
+
+export const callsCounter: (sql: string) => boolean = callsOneOf("last_insert_rowid", "changes");
 
 export interface AppliedMigration {
   readonly number: number;

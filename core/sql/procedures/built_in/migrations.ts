@@ -1,6 +1,7 @@
 import { NodeError } from "../../../base/errors.ts";
 import {
   type AppliedMigration,
+  callsCounter,
   changedMigration,
   inMigration,
   isSameMigration,
@@ -93,8 +94,14 @@ function applyOne(
   statements: readonly UserStatement[],
   host: ModuleHost,
 ): void {
+  const record = [{ sql: list.create }, { sql: list.add, params: [number, text] }];
   try {
-    host.batch([{ sql: list.create }, { sql: list.add, params: [number, text] }, ...statements]);
+    if (statements.some(({ sql }) => callsCounter(sql))) {
+      host.batch([...record, ...list.resetCounters.map((sql) => ({ sql }))]);
+      // Queries keep the positions that `inMigration` expects.
+      record.fill({ sql: "SELECT NULL" });
+    }
+    host.batch([...record, ...statements]);
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;
     const { message, details } = inMigration(number, statements.length, error);

@@ -1,5 +1,6 @@
 import { readCallInput, writeCallResult } from "../../../../core/base/call_json.ts";
 import { parseCall, type ProcedureCall } from "../../../../core/sql_text/call_statement.ts";
+import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
 import { type Caller, callerText, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { BUILT_IN, type ModuleHost, type OwnRow } from "../../../../core/sql/procedures/built_in/built_in.ts";
@@ -189,16 +190,21 @@ export class LocalModules {
       );
     },
     unpack: (stored) => new TextDecoder().decode(stored as Uint8Array<ArrayBuffer>),
-    batch: (statements) =>
-      statements.map((statement, index) => {
+    batch: (statements) => {
+      let setting = "on";
+      return statements.map((statement, index) => {
         try {
-          const { rows, columns } = this.#sqlite.run(statement);
+          setting = foreignKeysSwitch(statement.sql) ?? setting;
+          const { rows, columns } = setting === "on"
+            ? this.#sqlite.run(statement)
+            : this.#sqlite.runWithoutActions(statement);
           return toRowObjects(decodeRowArrays(rows), columns) as OwnRow[];
         } catch (error) {
           const { code, message, details } = error as NodeError;
           throw new NodeError(code, message, { ...details, statement_index: index }, { cause: error });
         }
-      }),
+      });
+    },
   };
 }
 

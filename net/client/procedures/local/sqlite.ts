@@ -1,8 +1,9 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
-import { rowsOf, type Sqlite, type SqliteValue } from "../../native/native_sqlite.ts";
+import { rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
+import { LocalRebuilds } from "./local_rebuilds.ts";
 import { overrideSqlClock } from "./sql_clock.ts";
 
 /** A statement whose parameters use the API's JSON encoding. */
@@ -29,6 +30,7 @@ export function rowObjects({ rows, columns }: LocalResult): { [column: string]: 
 export class LocalSqlite {
   readonly #db: Sqlite;
   readonly #additions: NativeAdditions;
+  readonly #rebuilds: LocalRebuilds;
   readonly #openEmpty: () => Sqlite;
   /** The connection that evaluates date and time functions once `follow` has been called. */
   #originals: Sqlite | undefined;
@@ -51,6 +53,7 @@ export class LocalSqlite {
     // Turn off defensive mode, which would prevent creating system tables with the reserved `sqlite_` prefix.
     this.#db = new module.DatabaseSync(path, { defensive: false });
     this.#additions = new NativeAdditions(this.#db);
+    this.#rebuilds = new LocalRebuilds(textQueryOf(this.#db));
     this.#openEmpty = () => new module.DatabaseSync(":memory:", {});
   }
 
@@ -78,11 +81,17 @@ export class LocalSqlite {
   /** @throws NodeError */
   run({ sql, params = [] }: LocalStatement): LocalResult {
     this.#statementMs = undefined;
+    if (!this.isInTransaction) this.#rebuilds.reset();
     try {
-      return this.#additions.run(sql, (text) => this.#run(text, params));
+      return this.#rebuilds.run(sql, () => this.#additions.run(sql, (text) => this.#run(text, params)));
     } catch (error) {
-      throw toNodeError(error);
+      throw error instanceof NodeError ? error : toNodeError(error);
     }
+  }
+
+  /** Like `run`, for a statement that expects foreign keys to be off. After an error, the caller must roll back. */
+  runWithoutActions(statement: LocalStatement): LocalResult {
+    return this.#rebuilds.runWithoutActions(statement.sql, () => this.run(statement));
   }
 
   #run(sql: string, params: unknown): LocalResult {
@@ -136,6 +145,7 @@ export class LocalSqlite {
 
   #begin(): readonly [commit: string, undo: string] {
     const isNested = this.isInTransaction;
+    if (!isNested) this.#rebuilds.reset();
     this.#db.exec(isNested ? "SAVEPOINT walraft" : "BEGIN IMMEDIATE");
     return isNested ? ["RELEASE walraft", "ROLLBACK TO walraft; RELEASE walraft"] : ["COMMIT", "ROLLBACK"];
   }
@@ -143,6 +153,7 @@ export class LocalSqlite {
   #undo(undo: string, error: unknown): NodeError {
     // Some errors roll back the transaction automatically.
     if (this.isInTransaction) this.#db.exec(undo);
+    this.#rebuilds.noteFailure();
     return error instanceof NodeError ? error : toNodeError(error);
   }
 

@@ -1,0 +1,34 @@
+/** Finds the copies of a table that the text of the statements does not show. */
+import { copySourcesOf } from "./copy_sources.ts";
+import { columnsOf, findReferringTable, quotedName, type TextQuery } from "./table_references.ts";
+
+const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
+const ANY_VIEW = `${VIEW} UNION ALL ${VIEW.replace("sqlite_", "sqlite_temp_")}`;
+
+/** Returns the names, and for those that are views, the tables that supply their rows. */
+export function throughViews(query: TextQuery, names: readonly string[]): string[] {
+  const found = new Set(names);
+  for (const name of found) {
+    for (const [sql = ""] of query(ANY_VIEW, [name, name])) {
+      for (const source of copySourcesOf(sql).sources) found.add(source);
+    }
+  }
+  return [...found];
+}
+
+/**
+ * Whether an application has read a referenced table and inserted its rows elsewhere: a new table has all of them, in
+ * the columns that both tables have. A single column is not enough, because unrelated tables have the same IDs.
+ */
+export function wasCopiedByRow(query: TextQuery, table: string, newTables: ReadonlySet<string>): boolean {
+  if (newTables.size === 0 || newTables.has(table) || findReferringTable(query, table) === undefined) {
+    return false;
+  }
+  const names = columnsOf(query, table).map(({ name }) => name);
+  const hasRows = (select: string): boolean => query(`SELECT '' FROM (${select}) LIMIT 1`, []).length > 0;
+  return [...newTables].some((copy) => {
+    const shared = columnsOf(query, copy).map(({ name }) => name).filter((name) => names.includes(name));
+    const rowsOf = (name: string): string => `SELECT ${shared.map(quotedName)} FROM main.${quotedName(name)}`;
+    return shared.length > 1 && hasRows(rowsOf(copy)) && !hasRows(`${rowsOf(table)} EXCEPT ${rowsOf(copy)}`);
+  });
+}

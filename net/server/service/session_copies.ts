@@ -1,0 +1,49 @@
+import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { copiedBy, CopiedTables } from "../../../core/sql_text/copied_tables.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
+
+/** Bounds the memory of a connection that only ever changes the schema. A rebuild takes four steps. */
+const STEPS_MAX = 1_000;
+
+/**
+ * Tells the writer about a rebuild that a session runs outside a transaction, so that it fails instead of deleting
+ * child rows. A script is one request, or a CREATE and the schema changes and copies that directly follow it.
+ */
+export class SessionCopies {
+  /** Until `beginRequest` is first called, each statement counts as a separate request. */
+  #hasRequests = false;
+  #copies: CopiedTables | undefined;
+  #continuesScript = false;
+
+  beginRequest(): void {
+    this.#hasRequests = true;
+    this.#endScript();
+  }
+
+  /** Calls `run` with the statement to send. Queries need not pass through this method. */
+  run<Result>(
+    statement: StatementText,
+    run: (marked: StatementText) => MaybePromise<Result>,
+  ): MaybePromise<Result> {
+    const { kind, keyword, text } = statement;
+    if (!this.#hasRequests) this.#endScript();
+    if (keyword === "CREATE" || copiedBy(text, keyword).length > 0) this.#copies ??= new CopiedTables();
+    const copies = this.#copies;
+    if (copies === undefined) return run(statement);
+    const rethrow = (error: unknown): never => {
+      copies.noteFailure();
+      throw error;
+    };
+    return andThen(catching(() => run({ ...statement, text: copies.mark(text) }), rethrow), (result) => {
+      const isStep = copies.note(text, keyword);
+      if (keyword === "CREATE") this.#continuesScript = true;
+      else if (kind === "write" && !isStep && keyword !== "PRAGMA") this.#continuesScript = false;
+      return result;
+    });
+  }
+
+  #endScript(): void {
+    this.#continuesScript &&= this.#copies!.stepCount <= STEPS_MAX;
+    if (!this.#continuesScript) this.#copies = undefined;
+  }
+}

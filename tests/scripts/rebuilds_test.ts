@@ -1,0 +1,82 @@
+/** The generated scripts allow some rebuilds to fail. These must succeed, or must fail, on every entry point. */
+import { equal, match } from "node:assert/strict";
+import { WireNode } from "../dqlite/wire_node.ts";
+import { runCommand } from "../support/run_command.ts";
+import { ENTRIES, ENTRY_NAMES, type EntryName } from "./entries.ts";
+import { ScriptNode } from "./script_node.ts";
+
+const CREATE = "CREATE TABLE rebuilt (id INTEGER PRIMARY KEY, v);";
+const COPY = "INSERT INTO rebuilt SELECT * FROM p;";
+const REPLACE = ["DROP TABLE p;", "ALTER TABLE rebuilt RENAME TO p;"];
+const RECREATE = CREATE.replace("rebuilt", "p");
+const THROUGH_COPY = [CREATE, COPY, "DROP TABLE p;", RECREATE, "INSERT INTO p SELECT * FROM rebuilt;"];
+const RENAME_FIRST = [
+  "ALTER TABLE p RENAME TO old;",
+  RECREATE,
+  "INSERT INTO p SELECT * FROM old;",
+  "DROP TABLE old;",
+];
+const ALL_CHILDREN = /^c\(11:1 12:2\)/;
+const REQUESTS: readonly EntryName[] = ["batch", "line"];
+/** MySQL commits before each schema change, and `local()` rejects these rebuilds. */
+const UNABLE: readonly EntryName[] = ["mysql", "local-migrate", "local-module"];
+
+Deno.test("every entry point keeps the rows that refer to a rebuilt table", async (test) => {
+  await using node = new ScriptNode(await WireNode.start());
+  await node.create();
+  const run = async (entry: EntryName, script: readonly string[]) => {
+    const result = await ENTRIES[entry](node, script);
+    const error = Array.isArray(result) ? result.find((each) => each.error)?.error : result.error;
+    return { error, state: ("state" in result ? result.state : undefined) ?? await node.takeState(true) };
+  };
+  const atomic = (entry: EntryName, script: readonly string[]) =>
+    REQUESTS.includes(entry) ? script : ["BEGIN;", ...script, "COMMIT;"];
+
+  await test.step("a rebuild in a transaction succeeds, and deletes only the rows whose parent is gone", async () => {
+    for (const entry of ENTRY_NAMES.filter((name) => !UNABLE.includes(name))) {
+      for (const script of [[CREATE, COPY, ...REPLACE], THROUGH_COPY]) {
+        const { error, state } = await run(entry, atomic(entry, script));
+        equal(error, undefined, entry);
+        match(state, ALL_CHILDREN, entry);
+      }
+      const filtered = [CREATE, COPY.replace(";", " WHERE id > 1;"), ...REPLACE];
+      match((await run(entry, atomic(entry, filtered))).state, /^c\(12:2\)/, entry);
+    }
+  });
+
+  await test.step("any other rebuild keeps its rows or fails", async () => {
+    for (const entry of ENTRY_NAMES) {
+      for (
+        const script of [[CREATE, COPY, ...REPLACE], THROUGH_COPY, RENAME_FIRST, atomic(entry, RENAME_FIRST)]
+      ) {
+        match((await run(entry, script)).state, ALL_CHILDREN, `${entry}: ${script}`);
+      }
+    }
+  });
+
+  await test.step("a connection's DROP TABLE cascades once it has moved on from a copy", async () => {
+    const script = [CREATE, COPY, "INSERT INTO log (v) VALUES (1);", "DROP TABLE p;"];
+    for (const entry of ["dqlite", "mysql"] as const) {
+      match((await run(entry, script)).state, /^c\(\)/, entry);
+    }
+  });
+
+  await test.step("load does not end a batch before the new table has its rows", async () => {
+    const path = `${node.directory}/rebuild.sql`;
+    await Deno.writeTextFile(
+      path,
+      [...THROUGH_COPY.slice(0, -1), ...[1, 2].map((id) => `INSERT INTO p VALUES (${id}, 0);`)].join("\n"),
+    );
+    const { code, err } = await runCommand(
+      "load",
+      "main",
+      path,
+      "--batch-statements",
+      "1",
+      "--url",
+      node.url,
+    );
+    equal(code, 0, err);
+    match(await node.takeState(true), ALL_CHILDREN);
+  });
+});

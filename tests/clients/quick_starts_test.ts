@@ -1,5 +1,5 @@
 /** Runs the examples of `docs/python.md` and `docs/go.md` against a node that requires a token. */
-import { equal, match, rejects } from "node:assert/strict";
+import { equal, rejects } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
 
@@ -65,6 +65,7 @@ func init() {
 	db.Exec("CREATE TABLE parent (id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1)")
 	db.Exec("CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES (1)")
 	dropParent(db, db)
+	db.Exec("CREATE TABLE parent (id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1)")
 	conn, _ := db.Conn(context.Background())
 	dropParent(db, conn)
 	os.Exit(0)
@@ -135,7 +136,7 @@ async function testGo(cluster: ProcessCluster): Promise<void> {
 
   await Deno.writeTextFile(`${directory}/rebuild.go`, GO_REBUILD);
   await run("go", "build", "-C", directory, "-o", program, "main.go", "rebuild.go");
-  match(await runWithToken(program), /^1 .*would change rows of child.*\n1 <nil>\n$/s);
+  equal(await runWithToken(program), "1 <nil>\n1 <nil>\n");
 }
 
 Deno.test("the quick starts print the documented results", async (test) => {

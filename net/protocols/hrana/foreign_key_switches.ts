@@ -7,8 +7,18 @@ import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 
+/** `other` covers `@libsql/client` and every client that does not identify itself. */
+const DRIVERS = ["replica", "python", "go", "other"] as const;
+
+export interface SwitchOwner {
+  /** Stands for a database and a token, which several programs can share. */
+  readonly client: string;
+  readonly driver: typeof DRIVERS[number];
+}
+
 /** One `PRAGMA foreign_keys = OFF` that no ON has followed yet. */
-export interface Switch {
+interface Switch {
+  readonly driver: SwitchOwner["driver"];
   readonly id: string;
   readonly createdMs: Milliseconds;
   /**
@@ -36,8 +46,8 @@ const IS_OPEN_MS_MAX = 2_000;
 const ID_BYTES = 8;
 
 /**
- * Records in the settings database which native clients have turned foreign keys off, so that the fact survives a
- * restart or a failover. A `client` string stands for a database and a token, which several programs can share.
+ * Records in the settings database that a libSQL client has turned foreign keys off, so that the fact survives its
+ * stream, a restart and a failover. All drivers with the same database and token share one record.
  */
 export class ForeignKeySwitches {
   /** The IDs of this process's `open` switches. */
@@ -62,7 +72,8 @@ export class ForeignKeySwitches {
     return this.#random.bytes(ID_BYTES).toHex();
   }
 
-  async add(client: string, id: string): Promise<void> {
+  async add(owner: SwitchOwner, id: string): Promise<void> {
+    const client = storedName(owner);
     await this.#node.createDatabase(SETTINGS_DATABASE, false, REQUEST.timeoutMs);
     const row = [client, id, this.#node.nodeId, Math.floor(this.#clock.wallMs())];
     await this.#write([
@@ -72,49 +83,78 @@ export class ForeignKeySwitches {
     ]);
   }
 
-  async markClosed(client: string, id: string): Promise<void> {
+  async markClosed(owner: SwitchOwner, id: string): Promise<void> {
     const sql = `UPDATE ${TABLE} SET node = NULL WHERE client = ? AND id = ?`;
-    await this.#write([{ sql, parameters: [client, id] }]).finally(() => this.open.delete(id));
+    await this.#write([{ sql, parameters: [storedName(owner), id] }]).finally(() => this.open.delete(id));
   }
 
   /**
    * Records an ON. Without an ID, it ends only one recent switch, so that concurrent migrations stay protected.
-   * If no switch is recent, it ends all that are not `open`.
+   * If no switch is recent, it ends all that are not `open`. Only a replica can end a replica's switch.
    */
-  async remove(client: string, id: string | undefined): Promise<void> {
-    const candidates = id === undefined
-      ? (await this.list(client)).filter(({ state }) => state !== "open")
-      : [];
-    const recent = candidates.findLast((each) => this.wasJustLost(each));
-    const only = id ?? recent?.id;
-    const ids = only === undefined ? candidates.map((each) => each.id) : [only];
+  async remove({ client, driver }: SwitchOwner, id?: string): Promise<void> {
+    const all = id === undefined ? await this.#list(client) : [];
+    const ended = all.filter((each) =>
+      each.state !== "open" && (each.driver !== "replica" || driver === "replica")
+    );
+    const own = ended.filter((each) => each.driver === driver);
+    const candidates = own.length > 0 && driver === "replica" ? own : ended;
+    const recent = candidates.filter((each) => this.#wasJustLost(each));
+    const only = id === undefined
+      ? recent.findLast((each) => own.includes(each)) ?? recent.at(-1)
+      : { driver, id };
     const sql = `DELETE FROM ${TABLE} WHERE client = ? AND id = ?`;
-    if (ids.length > 0) await this.#write(ids.map((each) => ({ sql, parameters: [client, each] })));
+    const changes = (only === undefined ? candidates : [only]).map((each) => (
+      { sql, parameters: [storedName({ client, driver: each.driver }), each.id] }
+    ));
+    if (changes.length > 0) await this.#write(changes);
+  }
+
+  /**
+   * Whether the client may believe that foreign keys are off. A replica's switch that is not `lost` most likely
+   * belongs to another replica, but an undetected proxy cannot be ruled out.
+   */
+  async mayHaveLost({ client, driver }: SwitchOwner): Promise<boolean> {
+    return (await this.#list(client)).some((each) =>
+      this.#wasJustLost(each) || (driver === "replica" && each.driver === "replica")
+    );
+  }
+
+  async hasLostReplica({ client }: SwitchOwner): Promise<boolean> {
+    return (await this.#list(client, ["replica"])).some(({ state }) => state === "lost");
   }
 
   /** Whether the migration that made the switch may still be running on another connection. */
-  wasJustLost({ state, createdMs }: Switch): boolean {
+  #wasJustLost({ state, createdMs }: Switch): boolean {
     return state === "lost" && createdMs > this.#clock.wallMs() - LIMITS.hranaLostSettingMsMax;
   }
 
   /** Returns the client's switches, oldest first. */
-  async list(client: string): Promise<Switch[]> {
-    const rows = await this.#read(client);
+  async #list(client: string, drivers: readonly SwitchOwner["driver"][] = DRIVERS): Promise<Switch[]> {
+    const names = drivers.map((driver) => storedName({ client, driver }));
+    const rows = await this.#read(names);
     const isOpen = await Promise.all(rows.map(([id, node]) => node !== null && this.#isOpen(id, node)));
     const lost = new Set(rows.filter(([, node], at) => node !== null && !isOpen[at]).map(([id]) => id));
     // A switch that ended after the first read only appears to be lost.
-    return (lost.size === 0 ? rows : await this.#read(client)).map(([id, node, createdMs]) => (
-      { id, createdMs, state: node === null ? "closed" : lost.has(id) ? "lost" : "open" }
-    ));
+    return (lost.size === 0 ? rows : await this.#read(names)).map(([id, node, createdMs, name]) => ({
+      driver: drivers[names.indexOf(name)]!,
+      id,
+      createdMs,
+      state: node === null ? "closed" : lost.has(id) ? "lost" : "open",
+    }));
   }
 
-  async #read(client: string): Promise<[id: string, node: NodeId | null, createdMs: Milliseconds][]> {
-    const sql = `SELECT id, node, created_ms FROM ${TABLE} WHERE client = ? ORDER BY rowid`;
+  async #read(
+    names: readonly string[],
+  ): Promise<[id: string, node: NodeId | null, createdMs: Milliseconds, name: string][]> {
+    const sql = `SELECT id, node, created_ms, client FROM ${TABLE} WHERE client IN (${
+      names.map(() => "?")
+    }) ORDER BY rowid`;
     try {
       const { fields } = await this.#node.query({
         ...REQUEST,
         sql,
-        parameters: [client],
+        parameters: names,
         level: "linearizable",
       });
       return toRows(fields.bytes);
@@ -143,4 +183,9 @@ export class ForeignKeySwitches {
       statements: [{ sql: CREATE, parameters: [] }, ...changes],
     });
   }
+}
+
+/** Returns the `client` column. Releases before 0.7 read only the rows of the requesting driver. */
+function storedName({ client, driver }: SwitchOwner): string {
+  return driver === "replica" ? client : `${client} ${driver}`;
 }

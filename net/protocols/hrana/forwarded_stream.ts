@@ -13,7 +13,8 @@ const LINE_END = 10;
  * A WebSocket client's stream that runs on the leader instead of this node. This node forwards each request
  * and identifies the stream with a baton, as an HTTP client would.
  */
-export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" | "cursor" | "close"> {
+export class ForwardedStream
+  implements Pick<Stream, "beginRequest" | "respond" | "cursor" | "closeForClient"> {
   readonly #service: Pick<HranaService, "handle">;
   #client: { readonly database: string; readonly principal: Principal };
   #baton: string | undefined;
@@ -54,7 +55,7 @@ export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" 
     return [response.subarray(headLength)];
   }
 
-  async close(): Promise<void> {
+  async closeForClient(): Promise<void> {
     if (this.#baton !== undefined) await this.respond({ type: "close" }, new AbortController().signal);
   }
 

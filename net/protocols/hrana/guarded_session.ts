@@ -1,6 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { AS_ROWS, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -8,7 +9,7 @@ import type { EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { WITH_ACTIONS } from "../../server/service/foreign_key_setting.ts";
 import { Session, type SessionOptions } from "../../server/service/session.ts";
-import type { Switch } from "./foreign_key_switches.ts";
+import type { ForeignKeySwitches, SwitchOwner } from "./foreign_key_switches.ts";
 
 /** The first peer protocol version whose nodes know native clients and the mode `guarded`. */
 export const GUARDS_FOREIGN_KEYS = 8;
@@ -16,60 +17,99 @@ export const GUARDS_FOREIGN_KEYS = 8;
 export const GUARDS_ONLY_DROP = 9;
 const MAY_WRITE = /^(?:write|call|begin|begin_immediate|savepoint)$/;
 const MAY_CASCADE = /\b(?:DELETE|UPDATE|REPLACE|DROP)\b/i;
+/** The statements with which walraft's own client chooses a setting inside a transaction. */
+const OWN_SETTINGS: readonly string[] = [modeStatement("on"), modeStatement("off")];
+
+export interface GuardOptions {
+  readonly switches: ForeignKeySwitches;
+  /** It is computed on demand, because most sessions never need it. */
+  readonly owner: () => SwitchOwner;
+  /** Whether the client is an embedded replica, whose lost setting guards every write. */
+  readonly isReplica: boolean;
+  /** Whether this session records its client's setting. `NativeClients` does that for the native clients. */
+  readonly records: boolean;
+}
 
 /**
- * The session of a native client that may have turned foreign keys off on another connection. After a `lost`
- * switch, every statement that cascades fails. Any other switch most likely belongs to another program, but an
- * undetected proxy cannot be ruled out, so the guard starts at DROP, which could delete all child rows.
+ * The session of a libSQL client that may have turned foreign keys off on another stream. While such a setting is
+ * recorded, DROP TABLE runs in the mode `guarded`. So does every write of a replica whose setting was lost.
  */
 export class GuardedSession extends Session {
   readonly #node: NodeService;
   readonly #database: string;
-  /** Undefined once the client has chosen a setting in this session. */
-  #listSwitches: (() => Promise<readonly Switch[]>) | undefined;
-  #switches: readonly Switch[] = [];
-  readonly #guardsOnlyDrop: boolean;
+  readonly #guard: GuardOptions;
+  /** Whether the client has chosen a setting in this session. */
+  #hasChosen = false;
 
-  /** @param guardsOnlyDrop set if earlier releases let this kind of client cascade despite another's switch */
-  constructor(
-    node: NodeService,
-    database: string,
-    options: SessionOptions,
-    listSwitches: () => Promise<readonly Switch[]>,
-    guardsOnlyDrop = false,
-  ) {
+  constructor(node: NodeService, database: string, options: SessionOptions, guard: GuardOptions) {
     super(node, database, options);
-    this.#guardsOnlyDrop = guardsOnlyDrop;
     this.#node = node;
     this.#database = database;
-    this.#listSwitches = listSwitches;
+    this.#guard = guard;
   }
 
-  override async run(
+  override run(
     statement: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,
-  ): Promise<EncodedFields | undefined> {
-    const { kind, keyword, text } = statement;
-    const { foreignKeys } = this;
-    if (!this.hasTransaction && foreignKeysSwitch(text) !== undefined) this.#listSwitches = undefined;
-    if (this.#listSwitches === undefined) return await super.run(statement, parameters, signal);
-    const wasOn = foreignKeys.mode === "on";
-    // The client's own OFF already guards this transaction, and that guard must outlast a DROP.
-    if (this.#guardsOnlyDrop && this.hasTransaction && foreignKeys.transactionMode === "guarded") {
-      return await super.run(statement, parameters, signal);
+  ): MaybePromise<EncodedFields | undefined> {
+    const { keyword, text } = statement;
+    const run = (): MaybePromise<EncodedFields | undefined> => super.run(statement, parameters, signal);
+    if (keyword === "PRAGMA") {
+      const setting = this.hasTransaction ? undefined : foreignKeysSwitch(text);
+      const endsSwitch = setting === "on" && !this.#hasChosen && this.#guard.records;
+      this.#hasChosen ||= setting !== undefined || OWN_SETTINGS.includes(text);
+      if (endsSwitch) return this.#record((switches, owner) => switches.remove(owner)).then(run);
     }
+    if (this.#hasChosen) return run();
+    if (this.#guard.isReplica) return this.#runForReplica(statement, run);
+    // An OFF inside the transaction already guards it, and that guard must outlast a DROP.
+    const isGuarded = this.hasTransaction && this.foreignKeys.transactionMode === "guarded";
+    return keyword === "DROP" && !isGuarded ? this.#drop(run) : run();
+  }
+
+  /** Call this when the client closes its stream. It probably expects an OFF to apply to its next stream too. */
+  async recordLostSetting(): Promise<void> {
+    if (!this.#guard.records || this.foreignKeys.mode !== "off") return;
+    await this.#record((switches, owner) => switches.add(owner, switches.newId()));
+  }
+
+  /** A program that only reads may also send the PRAGMA, and must keep working while writes fail. */
+  async #record(change: (switches: ForeignKeySwitches, owner: SwitchOwner) => Promise<void>): Promise<void> {
+    await change(this.#guard.switches, this.#guard.owner()).catch((error) => {
+      if (!(error instanceof NodeError)) throw error;
+    });
+  }
+
+  async #drop(run: () => MaybePromise<EncodedFields | undefined>): Promise<EncodedFields | undefined> {
+    const { switches, owner } = this.#guard;
+    if (!await switches.mayHaveLost(owner())) return await run();
+    await this.#requireGuard();
+    this.foreignKeys.set("guarded");
     try {
-      if (this.#guardsOnlyDrop ? keyword === "DROP" : MAY_WRITE.test(kind)) {
-        if (this.#guardsOnlyDrop || this.isAutocommit) this.#switches = await this.#listSwitches();
-        const needsGuard = this.#switches.some(({ state }) => state === "lost" || keyword === "DROP");
-        if (needsGuard && wasOn) foreignKeys.set("guarded");
-        if (needsGuard && MAY_CASCADE.test(text)) await this.#requireGuard();
-      }
-      return await super.run(statement, parameters, signal);
+      return await run();
     } finally {
-      const endsGuard = this.#guardsOnlyDrop && keyword === "DROP" && wasOn;
-      if (!this.hasTransaction || endsGuard) foreignKeys.set("on");
+      this.foreignKeys.set("on");
+    }
+  }
+
+  async #runForReplica(
+    { kind, keyword, text }: StatementText,
+    run: () => MaybePromise<EncodedFields | undefined>,
+  ): Promise<EncodedFields | undefined> {
+    const { switches, owner } = this.#guard;
+    const { foreignKeys } = this;
+    try {
+      const needsGuard = keyword === "DROP"
+        ? await switches.mayHaveLost(owner())
+        : MAY_WRITE.test(kind) && this.isAutocommit && await switches.hasLostReplica(owner());
+      if (needsGuard && foreignKeys.mode === "on") foreignKeys.set("guarded");
+      if (foreignKeys.mode === "guarded" && MAY_WRITE.test(kind) && MAY_CASCADE.test(text)) {
+        await this.#requireGuard();
+      }
+      return await run();
+    } finally {
+      if (!this.hasTransaction) foreignKeys.set("on");
     }
   }
 

@@ -63,6 +63,11 @@ export function onlyRollsBack(request: StreamRequest): boolean {
   return sqlOf(request).every(({ sql = "" }) => statementsOf(sql).every(({ kind }) => kind === "rollback"));
 }
 
+/** Whether the request may depend on the recorded foreign key settings, or change them. */
+export function usesSwitches(request: StreamRequest): boolean {
+  return sqlOf(request).some(({ sql = "" }) => /\b(?:DROP|foreign_keys)\b/i.test(sql));
+}
+
 interface TextOrId {
   readonly sql?: string | undefined;
   readonly sql_id?: number | undefined;

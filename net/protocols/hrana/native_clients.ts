@@ -10,7 +10,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
 import type { HttpRequest, RequestConnection } from "../../server/http/http_message.ts";
 import { batonOf, RESPONSE_HEAD_BYTES } from "./baton.ts";
-import type { ForeignKeySwitches } from "./foreign_key_switches.ts";
+import type { ForeignKeySwitches, SwitchOwner } from "./foreign_key_switches.ts";
 import { joinJson, type Json } from "./stream.ts";
 
 /** What the node that received a request knows about its native client. */
@@ -22,8 +22,7 @@ export interface NativeClient {
 }
 
 interface ConnectionState {
-  /** The database and token. */
-  readonly client: string;
+  readonly owner: SwitchOwner;
   /** The baton in the last response. */
   baton?: string | undefined;
   foreignKeys?: "on" | "off" | undefined;
@@ -54,14 +53,14 @@ export class NativeClients {
   /** Serves a request on the node that received it, and records the setting that the response reports. */
   async serve(
     { connection, headers, version }: HttpRequest,
-    client: string,
+    owner: SwitchOwner,
     baton: string | undefined,
     respond: (native: NativeClient) => Promise<Json>,
   ): Promise<Json> {
-    const driver = nativeClientOf({ headers })?.driver;
+    const { driver } = owner;
     const state = connection === undefined || driver === "go"
-      ? { client, isClosed: true }
-      : this.#stateOf(connection, client);
+      ? { owner, isClosed: true }
+      : this.#stateOf(connection, owner);
     const hasMoved = baton !== undefined && baton !== state.baton;
     const previous = hasMoved ? this.#switchIds.keys().find((each) => each.baton === baton) : undefined;
     if (previous !== undefined) this.#forget(previous);
@@ -83,11 +82,11 @@ export class NativeClients {
     return response;
   }
 
-  #stateOf(connection: RequestConnection, client: string): ConnectionState {
+  #stateOf(connection: RequestConnection, owner: SwitchOwner): ConnectionState {
     const known = this.#connections.get(connection);
-    if (known?.client === client) return known;
+    if (known?.owner.client === owner.client && known.owner.driver === owner.driver) return known;
     if (known !== undefined) this.#forget(known);
-    const state: ConnectionState = { client };
+    const state: ConnectionState = { owner };
     this.#connections.set(connection, state);
     connection.onClose = (wasDropped) => {
       state.isClosed = true;
@@ -96,7 +95,7 @@ export class NativeClients {
       if (id === undefined || wasDropped || !this.#node.isReady()) return this.#forget(state);
       this.#switchIds.delete(state);
       // After a failure, the switch counts as lost, which is safe.
-      this.#switches.markClosed(client, id).catch(() => {});
+      this.#switches.markClosed(owner, id).catch(() => {});
     };
     return state;
   }
@@ -105,7 +104,7 @@ export class NativeClients {
   async #record(state: ConnectionState, setting: "on" | "off", isDirect: boolean): Promise<void> {
     const known = this.#switchIds.get(state);
     if (setting === "on") {
-      return await this.#switches.remove(state.client, known).finally(() => {
+      return await this.#switches.remove(state.owner, known).finally(() => {
         this.#forget(state);
         if (isDirect) state.foreignKeys = "on";
       });
@@ -116,7 +115,7 @@ export class NativeClients {
       this.#switchIds.set(state, id);
       this.#switches.open.add(id);
     }
-    await this.#switches.add(state.client, id);
+    await this.#switches.add(state.owner, id);
   }
 
   #forget(state: ConnectionState): void {

@@ -17,7 +17,10 @@ const REFILL = ["INSERT OR IGNORE INTO parent VALUES (1)", "REPLACE INTO child V
 const DELETE = "DELETE FROM parent";
 const RESULT = "SELECT iif(count(*), 'kept', 'cascaded') AS result FROM child";
 const REJECTED = /would change rows of child.*kept/;
-const DROP = ["BEGIN", "DROP TABLE parent", "COMMIT"];
+const RECREATE = ["CREATE TABLE parent (id INTEGER PRIMARY KEY)", "INSERT INTO parent VALUES (1)"];
+const DROP = ["BEGIN", "DROP TABLE parent", "COMMIT", ...RECREATE];
+const LONE_DROP = ["DROP TABLE parent", ...RECREATE];
+const FAILED_OR_CASCADED = /error|cascaded/;
 const PROXY = { via: "1.1 proxy" };
 
 /** Node 1 is the leader. */
@@ -83,7 +86,7 @@ Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascade
     const connection: RequestConnection = {};
     const replica = direct(id, connection);
     for (const deletion of [[DELETE], ["BEGIN", ON, DELETE, "COMMIT"]]) {
-      doesNotMatch(await replica(...REFILL, OFF, ...deletion, RESULT), /error|cascaded/);
+      doesNotMatch(await replica(...REFILL, OFF, ...deletion, RESULT), FAILED_OR_CASCADED);
     }
     for (const other of [1, 2]) match(await direct(other)(...REFILL, DELETE, RESULT), /cascaded/);
     match(await replica(...REFILL, ON, DELETE, RESULT, OFF), /cascaded/);
@@ -92,12 +95,12 @@ Deno.test("a native client's PRAGMA foreign_keys outlives its stream, or cascade
 
     for (const proxied of [connect(id, () => ({})), direct(id, {}, PROXY)]) {
       match(await proxied(OFF, ...REFILL, DELETE, RESULT), REJECTED);
-      match(await proxied(...DROP, RESULT), REJECTED);
-      doesNotMatch(await proxied("BEGIN", OFF, DELETE, "COMMIT", RESULT), /error|cascaded/);
+      doesNotMatch(await proxied(...DROP, RESULT), FAILED_OR_CASCADED);
+      doesNotMatch(await proxied("BEGIN", OFF, DELETE, "COMMIT", RESULT), FAILED_OR_CASCADED);
       match(await proxied(ON, ...REFILL, DELETE, RESULT), /cascaded/);
     }
     const other = direct(id, {}, { "x-libsql-client-version": "another-client-1" });
-    match(await other(OFF, ...REFILL, DELETE, RESULT), /cascaded/);
+    match(await other(OFF, ...REFILL, DELETE, RESULT, ON), /cascaded/);
   }
   await cluster.close();
 });
@@ -120,7 +123,7 @@ Deno.test("a lost setting also guards a transaction that replaces a lost one", a
   const proxied = direct(1, {}, PROXY);
   await proxied(...REFILL, OFF, "BEGIN");
   restart();
-  match(await proxied(...DROP, RESULT), REJECTED);
+  match(await proxied("BEGIN", DELETE, "COMMIT", RESULT), REJECTED);
   await cluster.close();
 });
 
@@ -128,21 +131,21 @@ Deno.test("behind an undetected proxy, DROP TABLE does not cascade", async () =>
   const { cluster, direct } = await start();
   const connection: RequestConnection = {};
   await direct(2, connection)(...REFILL, OFF);
-  match(await direct(2)(...DROP, RESULT), REJECTED);
+  doesNotMatch(await direct(2)(...DROP, RESULT), FAILED_OR_CASCADED);
   connection.onClose?.(false);
-  match(await direct(1)("DROP TABLE parent", RESULT), REJECTED);
+  doesNotMatch(await direct(1)(...LONE_DROP, RESULT), FAILED_OR_CASCADED);
   match(await direct(1)(DELETE, RESULT, ON), /cascaded/);
   match(await direct(1)(...REFILL, ...DROP, RESULT), /cascaded/);
   await cluster.close();
 });
 
-Deno.test("Python keeps its setting, and a lost one restricts only its DROP statements", async () => {
+Deno.test("Python keeps its setting, and a lost one affects only its DROP statements", async () => {
   const { cluster, direct, skipAnHour } = await start();
   const python = { "x-libsql-client-version": "libsql-remote-libsql-python-rpc-0.1.11" };
-  doesNotMatch(await direct(2, {}, python)(...REFILL, OFF, DELETE, RESULT), /error|cascaded/);
+  doesNotMatch(await direct(2, {}, python)(...REFILL, OFF, DELETE, RESULT), FAILED_OR_CASCADED);
   const proxied = direct(2, {}, { ...python, ...PROXY });
-  match(await proxied(...REFILL, OFF, ...DROP, RESULT), REJECTED);
-  match(await proxied("DROP TABLE parent", RESULT), REJECTED);
+  doesNotMatch(await proxied(...REFILL, OFF, ...DROP, RESULT), FAILED_OR_CASCADED);
+  doesNotMatch(await proxied(...LONE_DROP, RESULT), FAILED_OR_CASCADED);
   for (const headers of [python, {}]) {
     match(await direct(1, {}, headers)(...REFILL, DELETE, RESULT), /cascaded/);
   }
@@ -155,10 +158,36 @@ Deno.test("Python keeps its setting, and a lost one restricts only its DROP stat
 Deno.test("Go's setting never reaches another session, and DROP does not cascade until ON", async () => {
   const { cluster, direct } = await start();
   const go = direct(2, {}, { "x-libsql-client-version": "libsql-remote-go-1" });
-  match(await go(...REFILL, OFF, ...DROP, RESULT), REJECTED);
+  doesNotMatch(await go(...REFILL, OFF, ...DROP, RESULT), FAILED_OR_CASCADED);
   match(await go("INSERT INTO child VALUES (2)"), /FOREIGN KEY constraint failed/);
   match(await go(DELETE, RESULT), /cascaded/);
   match(await go(...REFILL, ON, ...DROP, RESULT), /cascaded/);
+  await cluster.close();
+});
+
+Deno.test("all drivers share the record of a lost OFF, which affects only DROP TABLE", async () => {
+  const { cluster, direct, restart, skipAnHour } = await start();
+  const versions = [
+    "",
+    "libsql-remote-go-1",
+    "libsql-remote-libsql-python-rpc-0.1.11",
+    "libsql-remote-0.9.30",
+  ];
+  const client = (id: number, version: string) =>
+    direct(id, {}, { "x-libsql-client-version": version, ...PROXY });
+  for (const sender of versions.slice(0, -1)) {
+    for (const other of versions) {
+      await client(2, sender)(...REFILL, OFF);
+      restart();
+      doesNotMatch(await client(1, other)(...LONE_DROP, RESULT), FAILED_OR_CASCADED, `${sender}, ${other}`);
+      match(await client(2, other)(DELETE, RESULT), /cascaded/);
+      match(await client(2, other)(...REFILL, ON, ...LONE_DROP, RESULT), /cascaded/);
+    }
+  }
+  await client(2, "")(...REFILL, OFF);
+  skipAnHour();
+  match(await client(2, "")(...LONE_DROP, RESULT), /cascaded/);
+  doesNotMatch(await client(2, "")(...REFILL, OFF, "DROP TABLE parent", "DROP TABLE child"), /error/);
   await cluster.close();
 });
 
@@ -192,7 +221,7 @@ Deno.test("with a 0.4 leader, a follower keeps the setting or rejects the write"
     "hrana",
     () => Promise.reject(new Error("The leader would lose the setting")),
   );
-  doesNotMatch(await direct(2)(...REFILL, OFF, DELETE, RESULT, ON), /error|cascaded/);
+  doesNotMatch(await direct(2)(...REFILL, OFF, DELETE, RESULT, ON), FAILED_OR_CASCADED);
   match(await direct(2, {}, PROXY)(...REFILL, OFF, DELETE, RESULT), /older version.*kept/);
   await cluster.close();
 });

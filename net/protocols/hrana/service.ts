@@ -16,7 +16,7 @@ import { mayCommit, onlyReads } from "./may_commit.ts";
 import { type NativeClient, nativeClientOf, NativeClients } from "./native_clients.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
-import { ForeignKeySwitches, type Switch } from "./foreign_key_switches.ts";
+import { ForeignKeySwitches, type SwitchOwner } from "./foreign_key_switches.ts";
 import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_ONLY_DROP } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { revivedState, StreamLost } from "./lost_streams.ts";
@@ -120,7 +120,7 @@ export class HranaService {
       const baton = "baton" in message.request ? message.request.baton : undefined;
       const respond = (native: NativeClient) =>
         this.handle({ ...message, native: { ...kind, ...native } }, signal);
-      return await this.#natives.serve(http, switchKeyOf(message, kind), baton, respond);
+      return await this.#natives.serve(http, switchOwnerOf(message, kind), baton, respond);
     }
     return await this.#tracked(message, () => this.#routeOrRevive(message, signal));
   }
@@ -174,7 +174,7 @@ export class HranaService {
   ): Promise<SocketStream> {
     const isMovable = !(stream instanceof ForwardedStream) && stream?.isUnused !== false;
     if (isMovable && this.#needsLeader([request])) {
-      await stream?.close();
+      await stream?.closeForClient();
       return new ForwardedStream(this, database, principal);
     }
     if (stream === undefined) {
@@ -292,7 +292,7 @@ export class HranaService {
         } catch (error) {
           throw error instanceof HranaFailure ? error.cause : error;
         } finally {
-          await stream.close();
+          await stream.closeForClient();
         }
       }
     }
@@ -347,14 +347,6 @@ export class HranaService {
     }
   }
 
-  async #switchesOf(
-    client: Pick<HranaMessage, "database" | "principal">,
-    native: NativeClient,
-  ): Promise<Switch[]> {
-    const switches = await this.#switches.list(switchKeyOf(client, native));
-    return native.driver ? switches.filter((each) => this.#switches.wasJustLost(each)) : switches;
-  }
-
   #open(
     { database, principal = ADMIN, native, revived }: Pick<
       HranaMessage,
@@ -378,14 +370,13 @@ export class HranaService {
       timeout: new TimeoutSetting(principal),
       mayBeMissing: this.#createDatabases,
     };
-    const session = native !== undefined && (foreignKeys ?? revived?.foreignKeys) === undefined
-      ? new GuardedSession(
-        node,
-        database,
-        options,
-        () => this.#switchesOf({ database, principal }, native),
-        native.driver !== undefined,
-      )
+    const session = (foreignKeys ?? revived?.foreignKeys) === undefined
+      ? new GuardedSession(node, database, options, {
+        switches: this.#switches,
+        owner: () => switchOwnerOf({ database, principal }, native),
+        isReplica: native !== undefined && native.driver === undefined,
+        records: native === undefined && may(principal, "write", database),
+      })
       : new Session(node, database, options);
     return new Stream(session, client, this.memory, async () => {
       await compatibility.refresh();
@@ -395,12 +386,11 @@ export class HranaService {
   }
 }
 
-/** Each driver's switches are kept apart, so that they never restrict replicas. */
-function switchKeyOf(
-  client: Pick<HranaMessage, "database" | "principal">,
-  { driver }: NativeClient,
-): string {
-  return driver ? `${keyOf(client)} ${driver}` : keyOf(client);
+function switchOwnerOf(
+  message: Pick<HranaMessage, "database" | "principal">,
+  native: NativeClient | undefined,
+): SwitchOwner {
+  return { client: keyOf(message), driver: native === undefined ? "other" : native.driver ?? "replica" };
 }
 
 /**

@@ -10,6 +10,7 @@ import type { Principal } from "../../common/principal.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { followsCanceled, type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
+import { GuardedSession } from "./guarded_session.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
@@ -187,7 +188,7 @@ export class Stream {
         return [JSON.stringify({ type, is_autocommit: this.#session.isAutocommit, holds_lock: holdsLock })];
       }
       case "close":
-        await this.close();
+        await this.closeForClient();
     }
     return [JSON.stringify({ type })];
   }
@@ -337,6 +338,13 @@ export class Stream {
       `Cannot run the statement: earlier results in this request exceed ${limit.value} bytes; send it in the next request`,
       { limit },
     );
+  }
+
+  /** Like `close`, for a stream that its client has ended, and that no other node will revive. */
+  async closeForClient(): Promise<void> {
+    const wasOpen = !this.isClosed;
+    await this.close();
+    if (wasOpen && this.#session instanceof GuardedSession) await this.#session.recordLostSetting();
   }
 
   /** Rolls back any open transaction. */

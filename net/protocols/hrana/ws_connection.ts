@@ -15,7 +15,7 @@ import { writeSocketResponse, writeSocketResult } from "./protobuf_responses.ts"
 import { readSocketMessage } from "./protobuf_requests.ts";
 import type { WebSocket } from "../../server/http/websocket.ts";
 import { drainSocket } from "../../server/http/drain_socket.ts";
-import { mayBegin, onlyRollsBack } from "./may_commit.ts";
+import { mayBegin, onlyRollsBack, usesSwitches } from "./may_commit.ts";
 
 /** The subprotocol that uses Protocol Buffers instead of JSON. */
 const PROTOBUF_PROTOCOL = "hrana3-protobuf";
@@ -93,6 +93,8 @@ export class HranaConnection {
   readonly #cursors = new Map<number, OpenCursor>();
   readonly #gone = new AbortController();
   readonly #closed = Promise.withResolvers<void>();
+  /** Closing a stream may record its foreign key setting, but clients send their next request without waiting. */
+  #lastClosed: Promise<void> | undefined;
   #waiting = 0;
   /** The requests that have started to run SQL or fetch its results, until their responses are sent. */
   readonly #started = new Set<Request>();
@@ -290,6 +292,7 @@ export class HranaConnection {
         throw new NodeError("stopping", "Cannot run the request: the node is stopping; use another node");
       }
       this.#started.add(received);
+      if (open.stream === undefined && usesSwitches(request)) await this.#lastClosed;
       open.stream = await this.#service.streamFor(request, this.#database, principal, open.stream);
       try {
         return await ask(open.stream);
@@ -313,7 +316,9 @@ export class HranaConnection {
     const open = this.#streams.get(id);
     this.#streams.delete(id);
     await open?.last.catch(() => {});
-    await open?.stream?.close();
+    const closed = open?.stream?.closeForClient();
+    this.#lastClosed = closed?.catch(() => {}) ?? this.#lastClosed;
+    await closed;
   }
 
   #onClose(): void {

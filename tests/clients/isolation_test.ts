@@ -18,7 +18,10 @@ async function isOpen(client: PacketClient): Promise<boolean> {
 }
 
 function untilClosed(clients: readonly PacketClient[]): Promise<void> {
-  return eventually("the connections close", async () => !(await Promise.all(clients.map(isOpen))).includes(true));
+  return eventually(
+    "the connections close",
+    async () => !(await Promise.all(clients.map(isOpen))).includes(true),
+  );
 }
 
 Deno.test({
@@ -34,7 +37,10 @@ Deno.test({
       // The proxy uses the nodes in turn.
       const proxied = await Promise.all(cluster.nodes.map(() => logIn(proxy.mysqlPort)));
       await Promise.all(others.map((each) => each.kill()));
-      await eventually("the node is unready", async () => (await node.request("GET", "/readyz")).status === 503);
+      await eventually(
+        "the node is unready",
+        async () => (await node.request("GET", "/readyz")).status === 503,
+      );
       // This connection goes to a backup entry, unless the proxy has not noticed yet.
       proxied.push(await logIn(proxy.mysqlPort));
       await untilClosed(proxied);
@@ -46,7 +52,10 @@ Deno.test({
       await node.kill();
       node.extra.push("--disconnect-when-isolated", "--processes=1");
       node.start();
-      await eventually("the node has started", async () => (await node.request("GET", "/readyz")).body === "not ready\n");
+      await eventually(
+        "the node has started",
+        async () => (await node.request("GET", "/readyz")).body === "not ready\n",
+      );
       using http = await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort });
       const earlier = await logIn(node.protocolPort);
       await untilClosed([earlier]);

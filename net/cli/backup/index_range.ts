@@ -3,6 +3,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import { visible } from "../../common/table_format.ts";
 import type { ClientContext } from "../connection/client_command.ts";
+import { findContent } from "./upload.ts";
 
 interface Restore {
   /** The databases to restore. */
@@ -24,25 +25,35 @@ export async function leaveUsedIndexes(restore: Restore, context: ClientContext)
   const { replace, origin } = restore;
   if (origin !== undefined && origin === (await client.cluster({ signal })).clusterId) return;
   const names = new Set(restore.names);
-  const inUse = (await client.databases({ signal })).filter((database) =>
+  const kept = (await client.databases({ signal })).filter((database) =>
     database.name !== SETTINGS_DATABASE && !(replace && names.has(database.name)) &&
-    (origin === undefined ? database.pages > 1 : hasLongHistory(database))
+    (origin === undefined || hasLongHistory(database))
   );
   const warn = (reason: string): void =>
     output.stderr(
       `Warning: this cluster keeps its log indexes, because ${reason}. If these databases come from another cluster, ` +
         "restart their change feed readers from 0, or they may skip changes\n",
     );
-  if (inUse.length > 0) {
-    // The restore itself reports the databases that it cannot replace.
-    const other = inUse.find(({ name }) => !names.has(name));
-    return other && warn(`it has other databases, such as ${visible(other.name)}`);
+  // Other databases come first, because the restore itself reports those that it cannot replace.
+  for (const { name } of kept.sort((a, b) => Number(names.has(a.name)) - Number(names.has(b.name)))) {
+    if (await isEmpty(name, context)) continue;
+    if (!names.has(name)) warn(`it has other databases, such as ${visible(name)}`);
+    return;
   }
   await client.beginIndexRange({ signal }).catch((error) => {
     if (isWalraftError(error, "not_found")) warn("a node runs an older version of walraft");
     else if (isWalraftError(error, "forbidden")) warn("changing them requires an admin token");
     else throw error;
   });
+}
+
+async function isEmpty(name: string, { client, signal }: ClientContext): Promise<boolean> {
+  try {
+    return (await findContent(client, name, { signal })).bytes === undefined;
+  } catch (error) {
+    if (isWalraftError(error)) return false;
+    throw error;
+  }
 }
 
 function hasLongHistory({ historyTime }: DatabaseInfo): boolean {

@@ -17,8 +17,9 @@ Deno.test("leaveUsedIndexes() keeps the history of other databases, and warns in
     match(context.output.err, /keeps its log indexes, because it has other databases, such as main/);
     deepStrictEqual((await cluster.finish(db.query("SELECT * FROM t", [], { asOf: index }))).rows, []);
   }
+  await cluster.finish(client.createDatabase("empty"));
   const context = { ...capturedContext(), client };
-  await cluster.finish(leaveUsedIndexes({ names: ["main"], replace: true, origin: undefined }, context));
+  await cluster.finish(leaveUsedIndexes({ names: ["main"], replace: true, origin: "another" }, context));
   strictEqual(context.output.err, "");
   ok((await cluster.finish(db.query("SELECT 1"))).index > 2 ** 40);
   await cluster.close();

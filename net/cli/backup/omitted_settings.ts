@@ -30,7 +30,8 @@ export async function omittedWith(
 
 /** Returns a note for `backup --all` if the token cannot read the system database. */
 export async function omittedWithAll({ client, signal }: ClientContext): Promise<string | undefined> {
-  if ((await client.me({ signal })).role === "admin") return undefined;
+  const [me] = await client.me({ signal }).then((found) => [found], noneVisible);
+  if (me === undefined || me.role === "admin") return undefined;
   return "Note: the backup omits consumers, quotas and tokens; saving them requires an admin token";
 }
 

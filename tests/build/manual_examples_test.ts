@@ -5,23 +5,23 @@ import { NewUser } from "./new_user.ts";
 import { sharedPackage } from "./shared_builds.ts";
 
 /**
- * Converts a page's code blocks to shell commands, in order. An `sh` block is used as is. A `ts` block
+ * Converts a page's code blocks to shell commands, in order. An `sh` block is used as is. A `ts` or `js` block
  * becomes a command that saves the code to a file. The block's first line gives the file name.
  */
 async function commandsOf(path: string): Promise<string[]> {
   const page = await Deno.readTextFile(new URL(`../../${path}`, import.meta.url));
-  return [...page.matchAll(/^```(sh|ts)\n(.*?)^```/gms)].map(([, language, text = ""]) =>
+  return [...page.matchAll(/^```(sh|ts|js)\n(.*?)^```/gms)].map(([, language, text = ""]) =>
     language === "sh" ? text : `cat > ${/^\/\/ (\S+)/.exec(text)?.[1]} <<'END'\n${text}END\n`
   );
 }
 
 Deno.test(
-  "the examples in getting-started.md and README.md work",
+  "the examples in getting-started.md, testing.md and README.md work",
   { ignore: Deno.build.os !== "linux" },
   async () => {
     await using user = await NewUser.create();
     const [prefix, project] = [`${user.directory}/global`, `${user.directory}/project`];
-    const port = freePorts(6);
+    const port = freePorts(8);
     const env = {
       PATH: `${prefix}/bin:${user.env.PATH}`,
       npm_config_prefix: prefix,
@@ -42,13 +42,19 @@ Deno.test(
     const tutorial = await commandsOf("docs/getting-started.md");
     const readme = await commandsOf("README.md");
     ok(readme.length > 0, "the README has no examples");
-    const script = [...tutorial.slice(0, -1), ...readme, ...tutorial.slice(-1), "wait"].join("\n")
+    const testing = [
+      ...await commandsOf("docs/testing.md"),
+      `'${Deno.execPath()}' test -A --no-check local.test.mjs`,
+    ];
+    const script = [...tutorial.slice(0, -1), ...readme, ...tutorial.slice(-1), "wait", ...testing].join("\n")
+      .replaceAll(":4009", `:${port + 6}`).replaceAll(":7009", `:${port + 7}`)
       .replace(/\b400([123])\b/g, (_, node) => String(port + Number(node) - 1));
     const printed = await user.run("timeout", ["600", "bash", "-ec", script], project, env);
 
     const notes = "1: Hello from the shell\n2: Hello from curl\n3: Hello from TypeScript\n";
     ok(printed.includes(notes), printed);
     equal(printed.match(/Oslo/g)?.length, 2, printed);
+    ok(/a note needs a body[^]*a note gets an ID/.test(printed), printed);
     await user.untilAlone();
   },
 );

@@ -39,7 +39,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",
   "net/client/": "net/common/ core/sql/procedures/built_in/ type:core/sql/values.ts",
   "net/client/native/":
-    "net/common/ core/sql/engine.ts core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
+    "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
   "net/console/": "net/common/ net/client/",
   "net/cli/":
     "core/ net/common/ net/client/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts deno.json package.json",

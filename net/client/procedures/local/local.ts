@@ -16,6 +16,8 @@ export class LocalDatabase extends Database {
   constructor(node: LocalNode, caller: Caller = TRUSTED_CALLER) {
     const { runner, defaults } = clientDeps("http://local.invalid", {
       discover: false,
+      // Nothing is retried, so only the application's own keys need to be stored.
+      idempotencyKeys: false,
       attemptsMax: 1,
       fetch: node.fetchAs(caller),
     });

@@ -4,6 +4,8 @@ import { keywordOf } from "../../../../core/sql_text/statements.ts";
 import { sql } from "../../values/sql_tag.ts";
 import type { LocalSqlite, LocalStatement } from "./sqlite.ts";
 
+const FOREIGN_KEY_FAILED = 787;
+
 /**
  * Applies `PRAGMA foreign_keys` in a batch. Unlike a node, `node:sqlite` cannot switch inside a transaction. If any
  * statement needs foreign keys off, they are off throughout, and the other statements must add no violations.
@@ -13,11 +15,18 @@ export class LocalForeignKeys {
   /** Each statement's setting. It is undefined for the PRAGMA itself. */
   readonly #settings: readonly (string | undefined)[];
   readonly #areOff: boolean;
+  /** The number of violations in each table before the batch, if the batch must not add any. */
+  readonly #before: ReadonlyMap<string, number> | undefined;
   #violations = 0;
 
   /** Call this before the batch's transaction begins. */
-  constructor(sqlite: LocalSqlite, statements: readonly LocalStatement[], setting: "on" | "off") {
+  constructor(
+    sqlite: LocalSqlite,
+    statements: readonly LocalStatement[],
+    option: "on" | "off" | "unchecked",
+  ) {
     this.#sqlite = sqlite;
+    let setting = option === "on" ? "on" : "off";
     this.#settings = statements.map(({ sql }) => {
       const to = foreignKeysSwitch(sql);
       setting = to ?? setting;
@@ -25,6 +34,7 @@ export class LocalForeignKeys {
     });
     this.#areOff = this.#settings.includes("off");
     if (this.#areOff) sqlite.exec("PRAGMA foreign_keys = OFF");
+    this.#before = this.#areOff && option !== "unchecked" ? this.#violationsByTable() : undefined;
   }
 
   /** Runs the statement at `index`. Consecutive statements are checked together, because keys can be deferred. */
@@ -40,23 +50,42 @@ export class LocalForeignKeys {
     );
   }
 
+  /** Call this after the last statement. As on a node, tables that the batch has created are not checked. */
+  requireNoNewOrphans(): void {
+    if (this.#before === undefined) return;
+    for (const [table, count] of this.#violationsByTable()) {
+      if (count <= (this.#before.get(table) ?? Infinity)) continue;
+      throw new NodeError(
+        "constraint_failed",
+        `Cannot commit the batch: FOREIGN KEY constraint failed: rows of ${table} refer to rows that were deleted or ` +
+          'never existed; keep the referenced rows, update the references, or skip this check with foreign_keys "unchecked"',
+        { sqlite_code: FOREIGN_KEY_FAILED },
+      );
+    }
+  }
+
   /** Call this after the batch's transaction ends. */
   end(): void {
     if (this.#areOff) this.#sqlite.exec("PRAGMA foreign_keys = ON");
   }
 
   #countViolations(): number {
+    return [...this.#violationsByTable().values()].reduce((sum, count) => sum + count, 0);
+  }
+
+  #violationsByTable(): Map<string, number> {
     const { rows } = this.#sqlite.run({ sql: "SELECT name FROM sqlite_schema WHERE type = 'table'" });
-    return rows.reduce((count, params) => {
-      try {
-        return count +
-          this.#sqlite.run({ sql: "SELECT 1 FROM pragma_foreign_key_check(?)", params }).rows.length;
-      } catch (error) {
-        // The batch may be about to repair this table's foreign key.
-        if (/foreign key mismatch/.test(String(error))) return count;
-        throw error;
-      }
-    }, 0);
+    return new Map(rows.map((params) => [String(params[0]), this.#violationsOf(params)]));
+  }
+
+  #violationsOf(params: readonly unknown[]): number {
+    try {
+      return this.#sqlite.run({ sql: "SELECT 1 FROM pragma_foreign_key_check(?)", params }).rows.length;
+    } catch (error) {
+      // The batch may be about to repair this table's foreign key.
+      if (/foreign key mismatch/.test(String(error))) return 0;
+      throw error;
+    }
   }
 }
 

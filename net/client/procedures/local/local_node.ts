@@ -1,21 +1,34 @@
 import { callText } from "../../../../core/sql_text/call_statement.ts";
+import { keywordOf } from "../../../../core/sql_text/statements.ts";
 import type { Caller } from "../../../../core/base/caller.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
 import type { Fetch } from "../../calls/runtime.ts";
 import { toWalraftError } from "../../walraft_error.ts";
 import type { Module } from "../procedure_types.ts";
+import { checkOptions, type RequestOptions, requireNoConnectionState } from "./local_checks.ts";
 import { LocalClock } from "./local_clock.ts";
+import { runOnce } from "./local_keys.ts";
 import { liveResponse } from "./local_live.ts";
 import { LocalModules } from "./local_modules.ts";
 import { LocalPipeline, type PipelineRequest } from "./local_pipeline.ts";
 import { type LocalResult, LocalSqlite, type LocalStatement, rowObjects } from "./sqlite.ts";
 import { LocalForeignKeys } from "./local_foreign_keys.ts";
 
-interface Body extends LocalStatement {
+interface Body extends LocalStatement, RequestOptions {
   readonly rows?: "arrays" | "objects";
   readonly statements?: readonly LocalStatement[];
-  readonly foreign_keys?: string;
+  readonly foreign_keys?: "on" | "off" | "unchecked";
+}
+
+/** A request for one database. */
+interface Request {
+  /** The path's segments after the database's name. */
+  readonly route: readonly string[];
+  readonly query: URLSearchParams;
+  readonly text: string;
+  readonly key: string | undefined;
+  readonly caller: Caller;
 }
 
 /** How long a worker waits, at most, if no job is scheduled. */
@@ -56,7 +69,7 @@ export class LocalNode {
   }
 
   /** Returns a `fetch` function whose procedure calls have this caller. */
-  readonly fetchAs = (caller: Caller): Fetch => async (url, { body, signal }) => {
+  readonly fetchAs = (caller: Caller): Fetch => async (url, { body, headers, signal }) => {
     const { pathname, searchParams } = new URL(url);
     const [, , , , ...call] = pathname.split("/").map(decodeURIComponent);
     const text = String(body ?? "null");
@@ -66,7 +79,8 @@ export class LocalNode {
         await this.#wait(text, Number(searchParams.get("wait_ms")), signal ?? undefined);
       }
       const isWrite = call[0] !== "query" && !searchParams.has("level");
-      const respond = () => this.#respond(call, text, isWrite, caller);
+      const key = new Headers(headers).get("idempotency-key") ?? undefined;
+      const respond = () => this.#respond({ route: call, query: searchParams, text, key, caller }, isWrite);
       const response = await (isWrite && call[0] !== "v3" ? this.#pipeline.whenIdle(respond) : respond());
       if (isWrite) this.#wrote();
       return Response.json({ index: this.#index, time_ms: 0, ...response });
@@ -86,28 +100,41 @@ export class LocalNode {
     return liveResponse(body, { read, waiting: this.#waiting });
   }
 
-  async #respond(
-    [kind, ...names]: readonly string[],
-    text: string,
-    mayWrite: boolean,
-    caller: Caller,
-  ): Promise<object> {
-    const modules = this.#modules;
-    const execute = (statement: LocalStatement) =>
-      modules.exclusively(() => modules.execute(statement, mayWrite, caller));
+  async #respond({ route, query, text, key, caller }: Request, mayWrite: boolean): Promise<object> {
+    const [kind, module = "", procedure = ""] = route;
+    const [sqlite, modules] = [this.#sqlite, this.#modules];
+    /** Runs one statement as a request of its own. */
+    const alone = (
+      statement: LocalStatement,
+      toResponse: (result: LocalResult) => object,
+    ): Promise<object> => {
+      const run = async (): Promise<object> => toResponse(await modules.execute(statement, mayWrite, caller));
+      if (!mayWrite) return this.#pipeline.readCommitted(statement.sql, run);
+      return modules.exclusively(() => {
+        sqlite.beginRequest();
+        // These fail or are ignored inside a transaction. Others need one, because OR FAIL keeps earlier rows.
+        if (key === undefined && /^(?:VACUUM|PRAGMA|ATTACH|DETACH)$/.test(keywordOf(statement.sql))) {
+          return run();
+        }
+        return sqlite.atomicallyAsync(() => runOnce(sqlite, key, identityOf([statement]), run));
+      });
+    };
     switch (kind) {
       case "query":
       case "execute": {
         const body = JSON.parse(text) as Body;
-        return shaped(await execute(body), body);
+        checkOptions(body, [body]);
+        requireNoConnectionState(body.sql, false);
+        return await alone(body, (result) => shaped(result, body));
       }
       case "batch":
-        return await modules.exclusively(() => this.#batch(JSON.parse(text) as Body));
-      case "call": {
-        const [module = "", procedure = ""] = names;
-        const { rows } = await execute({ sql: callText(module, procedure), params: [text] });
-        return { result: JSON.parse(rows[0]![0] as string), printed: null };
-      }
+        return await modules.exclusively(() => this.#batch(JSON.parse(text) as Body, key));
+      case "call":
+        checkOptions(Object.fromEntries(query));
+        return await alone(
+          { sql: callText(module, procedure), params: [text] },
+          ({ rows }) => ({ result: JSON.parse(rows[0]![0] as string), printed: null }),
+        );
       case "v3":
         return await this.#pipeline.handle(JSON.parse(text) as PipelineRequest);
       default:
@@ -118,25 +145,31 @@ export class LocalNode {
     }
   }
 
-  async #batch(body: Body): Promise<object> {
-    const { statements = [], foreign_keys: keys = "on" } = body;
-    const foreignKeys = new LocalForeignKeys(this.#sqlite, statements, keys === "on" ? "on" : "off");
-    try {
-      return await this.#sqlite.atomicallyAsync(async () => {
-        const results: object[] = [];
-        for (const [index, statement] of statements.entries()) {
-          try {
-            results.push(
-              shaped(await foreignKeys.run(index, () => this.#modules.execute(statement, true)), body),
-            );
-          } catch (error) {
-            const { code, message, details } = error as NodeError;
-            const place = `Statement ${index + 1} of ${statements.length}: ${message}`;
-            throw new NodeError(code, place, { ...details, statement_index: index }, { cause: error });
-          }
+  async #batch(body: Body, key: string | undefined): Promise<object> {
+    const { statements = [], foreign_keys: setting = "on" } = body;
+    const sqlite = this.#sqlite;
+    checkOptions(body, statements);
+    sqlite.beginRequest();
+    const foreignKeys = new LocalForeignKeys(sqlite, statements, setting);
+    const run = async (): Promise<object> => {
+      const results: object[] = [];
+      for (const [index, statement] of statements.entries()) {
+        try {
+          requireNoConnectionState(statement.sql, true);
+          results.push(
+            shaped(await foreignKeys.run(index, () => this.#modules.execute(statement, true)), body),
+          );
+        } catch (error) {
+          const { code, message, details } = error as NodeError;
+          const place = `Statement ${index + 1} of ${statements.length}: ${message}`;
+          throw new NodeError(code, place, { ...details, statement_index: index }, { cause: error });
         }
-        return { results };
-      });
+      }
+      foreignKeys.requireNoNewOrphans();
+      return { results };
+    };
+    try {
+      return await sqlite.atomicallyAsync(() => runOnce(sqlite, key, `batch ${identityOf(statements)}`, run));
     } finally {
       foreignKeys.end();
     }
@@ -166,6 +199,10 @@ export class LocalNode {
       signal?.addEventListener("abort", proceed);
     });
   }
+}
+
+function identityOf(statements: readonly LocalStatement[]): string {
+  return JSON.stringify(statements.map(({ sql, params = [] }) => [sql, params]));
 }
 
 /** Converts the rows to the format that the request specifies. */

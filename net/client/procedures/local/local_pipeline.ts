@@ -1,5 +1,8 @@
 import { NodeError } from "../../../../core/base/errors.ts";
+import { isCall } from "../../../../core/sql_text/call_statement.ts";
 import { modeStatement } from "../../../../core/sql_text/foreign_keys_switch.ts";
+import { keywordOf } from "../../../../core/sql_text/statements.ts";
+import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
 import type { HranaResult, HranaStatement } from "../../transactions/hrana_values.ts";
 import { BEGIN } from "../../transactions/explicit_transaction.ts";
@@ -25,6 +28,9 @@ export interface PipelineRequest {
   }[];
 }
 
+/** A query that waits longer for a transaction is probably awaited inside that transaction. */
+const QUERY_WAIT_MS_MAX = 1_000;
+
 /** Serves a client's interactive transactions. They run one at a time because there is only one connection. */
 export class LocalPipeline {
   readonly #sqlite: LocalSqlite;
@@ -35,6 +41,8 @@ export class LocalPipeline {
   #begin: string | undefined;
   /** Whether the transaction expects foreign keys to be off. SQLite keeps them on. */
   #expectsOff = false;
+  /** The tables that the open transaction has changed, or `all` if that is unknown. */
+  #changed: Set<string> | "all" = new Set();
 
   constructor(sqlite: LocalSqlite, modules: LocalModules) {
     this.#sqlite = sqlite;
@@ -47,16 +55,51 @@ export class LocalPipeline {
     return await work();
   }
 
+  /**
+   * Calls `read`, which runs the query `sql`, once it cannot see uncommitted changes.
+   * @throws NodeError if a transaction that changed those tables stays open
+   */
+  async readCommitted<Result>(sql: string, read: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      const attempt = await this.#modules.exclusively(async () =>
+        this.#seesChanges(sql) ? { ended: this.#open!.ended } : { result: await read() }
+      );
+      if (attempt.ended === undefined) return attempt.result;
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const expired = new Promise<never>((_, reject) =>
+        timer = setTimeout(() => reject(dirtyRead()), QUERY_WAIT_MS_MAX)
+      );
+      await Promise.race([attempt.ended, expired]).finally(() => clearTimeout(timer));
+    }
+  }
+
+  #seesChanges(sql: string): boolean {
+    const changed = this.#changed;
+    if (this.#open === undefined || (changed !== "all" && changed.size === 0)) return false;
+    return changed === "all" || isCall(sql) ||
+      this.#sqlite.tablesOf(sql).some((table) => changed.has(table));
+  }
+
+  #noteChanges(sql: string, { changes }: LocalResult, totalChanges: number): void {
+    // Triggers, foreign key actions and procedures can change any table.
+    if (totalChanges > changes || /^(?:CREATE|DROP|ALTER)$/.test(keywordOf(sql))) this.#changed = "all";
+    if (this.#changed === "all" || changes === 0) return;
+    for (const { name, action } of tableUsesOf(sql)) if (action !== "read") this.#changed.add(name);
+  }
+
   handle({ baton, requests }: PipelineRequest): Promise<object> {
-    const run = () => this.#modules.exclusively(() => this.#runRequests(requests));
-    if (baton !== undefined) return run();
+    if (baton !== undefined) return this.#modules.exclusively(() => this.#runRequests(requests));
     return this.whenIdle(() => {
       let end = () => {};
       const ended = new Promise<void>((resolve) => end = resolve);
       this.#open = { baton: crypto.randomUUID(), ended, end };
       this.#begin = undefined;
       this.#expectsOff = false;
-      return run();
+      this.#changed = new Set();
+      return this.#modules.exclusively(() => {
+        this.#sqlite.beginRequest();
+        return this.#runRequests(requests);
+      });
     });
   }
 
@@ -112,10 +155,20 @@ export class LocalPipeline {
     const turnsOff = sql === modeStatement("off");
     if (turnsOff || (this.#expectsOff && mayCascade(sql))) requireNoChildRows(this.#sqlite);
     if (turnsOff || sql === modeStatement("on")) this.#expectsOff = turnsOff;
+    const { totalChanges } = this.#sqlite;
     const result = await this.#modules.execute({ sql, params: paramsOf(stmt) }, this.#begin !== BEGIN.read);
+    this.#noteChanges(sql, result, this.#sqlite.totalChanges - totalChanges);
     if (this.#sqlite.isInTransaction) this.#begin ??= sql;
     return result;
   }
+}
+
+function dirtyRead(): NodeError {
+  return new NodeError(
+    "statement_refused",
+    "Cannot run the query: a local database cannot hide the changes of its open transaction; " +
+      "query through that transaction, or after it ends",
+  );
 }
 
 type HranaValue = HranaResult["rows"][number][number];

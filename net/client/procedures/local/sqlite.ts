@@ -1,8 +1,12 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
+import { COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.ts";
+import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
+import { nativeArguments } from "../../native/native_parameters.ts";
 import { rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
+import { requireOneStatement } from "./local_checks.ts";
 import { LocalRebuilds } from "./local_rebuilds.ts";
 import { overrideSqlClock } from "./sql_clock.ts";
 
@@ -21,6 +25,9 @@ export interface LocalResult {
   readonly last_insert_rowid: unknown;
 }
 
+const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
+const COUNTERS = "SELECT total_changes(), changes(), last_insert_rowid()";
+
 /** Converts the rows to objects keyed by column name. */
 export function rowObjects({ rows, columns }: LocalResult): { [column: string]: unknown }[] {
   return rows.map((row) => Object.fromEntries(row.map((value, i) => [columns[i], value])));
@@ -36,6 +43,7 @@ export class LocalSqlite {
   #originals: Sqlite | undefined;
   /** The current time in SQL, which is constant during a statement. */
   #statementMs: number | undefined;
+  #rowid = 0n;
 
   /** @param path a file path or `:memory:` */
   constructor(path: string) {
@@ -68,6 +76,21 @@ export class LocalSqlite {
     return this.#db.isTransaction;
   }
 
+  /** The number of rows that have changed since the database was opened. */
+  get totalChanges(): number {
+    return Number(this.#counters().total);
+  }
+
+  /** Returns the tables that a query reads, directly or through views. */
+  tablesOf(sql: string): string[] {
+    const query = textQueryOf(this.#db);
+    const names = new Set(Array.from(tableUsesOf(sql), ({ name }) => name));
+    for (const name of names) {
+      for (const [view = ""] of query(VIEW, [name])) for (const use of tableUsesOf(view)) names.add(use.name);
+    }
+    return [...names];
+  }
+
   close(): void {
     this.#db.close();
     this.#originals?.close();
@@ -80,6 +103,7 @@ export class LocalSqlite {
 
   /** @throws NodeError */
   run({ sql, params = [] }: LocalStatement): LocalResult {
+    requireOneStatement(sql);
     this.#statementMs = undefined;
     if (!this.isInTransaction) this.#rebuilds.reset();
     try {
@@ -99,21 +123,34 @@ export class LocalSqlite {
     statement.setReadBigInts(true);
     statement.setReturnArrays(true);
     const columns = statement.columns();
-    const values = Array.isArray(params) ? params.map(toSqlite) : [
-      Object.fromEntries(
+    const values = nativeArguments(
+      sql,
+      Array.isArray(params) ? params.map(toSqlite) : Object.fromEntries(
         Object.entries(params as object).map(([name, value]) => [name, toSqlite(value)]),
       ),
-    ];
-    const before = this.#totalChanges();
-    const done = columns.length === 0 ? statement.run(...values) : undefined;
-    const rows = done === undefined ? statement.all(...values) as SqliteValue[][] : [];
+    );
+    const before = this.#counters();
+    let rows: SqliteValue[][] = [];
+    if (columns.length === 0) statement.run(...values);
+    else rows = statement.all(...values) as SqliteValue[][];
+    const after = this.#counters();
+    const keyword = keywordOf(sql);
+    const changes = COUNTS_CHANGES.test(keyword) && after.total > before.total ? Number(after.changes) : 0;
+    // An insert can repeat the previous rowid in another table.
+    const hasInserted = changes > 0 && /^(?:INSERT|REPLACE)$/.test(keyword) && !/\bDO\s+UPDATE\b/i.test(sql);
+    if (hasInserted || (changes > 0 && after.rowid !== before.rowid)) this.#rowid = after.rowid;
     return {
       columns: columns.map(({ name }) => name),
       types: columns.map(({ type }) => type),
       rows: rows.map((row) => row.map(toJson)),
-      changes: done === undefined ? Number(this.#totalChanges() - before) : Number(done.changes),
-      last_insert_rowid: toJson(BigInt(done?.lastInsertRowid ?? this.#lastRowid())),
+      changes,
+      last_insert_rowid: toJson(this.#rowid),
     };
+  }
+
+  /** Starts a request or an interactive transaction. As on a node, it reports only the rowids that it has inserted. */
+  beginRequest(): void {
+    this.#rowid = 0n;
   }
 
   /** Runs `work` atomically, using a savepoint if a transaction is already open. */
@@ -157,16 +194,9 @@ export class LocalSqlite {
     return error instanceof NodeError ? error : toNodeError(error);
   }
 
-  #totalChanges(): bigint {
-    return this.#ask("SELECT total_changes()");
-  }
-
-  #lastRowid(): bigint {
-    return this.#ask("SELECT last_insert_rowid()");
-  }
-
-  #ask(sql: string): bigint {
-    return rowsOf(this.#db, sql)[0]![0] as bigint;
+  #counters(): { readonly total: bigint; readonly changes: bigint; readonly rowid: bigint } {
+    const [total, changes, rowid] = rowsOf(this.#db, COUNTERS)[0] as [bigint, bigint, bigint];
+    return { total, changes, rowid };
   }
 }
 

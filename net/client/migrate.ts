@@ -104,6 +104,8 @@ export async function runMigration(
   const runner = new ScriptRunner(new ScriptConnection(db), rules);
   runner.settings.startWithForeignKeys(foreignKeys === "unchecked" ? "off" : foreignKeys);
   runner.settings.timeoutMs = timeoutMs;
+  // The history row would count toward `total_changes()`.
+  runner.connection.lastWrite.hasEarlierWrites = true;
   const script = statements.map(toScriptStatement);
   const call = { ...options, timeoutMs: LONGEST_MS };
   let current: ScriptStatement | undefined;

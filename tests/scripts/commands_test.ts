@@ -112,6 +112,13 @@ const CASES:
       "1,2,5",
       /^5\n$/,
     ],
+    [
+      "shell",
+      "counts the changes of one transaction, and rejects total_changes() afterward",
+      "BEGIN; INSERT INTO t VALUES (3), (4); SELECT total_changes(); COMMIT; INSERT INTO t VALUES (9 + total_changes());",
+      "1,2,3,4",
+      /^2\nError.*total_changes\(\) is unknown/,
+    ],
     ["shell", "enforces a read-only transaction", "BEGIN READ ONLY; DELETE FROM t; COMMIT;", "1,2", /^Error/],
     [
       "shell",

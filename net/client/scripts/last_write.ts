@@ -1,9 +1,9 @@
 import { tokensOf, unquote } from "../../../core/sql_text/sql_tokens.ts";
-import { keywordOf } from "../../../core/sql_text/statements.ts";
+import { callsOneOf, keywordOf } from "../../../core/sql_text/statements.ts";
 import { TokenReader } from "../../../core/sql_text/token_reader.ts";
 import { quoteName } from "../../common/value_text.ts";
 import type { SqlStatement, StatementResult } from "../values/row_types.ts";
-import { isWalraftError } from "../walraft_error.ts";
+import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { toScriptStatement } from "./script_statement.ts";
 
 const MENTION = /\b(?:last_insert_rowid|changes)\b/i;
@@ -11,6 +11,7 @@ const MENTION = /\b(?:last_insert_rowid|changes)\b/i;
 const INSTEAD =
   /coalesce\((?:nullif\((\W?last_insert_rowid\b[^)]*\)), 0\), -?\d+|\d+, (\W?changes\b[^)]*\)))\)/gi;
 
+const callsTotal = callsOneOf("total_changes");
 const WRITES: ReadonlySet<string> = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
 /**
@@ -21,6 +22,8 @@ const WRITES: ReadonlySet<string> = new Set(["INSERT", "REPLACE", "UPDATE", "DEL
 export class LastWrite {
   #rowid: number | bigint = 0;
   #changes = 0;
+  /** Whether `total_changes()` is unknown, because results omit the changes that triggers and foreign keys made. */
+  hasEarlierWrites = false;
 
   /** Records the results of a request. */
   note(
@@ -29,7 +32,9 @@ export class LastWrite {
   ): void {
     for (const [position, { lastInsertRowid, changes }] of results.entries()) {
       if (BigInt(lastInsertRowid) !== 0n) this.#rowid = lastInsertRowid;
-      if (countsChanges(statements[position]!)) this.#changes = changes;
+      if (!countsChanges(statements[position]!)) continue;
+      this.#changes = changes;
+      this.hasEarlierWrites = true;
     }
   }
 
@@ -37,15 +42,25 @@ export class LastWrite {
   noteFailure(statement: SqlStatement, error: unknown): void {
     if (!isWalraftError(error) || !countsChanges(statement)) return;
     const { counters } = error.details;
+    this.hasEarlierWrites = true;
     if (counters !== undefined) this.#rowid = BigInt(counters.rowid);
     if (counters !== undefined || error.code === "constraint_failed") this.#changes = counters?.changes ?? 0;
   }
 
-  /** Rewrites the statements of a request. */
+  /**
+   * Rewrites the statements of a request.
+   * @throws WalraftError if one would read a wrong value of `total_changes()`
+   */
   rewrite<Statement extends SqlStatement>(statements: readonly Statement[]): Statement[] {
     const firstWrite = statements.findIndex(countsChanges);
     return statements.map((statement, at) => {
       const { sql } = statement;
+      if (this.hasEarlierWrites && callsTotal(sql) && !isStored(sql)) {
+        throw invalidArgument(
+          "Cannot run the statement: total_changes() is unknown in a migration, and after a script's earlier " +
+            "transactions; use changes()",
+        );
+      }
       if (!MENTION.test(sql) || isStored(sql)) return statement;
       let [rewritten, from] = ["", 0];
       for (const { name, start, end, isColumn } of callsIn(sql)) {

@@ -132,13 +132,15 @@ export class ScriptSender<Statement extends ScriptStatement> {
     // A script may restore the default timeout at its end, so the longest setting applies.
     const timeoutMs = requests.reduce((longest, each) => Math.max(longest, each.timeoutMs ?? 0), 0);
     const options = { ...unit.options, ...(timeoutMs > 0 && { timeoutMs }) };
-    const response = await send(lastWrite.rewrite(requests), options).catch((error) => {
-      const failed = sent[sent.length === 1 ? 0 : failedIndexOf(error) ?? -1];
-      const reached = failed === undefined ? 0 : entries.indexOf(failed);
-      if (failed !== undefined) lastWrite.noteFailure(failed.request!, error);
-      entries.forEach(({ callback }, at) => callback?.(at < reached));
-      throw new ScriptFailure(error, failed?.statement, statementsOf(entries));
-    });
+    const response = await Promise.resolve().then(() => send(lastWrite.rewrite(requests), options)).catch(
+      (error) => {
+        const failed = sent[sent.length === 1 ? 0 : failedIndexOf(error) ?? -1];
+        const reached = failed === undefined ? 0 : entries.indexOf(failed);
+        if (failed !== undefined) lastWrite.noteFailure(failed.request!, error);
+        entries.forEach(({ callback }, at) => callback?.(at < reached));
+        throw new ScriptFailure(error, failed?.statement, statementsOf(entries));
+      },
+    );
     lastWrite.note(requests, response.results);
     const results = response.results.values();
     for (const { request, statement, callback } of entries) {

@@ -3,6 +3,7 @@
  * may be overloaded, so no test judges a duration, a rate or a profiler sample.
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import { isLitestreamMissing } from "../tests/support/litestream.ts";
 import { isMinioMissing } from "../tests/support/minio.ts";
@@ -32,7 +33,7 @@ async function outputOf(
   denoFlags: readonly string[] = [],
 ): Promise<string> {
   const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", ...denoFlags, new URL(script, import.meta.url).pathname, ...args],
+    args: ["run", "-A", ...denoFlags, fileURLToPath(new URL(script, import.meta.url)), ...args],
     // The script's nodes inherit this variable, which prevents unplanned elections.
     env: { WALRAFT_ELECTION_TIMEOUT_MS: "3000" },
     stdin: "null",
@@ -69,7 +70,7 @@ Deno.test("cluster_bench: all workloads succeed, and only writes grow the log", 
 });
 
 smokeTest("cluster_bench: two versions are measured alternately and compared", async () => {
-  const before = new URL("..", import.meta.url).pathname;
+  const before = fileURLToPath(new URL("..", import.meta.url));
   const { lines } = await runBench({ ...SMOKE, before, only: /^walraft\/insert_append/ });
   const systems = ["walraft before", "walraft"];
   deepStrictEqual(lines.map(({ system }) => system), SMOKE.connections.flatMap(() => systems));

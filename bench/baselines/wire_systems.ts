@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
 import type { ServerProcesses } from "./server_processes.ts";
 
@@ -66,7 +67,7 @@ function startWalraft(
   flags: readonly string[],
 ): boolean {
   const first = port === firstPort ? ["--bootstrap"] : ["--join", local(firstPort + 2)];
-  const program = new URL("../../main.ts", import.meta.url).pathname;
+  const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
   return servers.start(Deno.execPath(), [
     "run",
     ...PERMISSIONS,

@@ -4,6 +4,7 @@
  *
  *   deno run -A bench/scenarios/procedure_bytes_bench.ts
  */
+import { fileURLToPath } from "node:url";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { connect } from "../../net/client/mod.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
@@ -22,7 +23,7 @@ export async function run({ seconds }: ScenarioOptions): Promise<ScenarioRow[]> 
   await using cluster = await BenchCluster.start(1, ["--log-level", "error"]);
   const { url, processId } = await cluster.leader();
   const db = connect(url, { database: "main" });
-  const bundle = await bundleModule(new URL("../modules/bytes_module.ts", import.meta.url).pathname);
+  const bundle = await bundleModule(fileURLToPath(new URL("../modules/bytes_module.ts", import.meta.url)));
   await db.execute("CALL modules.deploy(?)", [JSON.stringify({ name: "sample", ...bundle })]);
   const bytes = new SeededRandom(1).bytes(100_000);
   const values = { bytes, text: bytes.toBase64() };

@@ -5,6 +5,7 @@
  *   deno run -A bench/scenarios/spread_bench.ts [--seconds 3] [--only PATTERN]
  */
 import { parseArgs } from "node:util";
+import { fileURLToPath } from "node:url";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import type { NodeProcess } from "../../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
@@ -112,7 +113,7 @@ async function createDatabases(node: NodeProcess, count: number): Promise<void> 
     ["shop", "zod"].map(async (name) =>
       JSON.stringify({
         name,
-        ...await bundleModule(new URL(`../modules/${name}_module.ts`, import.meta.url).pathname),
+        ...await bundleModule(fileURLToPath(new URL(`../modules/${name}_module.ts`, import.meta.url))),
       })
     ),
   );

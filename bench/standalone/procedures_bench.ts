@@ -6,6 +6,7 @@
  *     deno run -A bench/standalone/procedures_bench.ts [--seconds 3] [--rounds 5] [--clients 1,32]
  */
 import { parseArgs } from "node:util";
+import { fileURLToPath } from "node:url";
 import { connect, type Database, sql } from "../../net/client/mod.ts";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import type { NodeProcess } from "../../tests/cluster/process_cluster.ts";
@@ -58,7 +59,7 @@ export async function benchProcedures(
   const db = connect(node.url, { database: "main" });
   const module = {
     name: "shop",
-    ...await bundleModule(new URL("../modules/shop_module.ts", import.meta.url).pathname),
+    ...await bundleModule(fileURLToPath(new URL("../modules/shop_module.ts", import.meta.url))),
   };
   await db.execute("CALL modules.deploy(?)", [JSON.stringify(module)]);
   await db.execute(

@@ -5,13 +5,14 @@
  *   deno run -A bench/standalone/statistics_bench.ts [--rounds 100]
  */
 import { parseArgs } from "node:util";
+import { fileURLToPath } from "node:url";
 import { BenchCluster } from "../support/bench_cluster.ts";
 import { NODE_FLAGS, prepareTables, SIZES } from "../main/cluster_lines.ts";
 import { LoadClient } from "../support/load_client.ts";
 import { startCpuMeter } from "../support/process_costs.ts";
 import { workloads } from "../main/workloads.ts";
 
-const PROGRAM = new URL("./statistics_node.ts", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("./statistics_node.ts", import.meta.url));
 const ROWS = 10_000;
 /** Turns are short, so that the machine's speed changes little within a round. */
 const TURN_MS = 200;

@@ -1,3 +1,5 @@
+import { fileURLToPath } from "node:url";
+
 const LATE_MS_MAX = 60_000;
 
 /**
@@ -12,7 +14,7 @@ export class JobProcess<Job, Outcome> {
   /** @param script the script's file name */
   constructor(script: string) {
     this.#child = new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", new URL(script, import.meta.url).pathname],
+      args: ["run", "-A", fileURLToPath(new URL(script, import.meta.url))],
       stdin: "piped",
       stdout: "piped",
       stderr: "inherit",

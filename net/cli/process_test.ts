@@ -1,6 +1,7 @@
 /** Tests the CLI as a separate process, with real standard streams and signals. */
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { fileURLToPath } from "node:url";
 import { freePorts } from "../../tests/support/free_ports.ts";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
 import { PERMISSIONS } from "./self_command.ts";
@@ -23,8 +24,8 @@ async function withProgram(
 ): Promise<void> {
   const directory = await Deno.makeTempDir();
   await Deno.writeTextFile(`${directory}/program.ts`, PROGRAM);
-  const config = new URL("../../deno.json", import.meta.url).pathname;
-  const nodes = new URL("../../tests/support/fake_node.ts", import.meta.url).pathname;
+  const config = fileURLToPath(new URL("../../deno.json", import.meta.url));
+  const nodes = fileURLToPath(new URL("../../tests/support/fake_node.ts", import.meta.url));
   try {
     await run((args, environment = {}) =>
       new Deno.Command(Deno.execPath(), {

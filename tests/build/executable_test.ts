@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { eventually } from "../cluster/process_cluster.ts";
 import { withoutWaitNotice } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -16,8 +17,8 @@ import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
 import { sharedExecutable } from "./shared_builds.ts";
 
-const ENTRY = new URL("../../main.ts", import.meta.url).pathname;
-const SMOKE = new URL("../../.ci/smoke", import.meta.url).pathname;
+const ENTRY = fileURLToPath(new URL("../../main.ts", import.meta.url));
+const SMOKE = fileURLToPath(new URL("../../.ci/smoke", import.meta.url));
 const text = new TextDecoder();
 
 /**

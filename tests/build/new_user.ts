@@ -1,10 +1,11 @@
 /** A user who has only Node and npm, for the installation tests. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import denoJson from "../../deno.json" with { type: "json" };
 import { withoutWaitNotice } from "../support/captured_context.ts";
 import { toolDirectory } from "./tool_directory.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Provides the system programs that npm, git and shells need. */
 const SYSTEM_PATH = "/usr/bin:/bin";
 /**

@@ -1,10 +1,11 @@
 /** Generates query functions with the real program, type-checks their use, and runs them. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { runCommand } from "../support/run_command.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGE = Deno.readTextFileSync(`${ROOT}docs/typed-queries.md`);
 const blocks = (language: string) =>
   [...PAGE.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, text]) => text).join(

@@ -1,11 +1,12 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { createConnection } from "mysql2/promise";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { walraft } from "../cluster/run_walraft.ts";
 import { run } from "./foreign_programs.ts";
 
-const PROGRAM = new URL("tls_client.ts", import.meta.url).pathname;
-const CONFIG = new URL("deno.json", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("tls_client.ts", import.meta.url));
+const CONFIG = fileURLToPath(new URL("deno.json", import.meta.url));
 
 Deno.test("@libsql/client and mysql2 connect over TLS with certificates from `walraft certs`", async () => {
   await using cluster = await ProcessCluster.empty();

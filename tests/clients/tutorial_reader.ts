@@ -1,11 +1,12 @@
 /** Saves the files and runs the commands of docs/tutorial.md in order, as a user who has installed walraft. */
 import { ok } from "node:assert/strict";
 import process from "node:process";
+import { fileURLToPath } from "node:url";
 import { NewUser, until } from "../build/new_user.ts";
 import { sharedPackage } from "../build/shared_builds.ts";
 import { freePorts } from "../support/free_ports.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Matches a code block. A block that is not a command is a file, and the preceding text ends with its name. */
 const BLOCK = /(?:`(?<file>[^`\s]+)`:\n\n)?^```(?<language>\w+)\n(?<text>.*?)^```/gms;
 

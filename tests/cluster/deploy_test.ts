@@ -1,5 +1,6 @@
 /** Tests `walraft deploy` and `walraft modules` against a running node. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { connect } from "../../net/client/mod.ts";
 import { deploying } from "../../net/cli/procedures/call_modules.ts";
 import { runCommandLine } from "../../net/cli/command_line.ts";
@@ -10,7 +11,7 @@ import { SeededRandom } from "../support/seeded_random.ts";
 import { runCommand } from "../support/run_command.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
-const ORDERS = new URL("../support/orders.ts", import.meta.url).pathname;
+const ORDERS = fileURLToPath(new URL("../support/orders.ts", import.meta.url));
 
 Deno.test("modules are deployed to a running node", async (test) => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
@@ -59,7 +60,7 @@ Deno.test("modules are deployed to a running node", async (test) => {
     assert.match((await runCommand("modules", url, "shop", "everything")).out, note);
     assert.equal((await runCommand("modules", url, "shop", "everything", "--code")).out, code);
     assert.match(
-      (await runCommand("deploy", url, source.pathname, "--database", "shop")).out,
+      (await runCommand("deploy", url, fileURLToPath(source), "--database", "shop")).out,
       /^shop: deployed/,
     );
     assert.doesNotMatch((await runCommand("modules", url, "shop")).out, /older version/);

@@ -1,6 +1,7 @@
 /** Tests `walraft dev` and the SQL warnings of `walraft deploy` against a real node. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { connect } from "../../net/client/mod.ts";
@@ -8,7 +9,7 @@ import { capturedContext } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { runCommand } from "../support/run_command.ts";
 
-const MAIN = new URL("../../main.ts", import.meta.url).pathname;
+const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
 const WAIT_MS = 120_000;
 
 /** Runs `walraft dev` in this process, with its node in a child process. */

@@ -1,11 +1,12 @@
 /** Tests a module with contract 2 in a cluster where one node is downgraded to release 0.3. */
 import { deepEqual, equal, match } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { connect } from "../../net/client/mod.ts";
 import { type Release, RELEASE_0_3, testReleases } from "./older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
-const MODULES = new URL("../formats/modules/", import.meta.url).pathname;
+const MODULES = fileURLToPath(new URL("../formats/modules/", import.meta.url));
 
 testReleases("modules that depend on their caller fail closed on an older node", [RELEASE_0_3], downgrade);
 

@@ -2,6 +2,7 @@
 import { fail } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
+import { fileURLToPath } from "node:url";
 import { rotating } from "../support/rotation.ts";
 
 /** The first two releases both report version 0.1.0. */
@@ -47,7 +48,7 @@ const PATHS = ["core", "net", "main.ts", "deno.json", "deno.lock", "tests/format
 /** Deno caches transpiled modules by path, so a release starts faster if its path never changes. */
 const CACHE = `${Deno.env.get("XDG_CACHE_HOME") || `${homedir()}/.cache`}/walraft-test-releases`;
 const COMMAND_MS_MAX = 180_000;
-const REPOSITORY = new URL("../..", import.meta.url).pathname;
+const REPOSITORY = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Registers one test for each of the given releases, and skips those that this run does not cover. */
 export function testReleases(

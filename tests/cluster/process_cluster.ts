@@ -1,10 +1,11 @@
 /** Runs nodes as real processes on loopback, each with its own data directory. */
 import { fail } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { freePorts } from "../support/free_ports.ts";
 
 /** The `main.ts` of this source tree. */
-export const PRESENT_PROGRAM = new URL("../../main.ts", import.meta.url).pathname;
+export const PRESENT_PROGRAM = fileURLToPath(new URL("../../main.ts", import.meta.url));
 /** This limit only detects a hang. On an overloaded machine, a node can take over a minute to become ready. */
 const CONDITION_MS_MAX = 180_000;
 /**

@@ -1,9 +1,10 @@
 import { strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
 
-const PROGRAM = new URL("./guest_book.ts", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("./guest_book.ts", import.meta.url));
 
 class GuestBook {
   readonly directory = Deno.makeTempDirSync({ prefix: "walraft-embedded-" });

@@ -1,11 +1,12 @@
 /** Checks that modules stored in databases keep running on later versions. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { callText } from "../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../core/base/caller.ts";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { errorOf, SqlDatabase } from "../support/sql_database.ts";
 
-const directory = new URL("./modules/", import.meta.url).pathname;
+const directory = fileURLToPath(new URL("./modules/", import.meta.url));
 const BIG = { int64: String(2n ** 60n) };
 
 for (const origin of ["contract_1.txt", "everything.ts"]) {

@@ -1,9 +1,10 @@
 /** Checks that no golden file has changed since the first release that included it. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { RELEASES, releaseStep } from "../cluster/older_program.ts";
 
 const DIRECTORY = "tests/formats";
-const PRESENT = new URL(".", import.meta.url).pathname;
+const PRESENT = fileURLToPath(new URL(".", import.meta.url));
 
 /** The golden files under `v1`, `v2`, …, `archive` and `modules`, by path. */
 function goldenFiles(root: string): Map<string, string> {

@@ -1,9 +1,10 @@
 /** Checks that the current version supports each release's public interface, as recorded by `surface.ts`. */
 import { deepEqual, ok } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { openapiLosses } from "./openapi_cover.ts";
 import { type Option, readSurface, type Surface } from "./surface.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 const releases: Surface[] = [];
 for (const { name } of Deno.readDirSync(new URL("surface/", import.meta.url))) {

@@ -2,9 +2,10 @@
  * The project's `deno lint` rules, with the prefix `walraft/`. Deno's plugin interface requires the default
  * export.
  */
+import { fileURLToPath } from "node:url";
 import { importRejection, isTest } from "./import_rules.ts";
 
-const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
+const REPOSITORY_ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 const FUNCTION_LINES_MAX = 70;
 

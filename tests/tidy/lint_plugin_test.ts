@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { importRejection, resolvePath } from "./import_rules.ts";
 import plugin from "./lint_plugin.ts";
 
@@ -200,7 +201,7 @@ const INTACT: readonly RuleCase[] = [
 ];
 
 function firedRules(each: RuleCase): string[] {
-  const file = new URL(`../../${each.file}`, import.meta.url).pathname;
+  const file = fileURLToPath(new URL(`../../${each.file}`, import.meta.url));
   return Deno.lint.runPlugin(plugin, file, each.source).map((diagnostic) => diagnostic.id);
 }
 

@@ -1,6 +1,7 @@
 /** These tests start real executor processes. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import type { MessageFromExecutor, ReadJob } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import { scriptFile } from "../../sql/procedures/script_file.ts";
@@ -233,7 +234,7 @@ Deno.test("an executor exits silently if its node dies during startup", async ()
       log: ["info", "text"],
     };
     const settings = JSON.stringify({ ...engine, dataDirectory, record: 0, nodeProcessId: 0, limits: {} });
-    const main = new URL("../../../main.ts", import.meta.url).pathname;
+    const main = fileURLToPath(new URL("../../../main.ts", import.meta.url));
     const { stderr } = await new Deno.Command("sh", {
       args: ["-c", '"$0" run --allow-read "$1" executor "$2" | true', Deno.execPath(), main, settings],
       stdin: "null",

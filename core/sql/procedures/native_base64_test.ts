@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { bundleModule } from "../../../net/cli/procedures/bundle_module.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { loadWithNativeBase64 } from "./older_libraries.ts";
 import { type Script, type ScriptHost, ScriptStopped } from "./script_engine.ts";
 import { scriptsOf } from "./script_file.ts";
 
-const MODULES = new URL("../../../tests/formats/modules/", import.meta.url).pathname;
+const MODULES = fileURLToPath(new URL("../../../tests/formats/modules/", import.meta.url));
 const STORED = [1, 2].map((contract) => Deno.readTextFileSync(`${MODULES}contract_${contract}.txt`));
 const CURRENT = (await bundleModule(`${MODULES}everything.ts`)).code;
 const AS_ON_OLDER_NODES = "delete walraftToBase64; delete walraftFromBase64; delete walraftIsBase64;";

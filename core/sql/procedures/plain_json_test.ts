@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { bundleModule } from "../../../net/cli/procedures/bundle_module.ts";
 import { deployModule } from "../../../tests/support/script_module.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
-const MODULES = new URL("../../../tests/formats/modules/", import.meta.url).pathname;
+const MODULES = fileURLToPath(new URL("../../../tests/formats/modules/", import.meta.url));
 
 /** Generates JSON in the form that plain mode writes. */
 const { json } = fc.letrec<{ json: string }>((tie) => {

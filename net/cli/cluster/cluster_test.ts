@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { type CapturedContext, capturedContext } from "../../../tests/support/captured_context.ts";
 import { freePorts } from "../../../tests/support/free_ports.ts";
 import { options as optionsOf } from "../../../tests/support/parsed_line.ts";
@@ -130,7 +131,7 @@ function fakeContext(nodes: number, httpPort: number, environment: Record<string
       Deno.execPath(),
       "run",
       ...PERMISSIONS,
-      new URL("../../../tests/support/fake_node.ts", import.meta.url).pathname,
+      fileURLToPath(new URL("../../../tests/support/fake_node.ts", import.meta.url)),
     ],
   });
 }

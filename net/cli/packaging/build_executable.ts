@@ -6,6 +6,7 @@
  * linux-x64|linux-arm64|macos-x64|macos-arm64] [--output PATH]`
  */
 import { parseArgs } from "node:util";
+import { fileURLToPath } from "node:url";
 import { bundleProgram } from "./bundle_program.ts";
 import { selfExtracting } from "./self_extracting.ts";
 import { denoBinary, esbuildBinary, ownTarget } from "./targets.ts";
@@ -52,7 +53,7 @@ async function main(): Promise<void> {
     options: {
       target: { type: "string" },
       output: { type: "string" },
-      entry: { type: "string", default: new URL("../../../main.ts", import.meta.url).pathname },
+      entry: { type: "string", default: fileURLToPath(new URL("../../../main.ts", import.meta.url)) },
     },
   });
   const { target = ownTarget(), entry: entryPath } = values;

@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
+import { fileURLToPath } from "node:url";
 import manifest from "../../../package.json" with { type: "json" };
 import project from "../../../deno.json" with { type: "json" };
 import { programVersion } from "../../../core/host/program_version.ts";
@@ -16,7 +17,7 @@ import { bundle, bundleProgram } from "./bundle_program.ts";
 import { runDeno } from "./run_deno.ts";
 import { tarArchive, type TarFile } from "./tar_archive.ts";
 
-const ROOT = decodeURIComponent(new URL("../../../", import.meta.url).pathname);
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 /** The build output directory. `package.json` lists it under `files` and points its exports into it. */
 const BUILT = "dist/npm/";
 const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "net/embedded/types.ts"];

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { callText } from "../../../core/sql_text/call_statement.ts";
 import { callModule, deployModule } from "../../../tests/support/script_module.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import * as globals from "../../client/procedures/globals/all.ts";
 import { bundleModule } from "./bundle_module.ts";
 
-const ORDERS = new URL("../../../tests/support/orders.ts", import.meta.url).pathname;
+const ORDERS = fileURLToPath(new URL("../../../tests/support/orders.ts", import.meta.url));
 
 Deno.test("bundleModule() produces a script that runs in a database", async () => {
   const { code, hash } = await bundleModule(ORDERS);

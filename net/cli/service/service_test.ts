@@ -203,7 +203,7 @@ Deno.test("systemd accepts the unit", async (test) => {
   const path = `${directory}/walraft.service`;
   await Deno.writeTextFile(path, (await print(GIVEN)).unit);
   const analyze = new Deno.Command("systemd-analyze", { args: ["verify", path] });
-  const result = await analyze.output().catch((error) => {
+  const result = await Promise.try(() => analyze.output()).catch((error) => {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
   });
   await Deno.remove(directory, { recursive: true });

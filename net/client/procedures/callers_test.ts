@@ -1,5 +1,6 @@
 /** Tests callers, internal procedures, input schemas and error data, both in `local()` and on a cluster. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { type Caller, TRUSTED_CALLER } from "../../../core/base/caller.ts";
 import type { NodeError } from "../../../core/base/errors.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
@@ -14,7 +15,7 @@ import { answering } from "./module_contract.ts";
 const bundle = async (name: string): Promise<string> =>
   JSON.stringify({
     name,
-    ...await bundleModule(new URL(`../../../tests/support/${name}.ts`, import.meta.url).pathname),
+    ...await bundleModule(fileURLToPath(new URL(`../../../tests/support/${name}.ts`, import.meta.url))),
   });
 const [NOTES, ORDERS] = await Promise.all([bundle("notes"), bundle("orders")]);
 

@@ -1,5 +1,6 @@
 /** Sends the same requests to the leader and to a follower, and compares the whole responses. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { bundleModule } from "../../cli/procedures/bundle_module.ts";
@@ -15,7 +16,7 @@ type Request = readonly [
 const DEPLOY = "CALL modules.deploy(?)";
 const NOTES = JSON.stringify({
   name: "notes",
-  ...await bundleModule(new URL("../../../tests/support/notes.ts", import.meta.url).pathname),
+  ...await bundleModule(fileURLToPath(new URL("../../../tests/support/notes.ts", import.meta.url))),
 });
 const SCHEMA = [
   "CREATE TABLE t (id INTEGER PRIMARY KEY, u TEXT UNIQUE, n INT NOT NULL DEFAULT 1 CHECK (n > 0), p INT REFERENCES t) STRICT",

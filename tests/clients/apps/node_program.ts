@@ -3,8 +3,9 @@
  * variables supply their settings.
  */
 import { fail } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 
-const ROOT = new URL("../../../data/apps/", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../../data/apps/", import.meta.url));
 const NODE_VERSION_MIN = 22;
 
 /** Returns whether the installed Node is recent enough, and prints a skip notice if not. */

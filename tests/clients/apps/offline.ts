@@ -1,5 +1,6 @@
 /** Runs programs with access to loopback only. */
 import { ok } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { run } from "../foreign_programs.ts";
 
 /** A command prefix that creates a network namespace with only a loopback interface. */
@@ -28,12 +29,12 @@ export async function canBeOffline(): Promise<boolean> {
 /** Runs a module without network access, passing its output through. Fails the test if the module fails. */
 export async function runOffline(module: string): Promise<void> {
   const [program = "", ...args] = WITHOUT_NETWORK;
-  const config = new URL("../deno.json", import.meta.url).pathname;
-  const path = new URL(module, import.meta.url).pathname;
+  const config = fileURLToPath(new URL("../deno.json", import.meta.url));
+  const path = fileURLToPath(new URL(module, import.meta.url));
   // While the network is still available, download the dependencies of the module and of the nodes that the
   // module starts.
   await run(Deno.execPath(), "cache", "--config", config, path);
-  await run(Deno.execPath(), "cache", new URL("../../../main.ts", import.meta.url).pathname);
+  await run(Deno.execPath(), "cache", fileURLToPath(new URL("../../../main.ts", import.meta.url)));
   const deno = [Deno.execPath(), "run", "-A", "--no-check", "--cached-only", "--config", config, path];
   const { success } = await new Deno.Command(program, {
     args: [...args, ...deno],

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import type { NodeError } from "../../core/base/errors.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { meansEveryRow, requireWhere } from "./change_guard.ts";
+import { meansEveryRow } from "../../core/sql_text/every_row.ts";
+import { requireWhere } from "./change_guard.ts";
 
 Deno.test("meansEveryRow() detects an UPDATE or DELETE without a top-level WHERE clause", () => {
   const texts = [

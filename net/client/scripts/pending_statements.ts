@@ -187,5 +187,10 @@ export class PendingStatements<Statement extends ScriptStatement> {
 /** Whether the statement changes the schema, or inserts into the rebuilt table. */
 function continuesRebuild({ keyword, text }: ScriptStatement, table: string): boolean {
   return /^(?:CREATE|DROP|ALTER)$/.test(keyword) ||
-    tableUsesOf(text).find(({ action }) => action === "insert")?.name === table;
+    insertsInto(text, table);
+}
+
+function insertsInto(sql: string, table: string): boolean {
+  for (const { action, name } of tableUsesOf(sql)) if (action === "insert") return name === table;
+  return false;
 }

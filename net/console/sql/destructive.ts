@@ -1,7 +1,7 @@
 /** Asks for confirmation before running statements that destroy data. */
 import { isWalraftError, type TableChanges, type WriteOptions } from "../../client/mod.ts";
 import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
-import { meansEveryRow } from "../../common/change_guard.ts";
+import { meansEveryRow } from "../../../core/sql_text/every_row.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import type { ScriptStatement } from "./script.ts";
 

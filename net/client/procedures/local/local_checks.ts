@@ -1,8 +1,8 @@
 /** Rejects what a node rejects, and what a node honors but a local database cannot. */
 import { NodeError } from "../../../../core/base/errors.ts";
+import { meansEveryRow } from "../../../../core/sql_text/every_row.ts";
 import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
 import { keywordOf, statementsOf } from "../../../../core/sql_text/statements.ts";
-import { requireWhere } from "../../../common/change_guard.ts";
 import type { LocalStatement } from "./sqlite.ts";
 
 /** The options of a request, with the names of the HTTP API. */
@@ -14,7 +14,16 @@ export interface RequestOptions {
 
 /** @throws NodeError */
 export function checkOptions(options: RequestOptions, statements: readonly LocalStatement[] = []): void {
-  if (options.guard) requireWhere(statements);
+  const index = options.guard ? statements.findIndex(({ sql }) => meansEveryRow(sql)) : -1;
+  if (index >= 0) {
+    throw new NodeError(
+      "statement_refused",
+      `Cannot run statement ${
+        index + 1
+      }: it has no WHERE clause, and guard is on; write WHERE true to change every row`,
+      statements.length === 1 ? {} : { statement_index: index },
+    );
+  }
   if (options.dry_run) throw unsupported("dryRun", "cannot count the rows that would change");
   if (options.as_of !== undefined) throw unsupported("asOf", "keeps no history");
 }

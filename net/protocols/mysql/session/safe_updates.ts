@@ -1,4 +1,4 @@
-import { meansEveryRow } from "../../../common/change_guard.ts";
+import { meansEveryRow } from "../../../../core/sql_text/every_row.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import type { Variables } from "../sql/settings.ts";

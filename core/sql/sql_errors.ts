@@ -91,6 +91,10 @@ export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
   return name !== undefined && !sql.includes(name);
 }
 
+export function isMissingColumn(error: unknown): boolean {
+  return error instanceof SqliteError && error.message.includes("no such column: ");
+}
+
 /** @returns the function name, if this is a "no such function" error */
 export function missingFunction(error: unknown): string | undefined {
   return error instanceof SqliteError

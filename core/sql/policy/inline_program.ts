@@ -1,3 +1,4 @@
+import { dqliteMarkOf } from "../../sql_text/dqlite_mark.ts";
 import { MYSQL_RULES } from "../../sql_text/mysql_triggers.ts";
 import type { SqlSession } from "../sql_session.ts";
 
@@ -70,8 +71,8 @@ export function canRunInline(session: SqlSession, sql: string): boolean {
 }
 
 function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
-  // MySQL's rules can add triggers to the program.
-  const rules = sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : "";
+  // MySQL's rules and dqlite's settings change the program.
+  const rules = sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : dqliteMarkOf(sql);
   return session.use(`${rules}EXPLAIN ${sql}`, ({ engine, facts }) => {
     // Only new sessions load edited statistics, so a replay could use different query plans.
     if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
@@ -89,7 +90,7 @@ function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
 
 /** A recursive query can build and compare many long strings without reading a page. */
 function isRecursive(session: SqlSession, sql: string): boolean {
-  return session.use(`EXPLAIN QUERY PLAN ${sql}`, ({ engine }) => {
+  return session.use(`${dqliteMarkOf(sql)}EXPLAIN QUERY PLAN ${sql}`, ({ engine }) => {
     while (engine.step()) if (TEXT.decode(engine.columnText(DETAIL_COLUMN)) === "RECURSIVE STEP") return true;
     return false;
   });

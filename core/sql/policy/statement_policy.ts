@@ -146,6 +146,8 @@ export interface StatementFacts {
   readonly volatileFunction: string | undefined;
   /** Whether the statement reads raw pages, including the database header. */
   readonly readsRawPages: boolean;
+  /** Whether the statement, or one of its views or triggers, uses LIKE. Indexes and constraints do not count. */
+  readonly callsLike: boolean;
 }
 
 /**
@@ -176,6 +178,7 @@ export class StatementPolicy {
   #savepoint: StatementFacts["savepoint"];
   #volatileFunction: string | undefined;
   #readsRawPages = false;
+  #callsLike = false;
   readonly #isVolatile: (name: string) => boolean;
   /**
    * The number of PRAGMAs that users' statements have compiled. A table-valued PRAGMA function compiles one
@@ -219,6 +222,7 @@ export class StatementPolicy {
       this.#volatileFunction = second;
     }
     this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
+    this.#callsLike ||= action === Action.function && second === "like";
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
     const rejection = this.#reject(action, first, second, database);
     if (rejection === undefined) return this.#isSkipped(action, second, inner) ? "ignore" : "allow";
@@ -258,6 +262,7 @@ export class StatementPolicy {
     this.#savepoint = undefined;
     this.#volatileFunction = undefined;
     this.#readsRawPages = false;
+    this.#callsLike = false;
   }
 
   facts(): StatementFacts {
@@ -274,6 +279,7 @@ export class StatementPolicy {
       savepoint: this.#savepoint,
       volatileFunction: this.#volatileFunction,
       readsRawPages: this.#readsRawPages,
+      callsLike: this.#callsLike,
     };
   }
 

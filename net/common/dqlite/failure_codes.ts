@@ -1,7 +1,7 @@
 /**
  * Maps errors to dqlite failure codes. When go-dqlite receives certain codes, it discards its connection,
  * finds the leader and lets `database/sql` silently retry the statement. The server may send those codes only
- * if nothing was written.
+ * if nothing was written. The same holds for code 5 and the text `database is locked`, on which applications retry.
  */
 import { ERROR_CODES, type ErrorCode, type ErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
 import { MessageError } from "../tcp/message_stream.ts";
@@ -26,6 +26,7 @@ export const FailureCode = {
   notAuthorized: 23,
   range: 25,
   notADatabase: 26,
+  abortRollback: 516,
   busySnapshot: 517,
   /** dqlite's own range begins at 1000. */
   objectNotFound: 1_002,
@@ -55,6 +56,9 @@ const RETRIED_CODES: ReadonlySet<number> = new Set([
   10 + (33 << 8),
 ]);
 
+/** SQLite's message for code 5 and its extended codes. */
+const LOCKED = "database is locked";
+
 /**
  * Protocol-level failures. Where dqlite has an equivalent failure, the message is identical, because
  * applications compare messages.
@@ -74,6 +78,7 @@ export const FAILURE = {
    */
   statementEmpty: { code: FailureCode.error, message: "empty statement" },
   statementTail: { code: FailureCode.error, message: "nonempty statement tail" },
+  queryOnly: { code: FailureCode.readOnly, message: "attempt to write a readonly database" },
   rowsFromExec: {
     code: FailureCode.error,
     message: "rows yielded when none expected for EXEC request",
@@ -166,13 +171,30 @@ export function failureOf(error: unknown): Failure {
 function failureOfRecord({ code, message, details }: ErrorRecord): Failure {
   // Test `mayHaveCommitted` instead of listing error codes, so that future errors with an unknown outcome are
   // covered too.
-  if (ERROR_CODES[code].mayHaveCommitted) return { code: FailureCode.commitUnknown, message };
+  if (ERROR_CODES[code].mayHaveCommitted) return unknownOutcome(message);
   if (CODES[code] === FailureCode.notLeader) return FAILURE.notLeader;
-  if (details.sqlite_code === undefined) return { code: CODES[code], message };
-  return {
+  const failure = details.sqlite_code === undefined ? { code: CODES[code], message } : {
     code: sqliteFailureCode(details.sqlite_code, CODES[code]),
     message: message.replace(SQL_MESSAGE_PREFIX, ""),
   };
+  const isRetryable = ERROR_CODES[code].retry === "safe" || failure.code === FailureCode.abortRollback;
+  return isRetryable ? { code: failure.code, message: `${LOCKED}: ${failure.message}` } : failure;
+}
+
+/**
+ * Returns the failure to send instead of a retryable one if earlier statements in the request were committed, because
+ * a retry would run them again. Returns undefined for other errors.
+ */
+export function failureAfterCommit(error: unknown): Failure | undefined {
+  const { code, message } = failureOf(error);
+  if (!isRetriedByClients(code) && !message.startsWith(LOCKED)) return undefined;
+  const reason = message.replace(`${LOCKED}: `, "");
+  return unknownOutcome(`${reason}, after earlier statements in the request were committed`);
+}
+
+/** The message may quote another error, which must not make the application retry. */
+function unknownOutcome(message: string): Failure {
+  return { code: FailureCode.commitUnknown, message: message.replaceAll(LOCKED, "database is busy") };
 }
 
 /**

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { ERROR_CODES, type ErrorCode, NodeError } from "../../../core/base/errors.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { FailureError } from "./failure.ts";
-import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
+import { FAILURE, failureAfterCommit, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
 
 const CODES = Object.keys(ERROR_CODES) as ErrorCode[];
 /** The codes that go-dqlite treats as a broken connection, causing the statement to be retried (promise 5). */
@@ -40,6 +40,27 @@ Deno.test("failureOf() returns a retryable code only for errors that are safe to
   }
   for (const code of REPEATED) ok(isRetriedByClients(code));
   ok(!isRetriedByClients(FailureCode.commitUnknown));
+});
+
+Deno.test("failureOf() starts a message with 'database is locked' exactly if the application may retry", () => {
+  for (const code of CODES) {
+    const { message } = failureOf(new NodeError(code, "Cannot"));
+    if (message === "not leader") continue;
+    equal(message, ERROR_CODES[code].retry === "safe" ? "database is locked: Cannot" : "Cannot", code);
+  }
+  const lost = new NodeError("sql_error", "Cannot run the statement: rolled back", { sqlite_code: 516 });
+  deepEqual(failureOf(lost), { code: 516, message: "database is locked: rolled back" });
+  equal(failureOf(new NodeError("transaction_conflict", "Cannot")).code, 517);
+  ok(!failureOf(new NodeError("commit_unknown", "Lost: database is locked")).message.includes("locked"));
+});
+
+Deno.test("failureAfterCommit() replaces every retryable failure: promise 5", () => {
+  for (const code of CODES.filter((code) => ERROR_CODES[code].retry === "safe")) {
+    const failure = failureAfterCommit(new NodeError(code, "Cannot"));
+    equal(failure?.code, FailureCode.commitUnknown, code);
+    ok(!failure.message.includes("locked"), code);
+  }
+  equal(failureAfterCommit(new NodeError("constraint_failed", "Cannot")), undefined);
 });
 
 Deno.test("failureOf() preserves SQLite's code and message", () => {

@@ -38,7 +38,7 @@ export class Dispatcher {
   ) {
     this.#version = version;
     const timeout = new TimeoutSetting(principal);
-    this.#sql = new SqlRequests(node, createDatabases, memory, { compatibility, timeout });
+    this.#sql = new SqlRequests(node, principal, createDatabases, memory, { compatibility, timeout });
     this.#cluster = new ClusterRequests(node);
     this.#calls = new CallRequests(node, memory);
   }

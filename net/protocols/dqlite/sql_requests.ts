@@ -1,16 +1,19 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
+import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import type { Sql } from "../../../core/service/sql.ts";
-import type { EncodedFields, SqlParameter, StatementOutcome } from "../../../core/sql/values.ts";
+import type { EncodedFields, SqlParameter } from "../../../core/sql/values.ts";
 import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
 import { Session, type SessionOptions } from "../../server/service/session.ts";
+import type { Principal } from "../../common/principal.ts";
+import { ConnectionSettings } from "./connection_settings.ts";
 import { UNNAMED_COLUMN } from "./result_writer.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
 import { FailureError } from "../../common/dqlite/failure.ts";
-import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "../../common/dqlite/failure_codes.ts";
+import { FAILURE, failureAfterCommit } from "../../common/dqlite/failure_codes.ts";
 import { parametersOf } from "../../common/dqlite/parameters.ts";
 import type {
   ExecRequest,
@@ -22,11 +25,17 @@ import type {
   QuerySqlRequest,
   Unsigned,
 } from "../../common/dqlite/request.ts";
-import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import { COUNTS_CHANGES, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
 
 type Settings = Pick<SessionOptions, "compatibility" | "timeout">;
+
+/** The state of a connection after Open. */
+interface OpenDatabase {
+  readonly session: Session;
+  readonly pragmas: ConnectionSettings;
+}
 
 /** A connection has at most one database, which always has this ID. */
 const DATABASE_ID = 0;
@@ -35,18 +44,19 @@ const UTF8 = new TextEncoder();
 /** Handles the SQL requests of one connection and owns its database, prepared statements and transaction. */
 export class SqlRequests {
   readonly #node: Databases & Sql;
+  readonly #principal: Principal;
   readonly #createDatabases: boolean;
   readonly #memory: ClientMemory;
   readonly #settings: Settings;
   readonly #kept: Kept;
   readonly #statements: StatementTable<StatementText>;
-  #session: Session | undefined;
+  #database: OpenDatabase | undefined;
   #isClosed = false;
-  #lastInsertRowid: number | bigint = 0;
 
   /** @param createDatabases whether Open creates a missing database */
   constructor(
     node: Databases & Sql,
+    principal: Principal,
     createDatabases: boolean,
     memory: ClientMemory,
     settings: Settings,
@@ -56,27 +66,32 @@ export class SqlRequests {
     this.#kept = new Kept(memory);
     this.#statements = new StatementTable(this.#kept);
     this.#node = node;
+    this.#principal = principal;
     this.#createDatabases = createDatabases;
   }
 
   async open({ name }: OpenRequest): Promise<Result> {
     this.#requireLeader();
-    if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
+    if (this.#database !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
     // Check for the database before trying to create it. A client may be allowed to open databases but not to
     // create them.
     const isMissing = this.#createDatabases && this.#node.changeIndex(name) === 0;
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
     const { responses, calls } = this.#memory;
-    this.#session = new Session(this.#node, name, { format: "dqlite", responses, calls, ...this.#settings });
+    const options = { format: "dqlite", isConnection: true, responses, calls, ...this.#settings } as const;
+    this.#database = {
+      session: new Session(this.#node, name, options),
+      pragmas: new ConnectionSettings(this.#principal, name),
+    };
     return respond({ kind: "database", databaseId: DATABASE_ID });
   }
 
   async prepare({ schema, databaseId, sql }: PrepareRequest, signal: CancelSignal): Promise<Result> {
-    const session = this.#sessionOf(databaseId);
+    const { session, pragmas } = this.#databaseOf(databaseId);
     const { statement, hasTail } = onlyStatement(sql);
     if (hasTail && schema === 0) throw new FailureError(FAILURE.statementTail);
-    const { parameters } = await session.describe(statement, signal);
+    const { parameters } = await session.describe(pragmas.translate(statement), signal);
     const response = {
       kind: "statement",
       databaseId: DATABASE_ID,
@@ -88,7 +103,7 @@ export class SqlRequests {
   }
 
   finalize({ databaseId, statementId }: FinalizeRequest): Result {
-    if (this.#session === undefined || databaseId !== DATABASE_ID) {
+    if (this.#database === undefined || databaseId !== DATABASE_ID) {
       throw new FailureError(FAILURE.databaseNotOpen);
     }
     existing(this.#statements.remove(statementId));
@@ -96,44 +111,44 @@ export class SqlRequests {
   }
 
   exec(request: ExecRequest, signal: CancelSignal): Promise<Result> {
-    const session = this.#sessionOf(request.databaseId);
+    const database = this.#databaseOf(request.databaseId);
     const statement = existing(this.#statements.get(request.statementId));
     rejectExcessParameters([statement], request.parameters);
-    return this.#runForResult(session, [statement], request.parameters, signal);
+    return this.#runForResult(database, [statement], request.parameters, signal);
   }
 
   execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Result> {
-    const session = this.#sessionOf(databaseId);
+    const database = this.#databaseOf(databaseId);
     rejectExcessParameters(statementsOf(sql), parameters);
-    const run = (): Promise<Result> => this.#runForResult(session, statementsOf(sql), parameters, signal);
-    return mayShareTemporary(sql) ? session.script.run(run) : run();
+    const run = (): Promise<Result> => this.#runForResult(database, statementsOf(sql), parameters, signal);
+    return mayShareTemporary(sql) ? database.session.script.run(run) : run();
   }
 
   query(request: QueryRequest, signal: CancelSignal): Result | Promise<Result> {
-    const session = this.#sessionOf(request.databaseId);
+    const database = this.#databaseOf(request.databaseId);
     const statement = existing(this.#statements.get(request.statementId));
-    return this.#runForRows(session, statement, request.parameters, signal);
+    return this.#runForRows(database, statement, request.parameters, signal);
   }
 
   querySql(
     { databaseId, sql, parameters }: QuerySqlRequest,
     signal: CancelSignal,
   ): Result | Promise<Result> {
-    const session = this.#sessionOf(databaseId);
+    const database = this.#databaseOf(databaseId);
     const { statement, hasTail } = onlyStatement(sql);
     if (hasTail) throw new FailureError(FAILURE.statementTail);
-    return this.#runForRows(session, statement, parameters, signal);
+    return this.#runForRows(database, statement, parameters, signal);
   }
 
   get isInTransaction(): boolean {
-    return this.#session?.isAutocommit === false;
+    return this.#database?.session.isAutocommit === false;
   }
 
   /** Releases the prepared statements and the session after the connection closes. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#kept.clear();
-    await this.#session?.close();
+    await this.#database?.session.close();
   }
 
   /**
@@ -141,13 +156,14 @@ export class SqlRequests {
    * statements.
    */
   async #runForResult(
-    session: Session,
+    database: OpenDatabase,
     statements: Iterable<StatementText>,
     tuple: Tuple,
     signal: CancelSignal,
   ): Promise<Result> {
     const parameters = parametersOf(tuple);
-    let changes = 0;
+    const { session } = database;
+    let counters = session.counters.values;
     let taken = 0;
     let hasCommitted = false;
     session.copies.beginRequest();
@@ -155,24 +171,27 @@ export class SqlRequests {
       if (this.#isClosed) break;
       const own = parametersFor(statement, parameters.slice(taken));
       taken += statement.parameterCount;
-      const fields = await Promise.resolve(session.run(statement, own, signal)).catch((error) => {
-        throw hasCommitted ? notRetryable(error) : error;
-      });
+      const fields = await Promise.resolve().then(() => runStatement(database, statement, own, signal)).catch(
+        (error) => {
+          throw hasCommitted ? notRetryable(error) : error;
+        },
+      );
       hasCommitted ||= statement.kind === "commit" ||
         (/^(?:write|call|savepoint)$/.test(statement.kind) && session.isAutocommit);
-      const { rowCount, lastInsertRowid, ...outcome } = fields?.outcome ?? NO_OUTCOME;
+      const rowCount = fields?.outcome?.rowCount ?? 0;
       if (statement.kind === "read" && rowCount > 0) throw new FailureError(FAILURE.rowsFromExec);
-      changes = Number(outcome.changes);
-      this.#lastInsertRowid = lastInsertRowid || this.#lastInsertRowid;
+      // As in SQLite, only INSERT, UPDATE and DELETE change the session's counters. A procedure has its own.
+      counters = (statement.kind === "call" ? fields?.outcome : undefined) ?? session.counters.values;
     }
     if (session.script.isHeld) {
       await session.script.end().catch((error) => Promise.reject(notRetryable(error)));
     }
-    return respond({ kind: "result", lastInsertRowid: this.#lastInsertRowid, changes });
+    const { lastInsertRowid, changes } = counters;
+    return respond({ kind: "result", lastInsertRowid, changes: Number(changes) });
   }
 
   #runForRows(
-    session: Session,
+    database: OpenDatabase,
     statement: StatementText,
     tuple: Tuple,
     signal: CancelSignal,
@@ -180,20 +199,20 @@ export class SqlRequests {
     const given = parametersOf(tuple);
     if (given.length > statement.parameterCount) throw new FailureError(FAILURE.parametersTooMany);
     const parameters = parametersFor(statement, given);
-    const response = session.run(statement, parameters, signal);
+    const response = runStatement(database, statement, parameters, signal);
     return response instanceof Promise ? response.then(rowsOf) : rowsOf(response);
   }
 
   /**
-   * Returns the session after checking that this node is the leader. dqlite also performs this check first.
+   * Returns the open database after checking that this node is the leader. dqlite also performs this check first.
    * The check is skipped inside a transaction, because the transaction itself detects a loss of leadership.
    */
-  #sessionOf(databaseId: Unsigned): Session {
-    if (this.#session?.isAutocommit !== false) this.#requireLeader();
-    if (this.#session === undefined || databaseId !== DATABASE_ID) {
+  #databaseOf(databaseId: Unsigned): OpenDatabase {
+    if (!this.isInTransaction) this.#requireLeader();
+    if (this.#database === undefined || databaseId !== DATABASE_ID) {
       throw new FailureError(FAILURE.databaseNotOpen);
     }
-    return this.#session;
+    return this.#database;
   }
 
   #requireLeader(): void {
@@ -202,7 +221,22 @@ export class SqlRequests {
   }
 }
 
-const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
+function runStatement(
+  { session, pragmas }: OpenDatabase,
+  statement: StatementText,
+  parameters: readonly SqlParameter[],
+  signal: CancelSignal,
+): MaybePromise<EncodedFields | undefined> {
+  pragmas.obey(statement);
+  const translated = pragmas.translate(statement);
+  if (!pragmas.forbids(statement)) return session.run(translated, parameters, signal);
+  // As in SQLite, an error in the statement itself takes precedence.
+  return session.describe(translated, signal).then(() => {
+    const { counters } = session;
+    if (COUNTS_CHANGES.test(statement.keyword)) counters.record({ ...counters.values, changes: 0 });
+    throw new FailureError(FAILURE.queryOnly);
+  });
+}
 
 /** Returns the encoded rows, or an empty result for a statement without columns. */
 function rowsOf(fields: EncodedFields | undefined): Result {
@@ -210,17 +244,9 @@ function rowsOf(fields: EncodedFields | undefined): Result {
   return respond({ kind: "rows", columns: UNNAMED_COLUMN.map(({ name }) => name), rows: [], isLast: true });
 }
 
-/**
- * Changes the error's code so that clients do not retry the request. A retry would run the whole SQL text
- * again, including the statements that already committed.
- */
 function notRetryable(error: unknown): unknown {
-  const { code, message } = failureOf(error);
-  if (!isRetriedByClients(code)) return error;
-  return new FailureError({
-    code: FailureCode.commitUnknown,
-    message: `${message}, after earlier statements in the request were committed`,
-  });
+  const failure = failureAfterCommit(error);
+  return failure === undefined ? error : new FailureError(failure);
 }
 
 function existing(statement: StatementText | undefined): StatementText {

@@ -25,6 +25,7 @@ import {
   requireTimeout,
   type Right,
 } from "../../common/principal.ts";
+import { hasDqliteSetting } from "../../../core/sql_text/dqlite_mark.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
@@ -460,13 +461,15 @@ class Client {
 
   /**
    * Authorizes a write. Changes to rows and to temporary tables need write permission. All others need schema
-   * permission, because they may change the schema or do maintenance. Only the first words are checked,
-   * because SQL with several statements is rejected later.
+   * permission, because they may change the schema, bypass its constraints or do maintenance. Only the first
+   * words are checked, because SQL with several statements is rejected later.
    */
   authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
     if (isCall(statement.sql)) return this.#authorizeCall(statement, database);
     requirePermission(this.principal, "write", database);
-    if (CHANGES_ROWS.test(keywordOf(statement.sql)) || changesOnlyTemporary(statement.sql)) return;
+    const { sql } = statement;
+    const isWrite = CHANGES_ROWS.test(keywordOf(sql)) || changesOnlyTemporary(sql);
+    if (isWrite && !hasDqliteSetting(sql, "ignore_check_constraints")) return;
     requirePermission(this.principal, "schema", database);
   }
 

@@ -60,6 +60,8 @@ export interface SessionOptions {
   readonly timeout?: TimeoutSetting;
   /** Set if one connection uses several sessions for the database. */
   readonly temporary?: TemporaryNames | undefined;
+  /** Whether all of the client's later statements are certain to reach this session. */
+  readonly isConnection?: boolean;
 }
 
 /** A session's state between transactions, as JSON. A missing field has the value of a new session. */
@@ -254,7 +256,8 @@ export class Session {
     if (pragma !== undefined) return this.#runTimeoutPragma(pragma.ms, signal);
     const legacy = keyword === "PRAGMA" ? legacyAlterPragma(text) : undefined;
     // A lone ON is rejected, because a libSQL client sends its next statement in a new session.
-    if (legacy !== undefined && (legacy !== true || isBegun || this.script.isRunning)) {
+    const isKept = isBegun || this.script.isRunning || this.#options.isConnection === true;
+    if (legacy !== undefined && (legacy !== true || isKept)) {
       return this.#runLegacyPragma(statement, legacy, signal);
     }
     if (keyword === "ALTER" && this.#altersAsLegacy !== undefined) {

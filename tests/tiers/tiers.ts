@@ -24,7 +24,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/cluster\/main_job_test\.ts$/, { tier: "first", runs: "alone" }],
   [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "full", runs: "alone" }],
   [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
-  [/^tests\/dqlite\/(go_dqlite|wire_cluster)_test\.ts$/, CI],
+  [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],

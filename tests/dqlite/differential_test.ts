@@ -1,0 +1,106 @@
+/**
+ * Sends the same seeded requests to walraft and to the real dqlite in Debian's `go-dqlite` package, and compares rows,
+ * counters and errors. Set `DQLITE_SEEDS` to run more seeds.
+ */
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { isOnPath, ServerProcesses } from "../../bench/baselines/server_processes.ts";
+import { DQLITE } from "../../bench/baselines/wire_systems.ts";
+import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import type { Response } from "../../net/common/dqlite/response.ts";
+import { eventually } from "../cluster/process_cluster.ts";
+import { freePorts } from "../support/free_ports.ts";
+import { SeededRandom } from "../support/seeded_random.ts";
+import { CONTENTS, nextStep, SCHEMA, type Step, textStep } from "./differential_requests.ts";
+import { WireClient } from "./wire_client.ts";
+import { WireNode } from "./wire_node.ts";
+
+const SEEDS = Number(Deno.env.get("DQLITE_SEEDS") ?? 6);
+const STEPS = 250;
+const PLACE = { schema: 0, databaseId: 0 } as const;
+
+const hasDqlite = await isOnPath("dqlite-demo");
+if (!hasDqlite) console.error('SKIPPED: dqlite-demo is not installed; run "apt-get install go-dqlite"');
+
+async function open(port: number, name: string): Promise<WireClient & Disposable> {
+  const client = await WireClient.connect(port);
+  await client.expect("database", { kind: "open", name, flags: 0, vfs: "volatile" });
+  return Object.assign(client, { [Symbol.dispose]: () => client.close() });
+}
+
+async function startDqlite(servers: ServerProcesses): Promise<number> {
+  const port = freePorts(DQLITE.portsPerNode);
+  DQLITE.start(servers, servers.directory, port, port, []);
+  await eventually("dqlite accepts a write", async () => {
+    using client = await open(port, "ready");
+    return (await client.exec("CREATE TABLE IF NOT EXISTS t (a)")).kind === "result";
+  });
+  return port;
+}
+
+/** Every result fits in one response. */
+async function send(client: WireClient, { kind, sql, isPrepared, ...step }: Step): Promise<Response> {
+  const parameters = tupleOf(step.parameters);
+  if (!isPrepared) return await client.ask({ kind: `${kind}_sql`, ...PLACE, sql, parameters });
+  const prepared = await client.ask({ kind: "prepare", ...PLACE, sql });
+  if (prepared.kind !== "statement") return prepared;
+  const { statementId } = prepared;
+  const response = await client.ask({ kind, ...PLACE, statementId, parameters });
+  await client.ask({ kind: "finalize", databaseId: 0, statementId });
+  return response;
+}
+
+async function compareSeed(dqlitePort: number, walraftPort: number, seed: number): Promise<void> {
+  using dqlite = await open(dqlitePort, `seed${seed}`);
+  using walraft = await open(walraftPort, `seed${seed}`);
+  const random = new SeededRandom(seed);
+  const steps = [
+    textStep("exec", SCHEMA),
+    ...Array.from({ length: STEPS }, () => nextStep(random)),
+    ...CONTENTS.map((sql) => textStep("query", sql)),
+  ];
+  const history: string[] = [];
+  const kinds = new Set<string>();
+  for (const step of steps) {
+    const [expected, actual] = await Promise.all([send(dqlite, step), send(walraft, step)]);
+    history.push(
+      `${JSON.stringify(step)}\n  dqlite: ${Deno.inspect(expected, { depth: 5, breakLength: Infinity })}`,
+    );
+    const report = `Seed ${seed}:\n${history.slice(-5).join("\n")}\n  walraft: ${
+      Deno.inspect(actual, { depth: 5 })
+    }`;
+    deepStrictEqual(actual, expected, report);
+    kinds.add(expected.kind);
+  }
+  deepStrictEqual([...kinds].sort(), ["failure", "result", "rows"]);
+}
+
+/** Runs a transaction whose read becomes stale before it writes, and then retries it. */
+async function conflict(port: number): Promise<void> {
+  using first = await open(port, "conflict");
+  using second = await open(port, "conflict");
+  await first.run("CREATE TABLE counter (n); INSERT INTO counter VALUES (0); BEGIN");
+  await first.query("SELECT n FROM counter");
+  await second.run("UPDATE counter SET n = n + 1");
+  const [code, message] = await first.failure("UPDATE counter SET n = 1");
+  strictEqual(code, 517);
+  match(message, /^database is locked/);
+  await first.run("ROLLBACK; BEGIN; UPDATE counter SET n = n + 1; COMMIT");
+  deepStrictEqual(await second.values("SELECT n FROM counter"), [[2]]);
+}
+
+Deno.test({
+  name: "the dqlite port returns the same rows, counters and errors as dqlite",
+  ignore: !hasDqlite,
+  fn: async (test) => {
+    await using servers = await ServerProcesses.open("dqlite");
+    await using wire = await WireNode.start({}, "sqlite-wasm", { isEager: true });
+    const ports = [await startDqlite(servers), wire.server.port] as const;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      await test.step(`seed ${seed}`, () => compareSeed(...ports, seed));
+    }
+    await test.step("a conflict", async () => {
+      for (const port of ports) await conflict(port);
+    });
+    ok(wire.failures.length === 0, wire.failures.join("\n"));
+  },
+});

@@ -2,6 +2,7 @@
 import { type ChunkSink, readBounded, readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
+import { isRedirect, PermanentFailure, redirectFailure, rejectionFailure } from "./permanent_failures.ts";
 import { type ProbeOptions, type Probes, respondsWithoutCors } from "./probe.ts";
 import type { Runtime } from "./runtime.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
@@ -111,6 +112,10 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     const sockets = attempt.call.waits ? runtime.sockets : undefined;
     response = await (sockets?.fetch(target, init, attempt.timeoutMs) ?? runtime.fetch(target, init));
     probes.onResponse(url);
+    if (isRedirect(response)) {
+      response.body?.cancel().catch(() => {});
+      throw redirectFailure(url, response, attempt.call.isWrite);
+    }
     attempt.cluster.check(attempt.url, response);
     if (response.ok && attempt.wantsStream) return response;
     if (response.ok && attempt.call.openSink !== undefined) {
@@ -148,8 +153,8 @@ function toInit(
   };
   if (token !== undefined) headers.authorization = `Bearer ${token}`;
   if (call.idempotencyKey !== undefined) headers["idempotency-key"] = call.idempotencyKey;
-  // Nodes never redirect, and following a redirect could leak the token.
-  const init: RequestInit = { method: call.method, headers, signal, redirect: "error" };
+  // Nodes never redirect, and following a redirect could leak the token. workerd rejects the mode "error".
+  const init: RequestInit = { method: call.method, headers, signal, redirect: "manual" };
   const body = call.body?.(remainingMs);
   if (body === undefined) return init;
   headers["content-type"] = call.contentType ?? "application/json";
@@ -200,11 +205,12 @@ function invalidResponse({ url, call }: Attempt, status: number, problem: string
 }
 
 function toFailure(
-  { url, call, signal: callSignal }: Attempt,
+  { url, call, token, signal: callSignal }: Attempt,
   signal: AbortSignal,
   error: unknown,
-  { body }: RequestInit,
+  init: RequestInit,
 ) {
+  if (error instanceof PermanentFailure) return error;
   const fields = { retry: call.isWrite ? "with_key" : "safe", mayHaveCommitted: call.isWrite } as const;
   if (isWalraftError(error)) {
     // The response came from a different cluster or was too large to read.
@@ -218,10 +224,12 @@ function toFailure(
   if (callSignal.aborted) {
     return new WalraftError({ code: "cancelled", message: "The request was aborted", ...fields });
   }
+  const permanent = rejectionFailure(url, init, error, token);
+  if (permanent !== undefined) return permanent;
   const rejection = handshakeRejection(error);
   if (rejection !== undefined) return tlsError(url, rejection, error);
   const message = `Cannot reach ${url}: ${describe(error)}`;
-  const outcome = isUnsent(error, body instanceof Blob)
+  const outcome = isUnsent(error, init.body instanceof Blob)
     ? { retry: "safe", mayHaveCommitted: false } as const
     : fields;
   return new WalraftError({ code: "network_error", message, ...outcome, cause: error });

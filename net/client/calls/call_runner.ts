@@ -8,6 +8,7 @@ import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
 import { KnownCluster } from "./known_cluster.ts";
+import { keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
@@ -52,6 +53,8 @@ interface Progress {
   readonly startMs: number;
   /** The nodes tried since the last backoff. */
   readonly tried: Set<string>;
+  /** The URLs that failed permanently. */
+  readonly unusable: Set<string>;
   attempts: number;
   /** Whether an earlier attempt may have committed. */
   mayHaveCommitted: boolean;
@@ -142,6 +145,7 @@ export class CallRunner {
       signal,
       startMs,
       tried: new Set(),
+      unusable: new Set(),
       attempts: 0,
       mayHaveCommitted: false,
       token: undefined,
@@ -208,7 +212,8 @@ export class CallRunner {
     const isReplaced = call !== DISCOVERY && this.#options.discover && this.#topology.leader === url
       ? (signal: AbortSignal) => this.#isReplaced(url, limits.token, signal)
       : undefined;
-    const shared = { answerBytesMax, cluster: this.#cluster, probes: this.#probes };
+    const probes = this.runtime.isolatesRequests ? new Probes(this.runtime) : this.#probes;
+    const shared = { answerBytesMax, cluster: this.#cluster, probes };
     return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 
@@ -229,6 +234,10 @@ export class CallRunner {
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     if (signal.aborted) throw cancelled(progress);
     const namedNewLeader = this.#learnFrom(url, error);
+    if (error instanceof PermanentFailure) progress.unusable.add(url);
+    if (this.#topology.urls.every((each) => progress.unusable.has(each))) {
+      throw finalError(error, progress, error.message, "never");
+    }
     const nowMs = this.runtime.nowMs();
     const isOlder = isFromOlderNode(error);
     const freshNodes = this.#freshNodes(progress, nowMs);
@@ -266,8 +275,10 @@ export class CallRunner {
     return this.#topology.onLeaderHint(url, typeof leader === "string" ? leader : undefined);
   }
 
-  #freshNodes({ tried }: Progress, nowMs: number): number {
-    return this.#topology.urls.filter((url) => !tried.has(url) && !this.#topology.isPaused(url, nowMs))
+  #freshNodes({ tried, unusable }: Progress, nowMs: number): number {
+    return this.#topology.urls.filter((url) =>
+      !tried.has(url) && !unusable.has(url) && !this.#topology.isPaused(url, nowMs)
+    )
       .length;
   }
 
@@ -275,10 +286,11 @@ export class CallRunner {
    * Returns the best node that has not been tried since the last backoff. If all nodes have been tried,
    * returns the best of them.
    */
-  #nextNode({ call, tried, attempts }: Progress): string {
+  #nextNode({ call, tried, unusable, attempts }: Progress): string {
     if (call.preferred !== undefined && attempts === 0) return call.preferred;
     const order = this.#topology.order(call.purpose, this.runtime.nowMs());
-    return (order.find((url) => !tried.has(url)) ?? order[0]) as string;
+    const usable = order.filter((url) => !unusable.has(url));
+    return (usable.find((url) => !tried.has(url)) ?? usable[0] ?? order[0]) as string;
   }
 
   #remainingMs({ call, startMs }: Progress): number {
@@ -307,8 +319,9 @@ export class CallRunner {
         if (this.#topology.leader !== undefined) return;
       } catch (error) {
         if (isWalraftError(error, "forbidden")) this.#isDiscoveryForbidden = true;
-        if (isWalraftError(error, "network_error")) this.#topology.onFailure(url, this.runtime.nowMs());
-        else if ((error as WalraftError).retry === "never") return;
+        if (error instanceof PermanentFailure || isWalraftError(error, "network_error")) {
+          this.#topology.onFailure(url, this.runtime.nowMs());
+        } else if ((error as WalraftError).retry === "never") return;
       }
     }
   }
@@ -365,17 +378,23 @@ function olderNode(url: string, { details: { field } }: WalraftError, { method, 
  * Builds the error that the caller receives. It is the last attempt's error, with `mayHaveCommitted` set if
  * any attempt may have committed.
  */
-function finalError(error: WalraftError, progress: Progress, message: string): WalraftError {
+function finalError(
+  error: WalraftError,
+  progress: Progress,
+  message: string,
+  retry = error.retry,
+): WalraftError {
   const mayHaveCommitted = error.mayHaveCommitted || progress.mayHaveCommitted;
   const attempts = progress.attempts > 1 ? ` (after ${progress.attempts} attempts)` : "";
-  return new WalraftError({
+  const final = new WalraftError({
     code: error.code,
     message: message + attempts,
-    retry: mayHaveCommitted && error.retry === "safe" ? "with_key" : error.retry,
+    retry: mayHaveCommitted && error.retry === "safe" ? "with_key" : retry,
     mayHaveCommitted,
     status: error.status,
     details: error.details,
     idempotencyKey: progress.call.idempotencyKey,
     cause: error.cause,
   });
+  return keepingDigest(final);
 }

@@ -93,7 +93,7 @@ export class Probes {
 
   async #isAlive(url: string, signal: AbortSignal): Promise<boolean> {
     try {
-      const response = await this.#runtime.fetch(`${url}/livez`, { signal, redirect: "error" });
+      const response = await this.#runtime.fetch(`${url}/livez`, { signal, redirect: "manual" });
       await response.body?.cancel();
       return true;
     } catch {

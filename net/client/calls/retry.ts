@@ -44,6 +44,7 @@ const NODE_SPECIFIC_CODES: ReadonlySet<string> = new Set([
   "tls_error",
   "origin_refused",
   "invalid_answer",
+  "invalid_argument",
   "not_leader",
   "stopping",
   "index_not_reached",

@@ -6,7 +6,7 @@ import { RequestSockets } from "./request_sockets.ts";
  */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** The platform features that the client uses. All are web standards available in Deno, Node.js and browsers. */
+/** The platform features that the client uses. All are web standards available in servers and browsers. */
 export interface Runtime {
   readonly fetch: Fetch;
   /** Replaces `fetch` for requests that wait. It is set only in a browser, and never with a custom `fetch`. */
@@ -16,6 +16,11 @@ export interface Runtime {
    * response arrives. It does not resend a `Blob`.
    */
   readonly resendsStrings?: boolean;
+  /**
+   * Whether timers and abort signals belong to the incoming request that created them, as in workerd. Calls then
+   * cannot share a probe.
+   */
+  readonly isolatesRequests?: boolean;
   /**
    * The page's origin, which is set only in a browser. Browsers do not report why a request failed, so the
    * client then checks whether CORS was the cause.
@@ -48,16 +53,33 @@ function newKey(): string {
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
+/** Returns the option that keeps a framework's `fetch`, such as the one in Next.js, from caching responses. */
+function cacheOption(): RequestInit {
+  // Browsers do not cache these requests, and the option would make Chromium repeat every CORS preflight.
+  if (isBrowser()) return {};
+  const option = { cache: "no-store" } as const;
+  try {
+    new Request("http://localhost/", option);
+    return option;
+  } catch {
+    // workerd rejects the option if the compatibility date is before 2024-11-11.
+    return {};
+  }
+}
+
+export function webRuntime(customFetch?: Fetch): Runtime {
+  const isGlobalFetch = customFetch === undefined || customFetch === globalThis.fetch;
+  let cache: RequestInit | undefined;
   const startTimer = (ms: number, callback: () => void): () => void => {
     // A longer delay would overflow and fire immediately.
     const timer = setTimeout(callback, Math.min(ms, 2 ** 31 - 1));
     return () => clearTimeout(timer);
   };
   const runtime: Runtime = {
-    // Browsers throw if `fetch` is called as a method of another object.
-    fetch: (url, init) => fetch(url, init),
-    resendsStrings: "Deno" in globalThis && fetch === globalThis.fetch,
+    // Next.js may replace the global function after the client is created.
+    fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...init }),
+    resendsStrings: "Deno" in globalThis && isGlobalFetch,
+    isolatesRequests: "WebSocketPair" in globalThis,
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,
     nowMs: () => performance.now(),
     startTimer,
@@ -75,9 +97,7 @@ export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
     random: () => Math.random(),
     newIdempotencyKey: newKey,
   };
-  return fetch === globalThis.fetch && isBrowser()
-    ? { ...runtime, sockets: new RequestSockets(runtime) }
-    : runtime;
+  return isGlobalFetch && isBrowser() ? { ...runtime, sockets: new RequestSockets(runtime) } : runtime;
 }
 
 /** Deno, and Node.js with a simulated DOM, can also have a `location`. */

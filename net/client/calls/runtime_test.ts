@@ -1,4 +1,4 @@
-import { equal, match, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { webRuntime } from "./runtime.ts";
 
 Deno.test("idempotency keys are distinct UUIDs that start with the time", () => {
@@ -10,4 +10,26 @@ Deno.test("idempotency keys are distinct UUIDs that start with the time", () => 
     const keyMs = parseInt(key.replace("-", "").slice(0, 12), 16);
     ok(keyMs >= startMs && keyMs <= Date.now(), key);
   }
+});
+
+Deno.test("requests use the current global fetch, and bypass its cache if the runtime has that option", async () => {
+  const { fetch, Request } = globalThis;
+  const [current, older] = [webRuntime(), webRuntime()];
+  const modes: unknown[] = [];
+  try {
+    globalThis.fetch = (_, init) => {
+      modes.push((init as RequestInit).cache);
+      return Promise.resolve(new Response());
+    };
+    await current.fetch("http://a", {});
+    globalThis.Request = class {
+      constructor() {
+        throw new Error("The 'cache' field is not implemented");
+      }
+    } as never;
+    await older.fetch("http://a", {});
+  } finally {
+    Object.assign(globalThis, { fetch, Request });
+  }
+  deepEqual(modes, ["no-store", undefined]);
 });

@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
+import { answer, ScriptedNode } from "../../../tests/support/scripted_node.ts";
+import { Client, type ClientOptions } from "../client.ts";
+import type { Database } from "../database.ts";
+import type { WalraftError } from "../walraft_error.ts";
+import type { Fetch } from "./runtime.ts";
+
+function open(urls: string[], options: ClientOptions, fetch?: Fetch): { db: Database; pauses: number[] } {
+  const runtime = new ManualRuntime();
+  if (fetch !== undefined) runtime.fetch = fetch;
+  return {
+    db: new Client(urls, { discover: false, ...options }, runtime).database("main"),
+    pauses: runtime.pauses,
+  };
+}
+
+Deno.test("a redirect is neither followed nor retried, but another URL is tried", async () => {
+  await using proxy = new ScriptedNode();
+  await using target = new ScriptedNode();
+  const { db } = open([proxy.url], { token: "secret" });
+  for (const status of [301, 302, 303, 307, 308]) {
+    proxy.script = () => Response.redirect(target.url, status);
+    const mayHaveCommitted = status === 302 || status === 303;
+    await assert.rejects(db.execute("DELETE FROM t"), {
+      code: "invalid_answer",
+      message: /redirects to http:/,
+      retry: "never",
+      mayHaveCommitted,
+    });
+  }
+  await assert.rejects(db.transaction((tx) => tx.run("DELETE FROM t")), { retry: "never" });
+  assert.deepEqual([proxy.requests.length, target.requests.length], [6, 0]);
+  target.script = () => answer({ changes: 1, index: 1 });
+  assert.equal((await open([proxy.url, target.url], {}).db.execute("DELETE FROM t")).changes, 1);
+});
+
+Deno.test("an invalid token fails immediately, and is not quoted", async () => {
+  await using node = new ScriptedNode();
+  const { db, pauses } = open([node.url], { token: "secret\nsecret" });
+  const error = await db.execute("DELETE FROM t").catch((error) => error) as WalraftError;
+  assert.deepEqual([error.code, error.retry, error.mayHaveCommitted, pauses], [
+    "invalid_argument",
+    "never",
+    false,
+    [],
+  ]);
+  assert.doesNotMatch(Deno.inspect(error), /secret/);
+});
+
+Deno.test("a request that the runtime rejects is tried once per URL, unlike a network failure", async () => {
+  const cases = [
+    [new TypeError("fetch failed", { cause: new Error("bad port") }), "invalid_argument", 2],
+    [new Error("Too many subrequests."), "invalid_argument", 2],
+    [new TypeError("fetch failed", { cause: new Error("other side closed") }), "network_error", 16],
+  ] as const;
+  for (const [error, code, expected] of cases) {
+    let attempts = 0;
+    const { db } = open(["http://a", "http://b"], {}, () => {
+      attempts++;
+      return Promise.reject(error);
+    });
+    await assert.rejects(db.query("SELECT 1"), { code });
+    assert.equal(attempts, expected, error.message);
+  }
+});
+
+Deno.test("the digest of a Next.js error reaches the caller", async () => {
+  const digest = "DYNAMIC_SERVER_USAGE";
+  const { db, pauses } = open(["http://a"], {}, () => Promise.reject(Object.assign(new Error(), { digest })));
+  await assert.rejects(db.query("SELECT 1"), { digest });
+  await assert.rejects(db.transaction((tx) => tx.run("SELECT 1")), { digest });
+  assert.deepEqual(pauses, []);
+});

@@ -1,88 +1,75 @@
 /** `walraft/drizzle`: a Drizzle driver that sends its queries through the client. */
-import {
-  createTableRelationsHelpers,
-  DefaultLogger,
-  type DrizzleConfig,
-  extractTablesRelationalConfig,
-  type ExtractTablesWithRelations,
-  type RelationalSchemaConfig,
-  type SQL,
-} from "drizzle-orm";
+import type { entityKind } from "drizzle-orm";
 import type { BatchItem, BatchResponse } from "drizzle-orm/batch";
-import {
-  BaseSQLiteDatabase,
-  SQLiteAsyncDialect,
-  type SQLiteTransaction,
-  type SQLiteTransactionConfig,
-} from "drizzle-orm/sqlite-core";
-import {
-  SQLiteProxyTransaction,
-  SQLiteRemoteSession,
-  type SQLiteRemoteSessionOptions,
-} from "drizzle-orm/sqlite-proxy";
+import * as core from "drizzle-orm/sqlite-core";
+import { SQLiteProxyTransaction } from "drizzle-orm/sqlite-proxy";
 import type { Database } from "../database.ts";
 import type { Transaction } from "../transactions/transaction.ts";
-import { toRowObjects } from "../values/json_values.ts";
-import type { CallOptions, SqlValue, StatementResult } from "../values/row_types.ts";
+import type { CallOptions } from "../values/row_types.ts";
 import { knownOptions } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
+import { setupV0, setupV1 } from "./drizzle_sessions.ts";
+import {
+  type AnySchema,
+  type ArrayResult,
+  type BaseDatabase,
+  type BaseTransaction,
+  type Config,
+  exportOf,
+  installedMajorVersion,
+  type NoSchema,
+  type Setup,
+} from "./drizzle_version.ts";
+import { emptyIfMissing } from "./missing_database.ts";
 import { requireDatabase } from "./require_database.ts";
 
-type Schema = Record<string, unknown>;
+type Schema = AnySchema;
 
 /** The result of a write without `returning()`. */
-export type RunResult = StatementResult<SqlValue[]>;
+export type RunResult = ArrayResult;
 
-export type WalraftTransaction<S extends Schema = Record<string, never>> = SQLiteTransaction<
-  "async",
-  RunResult,
-  S,
-  ExtractTablesWithRelations<S>
->;
+export type WalraftTransaction<S extends Schema = NoSchema> = BaseTransaction<S>;
 
-export interface TransactionConfig extends SQLiteTransactionConfig, CallOptions {
+export interface TransactionConfig extends core.SQLiteTransactionConfig, CallOptions {
   /** Runs the callback again if the transaction is lost, as `Database.transaction` does. */
   readonly rerun?: boolean;
 }
 
-/** The parts that all sessions of a database share. */
-interface Setup<S extends Schema> {
-  readonly dialect: SQLiteAsyncDialect;
-  readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<S>> | undefined;
-  readonly options: SQLiteRemoteSessionOptions;
+interface BaseClass {
+  readonly [entityKind]: string;
+  new <S extends Schema>(kind: "async", dialect: unknown, session: unknown, schema: unknown): BaseDatabase<S>;
 }
 
-const AS_ARRAYS = { rows: "arrays" } as const;
+/** An unsupported version may have neither class. The import must still succeed, so that `drizzle` can report that. */
+const Base: BaseClass = Reflect.get(core, "SQLiteAsyncDatabase") ?? exportOf(core, "BaseSQLiteDatabase") ??
+  Object;
 
-/** `drizzle(connect(urls, { database: "shop" }), { schema })` */
-export function drizzle<S extends Schema = Record<string, never>>(
+/** `drizzle(connect(urls, { database: "shop" }), { schema })`, or `{ relations }` in Drizzle 1. */
+export function drizzle<S extends Schema = NoSchema>(
   database: Database,
-  config: DrizzleConfig<S> = {},
+  config: Config<S> = {},
 ): WalraftDatabase<S> {
   return new WalraftDatabase(requireDatabase(database, "drizzle"), config);
 }
 
-export class WalraftDatabase<S extends Schema = Record<string, never>>
-  extends BaseSQLiteDatabase<"async", RunResult, S> {
+export class WalraftDatabase<S extends Schema = NoSchema> extends Base<S> {
   readonly $client: Database;
-  readonly #setup: Setup<S>;
+  readonly #setup: Setup;
 
   /** Do not call this directly. Use `drizzle`. */
-  constructor(database: Database, config: DrizzleConfig<S>) {
-    const setup = setupOf(config);
-    // The proxy driver declares only the `rows` of a result, but passes the whole result on.
-    super("async", setup.dialect, new Session(database, setup) as never, setup.schema);
+  constructor(database: Database, config: Config<S>) {
+    const setup = installedMajorVersion() === 0 ? setupV0(config) : setupV1(config);
+    super("async", setup.dialect, setup.newSession(emptyIfMissing(database)), setup.schema);
     this.$client = database;
     this.#setup = setup;
-    const { cache } = config;
-    if (cache !== undefined) this.$cache = { invalidate: (tables) => cache.onMutate(tables) };
+    if (config.cache !== undefined) this.$cache = withInvalidate(config.cache);
   }
 
   /** Runs the queries atomically in one request, which is retried after a failover. */
   async batch<Item extends BatchItem<"sqlite">, Items extends readonly [Item, ...Item[]]>(
     queries: Items,
   ): Promise<BatchResponse<Items>> {
-    return await new Session(this.$client, this.#setup).batch(queries) as BatchResponse<Items>;
+    return await this.#setup.newSession(this.$client).batch(queries as never) as BatchResponse<Items>;
   }
 
   /** The transaction takes the write lock at its first statement, unless it is `deferred` or has `rerun`. */
@@ -91,9 +78,9 @@ export class WalraftDatabase<S extends Schema = Record<string, never>>
     config: TransactionConfig = {},
   ): Promise<T> {
     const { rerun, behavior, ...options } = checked(config);
-    const { dialect, schema } = this.#setup;
+    const { dialect, schema, newSession } = this.#setup;
     const workOn = (tx: Transaction): Promise<T> =>
-      work(new SQLiteProxyTransaction("async", dialect, new Session(tx, this.#setup), schema) as never);
+      work(Reflect.construct(SQLiteProxyTransaction, ["async", dialect, newSession(tx), schema]));
     if (rerun) {
       return await this.$client.transaction(async (tx) => {
         // A savepoint takes the write lock.
@@ -128,58 +115,11 @@ function checked(given: TransactionConfig): TransactionConfig {
   throw invalidArgument(`Cannot use "${behavior}" as behavior: use deferred, immediate or exclusive`);
 }
 
-function setupOf<S extends Schema>(
-  { schema: fullSchema, logger, cache, casing }: DrizzleConfig<S>,
-): Setup<S> {
-  const dialect = new SQLiteAsyncDialect(casing && { casing });
-  const options = {
-    ...cache && { cache },
-    ...logger && { logger: logger === true ? new DefaultLogger() : logger },
+/** Returns the cache with an added `invalidate`, like Drizzle's own drivers, but without modifying it. */
+function withInvalidate(cache: NonNullable<Config<NoSchema>["cache"]>): WalraftDatabase["$cache"] {
+  const get = (_: object, name: string | symbol): unknown => {
+    const value: unknown = Reflect.get(cache, name === "invalidate" ? "onMutate" : name);
+    return typeof value === "function" && name !== "constructor" ? value.bind(cache) : value;
   };
-  if (fullSchema === undefined) return { dialect, options, schema: undefined };
-  const { tables, tableNamesMap } = extractTablesRelationalConfig<ExtractTablesWithRelations<S>>(
-    fullSchema,
-    createTableRelationsHelpers,
-  );
-  return { dialect, options, schema: { fullSchema, schema: tables, tableNamesMap } };
-}
-
-/** Drizzle's proxy session. Its raw queries return arrays, so this class converts them to objects. */
-class Session<S extends Schema> extends SQLiteRemoteSession<S, ExtractTablesWithRelations<S>> {
-  constructor(target: Pick<Transaction, "run" | "batch">, { dialect, schema, options }: Setup<S>) {
-    super(
-      async (sql, params, method) => shaped(await target.run(sql, params, AS_ARRAYS), method),
-      dialect,
-      schema,
-      async (queries) => {
-        const statements = queries.map(({ sql, params }) => ({ sql, params }));
-        const { results } = await target.batch<SqlValue[]>(statements, AS_ARRAYS);
-        return results.map((result, i) => shaped(result, queries[i]!.method));
-      },
-      options,
-    );
-  }
-
-  override async all<Row>(query: SQL): Promise<Row[]> {
-    return this.extractRawAllValueFromBatchResult(await this.run(query)) as Row[];
-  }
-
-  override async get<Row>(query: SQL): Promise<Row> {
-    return (await this.all<Row>(query))[0] as Row;
-  }
-
-  override extractRawAllValueFromBatchResult(result: unknown): unknown {
-    const { rows, columns } = result as RunResult;
-    return toRowObjects(rows, columns);
-  }
-
-  override extractRawGetValueFromBatchResult(result: unknown): unknown {
-    const { rows: row, columns } = result as Pick<RunResult, "columns"> & { readonly rows?: SqlValue[] };
-    return row && toRowObjects([row], columns)[0];
-  }
-}
-
-/** For `get`, Drizzle expects `rows` to be the first row, or undefined. */
-function shaped(result: RunResult, method: string): { rows: unknown[] } {
-  return method === "get" ? { ...result, rows: result.rows[0]! } : result;
+  return new Proxy(cache, { get }) as never;
 }

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { eq, sql, TransactionRollbackError } from "drizzle-orm";
+import { NoopCache } from "drizzle-orm/cache/core";
 import { alias, blob, integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { atFirstCommit, ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { drizzle, type WalraftDatabase } from "./drizzle.ts";
 import { migrate } from "./drizzle_migrator.ts";
+import { majorVersionOf } from "./drizzle_version.ts";
 
 const t = sqliteTable("t", { id: integer().primaryKey(), rawData: blob({ mode: "buffer" }) });
 type Orm = WalraftDatabase<{ t: typeof t }>;
@@ -122,4 +124,69 @@ test("rejects mistaken transaction options", 1, async (orm) => {
   ) {
     await assert.rejects(orm.transaction(() => assert.fail(), config as never), { code: "invalid_argument" });
   }
+});
+
+test("reads the schema of a missing database", 1, async (_, { client }) => {
+  const orm = drizzle(client.database("new"));
+  assert.deepEqual(await orm.all(sql`SELECT name FROM sqlite_master`), []);
+});
+
+test("exposes the methods of its cache", 1, async (_, { db }) => {
+  class CountingCache extends NoopCache {
+    #mutations = 0;
+    override onMutate(): Promise<void> {
+      this.#mutations++;
+      return Promise.resolve();
+    }
+    count(): number {
+      return this.#mutations;
+    }
+  }
+  const { $cache } = drizzle(db, { cache: new CountingCache() });
+  await $cache.invalidate({ tables: t });
+  assert.ok($cache instanceof CountingCache);
+  assert.equal($cache.count(), 1);
+});
+
+test("warns about a migration that it skips, but not about an edited one", 1, async (orm) => {
+  const migrationsFolder = Deno.makeTempDirSync();
+  const { warn } = console;
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => Deno.removeSync(migrationsFolder, { recursive: true }));
+  cleanup.defer(() => void (console.warn = warn));
+  const warnings: string[] = [];
+  console.warn = (message) => warnings.push(message);
+  Deno.mkdirSync(`${migrationsFolder}/meta`);
+  const apply = (journal: Record<string, number>, comment = "") => {
+    const entries = Object.entries(journal).map(([tag, when]) => ({ tag, when }));
+    for (const { tag } of entries) {
+      Deno.writeTextFileSync(`${migrationsFolder}/${tag}.sql`, `CREATE TABLE ${tag} (x) ${comment}`);
+    }
+    Deno.writeTextFileSync(`${migrationsFolder}/meta/_journal.json`, JSON.stringify({ entries }));
+    return migrate(orm, { migrationsFolder });
+  };
+  await apply({ first: 200 });
+  await apply({ first: 200 }, "-- edited");
+  assert.equal(warnings.length, 0);
+  await apply({ first: 200, older: 100, tied: 200 });
+  assert.deepEqual(warnings.map((text) => /skipped migration (\w+).* to 201$/.exec(text)?.[1]), [
+    "older",
+    "tied",
+  ]);
+  await apply({ first: 200, older: 201 });
+  assert.deepEqual(await orm.all(sql`SELECT * FROM older`), []);
+});
+
+Deno.test("Drizzle's early 1.0 prereleases and later major versions are unsupported", () => {
+  const versions = [
+    "0.45.4",
+    "1.0.0-beta.22",
+    "1.0.0-rc.5",
+    "1.0.0-rc.6",
+    "1.0.0-rc.10",
+    "1.0.0",
+    "1.2.0",
+    "2.0.0",
+  ];
+  assert.deepEqual(versions.map(majorVersionOf), [0, undefined, undefined, 1, 1, 1, 1, undefined]);
 });

@@ -1,6 +1,6 @@
 /** `walraft/kysely`: a Kysely dialect that sends its queries through the client. */
 import {
-  type CompiledQuery,
+  CompiledQuery,
   type DatabaseConnection,
   type DatabaseIntrospector,
   type DatabaseMetadataOptions,
@@ -18,13 +18,14 @@ import {
   type TransactionSettings,
 } from "kysely";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import type { Database } from "../database.ts";
 import type { ExplicitTransaction } from "../transactions/explicit_transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import type { CallOptions, SqlParameters } from "../values/row_types.ts";
-import { sql } from "../values/sql_tag.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
+import { emptyIfMissing, type Target } from "./missing_database.ts";
 import { requireDatabase } from "./require_database.ts";
 
 /** `new Kysely<Tables>({ dialect: new WalraftDialect(connect(urls, { database: "shop" })) })` */
@@ -44,9 +45,9 @@ export class WalraftDialect implements Dialect {
       beginTransaction: (connection: Connection, settings) => connection.begin(settings),
       commitTransaction: (connection: Connection) => connection.end("commit"),
       rollbackTransaction: (connection: Connection) => connection.end("rollback"),
-      savepoint: (connection: Connection, name) => connection.savepoint("SAVEPOINT", name),
-      rollbackToSavepoint: (connection: Connection, name) => connection.savepoint("ROLLBACK TO", name),
-      releaseSavepoint: (connection: Connection, name) => connection.savepoint("RELEASE", name),
+      savepoint: (connection: Connection, name) => connection.savepoint("savepoint", name),
+      rollbackToSavepoint: (connection: Connection, name) => connection.savepoint("rollback to", name),
+      releaseSavepoint: (connection: Connection, name) => connection.savepoint("release", name),
     };
   }
 
@@ -92,6 +93,8 @@ class Connection implements DatabaseConnection {
   #attempt: Transaction | undefined;
   #hasJustRolledBack = false;
   #isReleased = false;
+  /** The actions that stand in for `begin`, `commit` and `rollback`. */
+  readonly #actions = new WeakMap<CompiledQuery, () => Promise<void>>();
 
   constructor(database: Database) {
     this.database = database;
@@ -114,43 +117,59 @@ class Connection implements DatabaseConnection {
     );
   }
 
-  get #target(): Pick<Transaction, "run"> {
-    return this.#attempt ?? this.#own ?? this.database;
+  get #target(): Target {
+    return this.#attempt ?? this.#own ?? emptyIfMissing(this.database);
   }
 
-  async executeQuery<Row>({ sql, parameters, query }: CompiledQuery): Promise<QueryResult<Row>> {
+  async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
+    const action = this.#actions.get(query);
+    if (action === undefined) return await this.#run<Row>(query);
+    await action();
+    return { rows: [] };
+  }
+
+  /** Runs an action in place of a statement. Kysely logs only what passes through `executeQuery`. */
+  async #logAs(sql: string, action: () => Promise<void>): Promise<void> {
+    const query = CompiledQuery.raw(sql);
+    this.#actions.set(query, action);
+    await this.executeQuery(query);
+  }
+
+  async #run<Row>({ sql, parameters, query }: CompiledQuery): Promise<QueryResult<Row>> {
     await this.#rejectIfLate();
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
     const mode = this.isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
     const text = mode === undefined ? sql : modeStatement(mode);
-    const { rows, changes, lastInsertRowid } = await this.#target.run<Row & object>(
+    const { rows, columns, changes, lastInsertRowid } = await this.#target.run<Row & object>(
       text,
       parameters as SqlParameters,
     );
-    if (query.kind === "SelectQueryNode") return { rows };
+    if (query.kind === "SelectQueryNode" || (columns.length > 0 && isRead(sql))) return { rows };
     return { rows, numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
   }
 
   async *streamQuery<Row>(query: CompiledQuery): AsyncIterableIterator<QueryResult<Row>> {
-    yield await this.executeQuery<Row>(query);
+    yield await this.#run<Row>(query);
   }
 
   /** Transactions are serializable, which satisfies every isolation level. */
-  async begin({ accessMode }: TransactionSettings): Promise<void> {
-    if (this.#attempt !== undefined) return;
-    const mode = accessMode === "read only" ? "read" : "immediate";
-    this.#own = await this.database.begin({ mode, ...this.isMigrating && { timeoutMs: LONGEST_MS } });
+  begin({ accessMode }: TransactionSettings): Promise<void> {
+    return this.#logAs("begin", async () => {
+      if (this.#attempt !== undefined) return;
+      const mode = accessMode === "read only" ? "read" : "immediate";
+      this.#own = await this.database.begin({ mode, ...this.isMigrating && { timeoutMs: LONGEST_MS } });
+    });
   }
 
   async end(how: "commit" | "rollback"): Promise<void> {
     // After a failure, the ended transaction stays in place, so that late statements cannot autocommit.
-    await this.#own?.[how]();
+    await this.#logAs(how, async () => await this.#own?.[how]());
     this.#own = undefined;
     this.#hasJustRolledBack = how === "rollback";
   }
 
   async savepoint(verb: string, name: string): Promise<void> {
-    await this.#target.run(sql`${sql.raw(verb)} ${sql.identifier(name)}`);
+    await this.executeQuery(CompiledQuery.raw(`${verb} "${name.replaceAll('"', '""')}"`));
   }
 
   async within<T>(attempt: Transaction, work: () => Promise<T>): Promise<T> {
@@ -161,6 +180,14 @@ class Connection implements DatabaseConnection {
       this.#attempt = undefined;
     }
   }
+}
+
+/** Whether a statement that has result columns is a read. */
+function isRead(sql: string): boolean {
+  const keyword = keywordOf(sql);
+  return keyword === "WITH"
+    ? !/\bRETURNING\b/i.test(sql)
+    : /^(?:SELECT|VALUES|EXPLAIN|PRAGMA)$/.test(keyword);
 }
 
 function connectionOf<Tables>(pinned: Kysely<Tables>): Promise<Connection> {
@@ -188,7 +215,7 @@ class Adapter extends SqliteAdapter {
 }
 
 class Introspector extends SqliteIntrospector {
-  /** The migrator lists the tables before its first write, which may create the database. */
+  /** `emptyIfMissing` needs a transaction, which not every connection offers. */
   override getTables(options?: DatabaseMetadataOptions): Promise<TableMetadata[]> {
     return super.getTables(options).catch((error) =>
       isWalraftError(error, "database_not_found") ? [] : Promise.reject(error)

@@ -111,3 +111,42 @@ test(
     assert.deepEqual((await db.query("SELECT p FROM c")).rows, [{ p: 1 }]);
   },
 );
+
+test("logs transaction control, and returns counters only for writes", 1, async (_, { db }) => {
+  const logged: string[] = [];
+  const orm: Orm = new Kysely({
+    dialect: new WalraftDialect(db),
+    log: ({ query }) => void logged.push(query.sql),
+  });
+  const trx = await orm.startTransaction().execute();
+  const inner = await trx.savepoint("a").execute();
+  await inner.rollbackToSavepoint("a").execute();
+  await inner.releaseSavepoint("a").execute();
+  await trx.rollback().execute();
+  await orm.transaction().execute((trx) => Array.fromAsync(trx.selectFrom("t").selectAll().stream()));
+  assert.equal(
+    logged.join("; "),
+    'begin; savepoint "a"; rollback to "a"; release "a"; rollback; begin; select * from "t"; commit',
+  );
+  assert.deepEqual(await sql`WITH c AS (SELECT 1 AS n) SELECT n FROM c`.execute(orm), { rows: [{ n: 1 }] });
+  const write = sql`WITH c AS (SELECT 1) INSERT INTO t (v) SELECT * FROM c RETURNING v`;
+  assert.deepEqual(await write.execute(orm), { rows: [{ v: 1 }], numAffectedRows: 1n, insertId: 1n });
+});
+
+test("reads the schema of a missing database without creating it", 1, async (_, { client }) => {
+  const db = client.database("new");
+  const orm: Orm = new Kysely({ dialect: new WalraftDialect(db) });
+  for (
+    const text of [
+      "SELECT * FROM sqlite_master",
+      "PRAGMA table_info(t)",
+      "SELECT * FROM pragma_index_list('t')",
+    ]
+  ) {
+    assert.deepEqual((await sql.raw(text).execute(orm)).rows, [], text);
+  }
+  await assert.rejects(values(orm), { code: "database_not_found" });
+  await assert.rejects(db.query("SELECT 1"), { code: "database_not_found" });
+  await sql`PRAGMA user_version = 7`.execute(orm);
+  assert.deepEqual(await db.first("PRAGMA user_version"), { user_version: 7 });
+});

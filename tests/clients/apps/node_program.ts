@@ -43,6 +43,16 @@ export async function installOnce(name: string, script: string): Promise<string>
   return directory;
 }
 
+interface StartOptions {
+  readonly directory: string;
+  /** Defaults to `node`. */
+  readonly program?: string;
+  readonly args: string[];
+  readonly url: string;
+  readonly path: string;
+  readonly env: Record<string, string>;
+}
+
 /** A running application, with a minimal HTTP client that handles cookies and JSON. */
 export class NodeProgram implements AsyncDisposable {
   readonly url: string;
@@ -59,10 +69,10 @@ export class NodeProgram implements AsyncDisposable {
 
   /** Starts the program and waits until a request for `path` succeeds. */
   static async start(
-    options: { directory: string; args: string[]; url: string; path: string; env: Record<string, string> },
+    options: StartOptions,
   ): Promise<NodeProgram> {
-    const { directory, args, url, path, env } = options;
-    const child = new Deno.Command("node", { args, cwd: directory, env, stdout: "piped", stderr: "piped" })
+    const { directory, program: command = "node", args, url, path, env } = options;
+    const child = new Deno.Command(command, { args, cwd: directory, env, stdout: "piped", stderr: "piped" })
       .spawn();
     const program = new NodeProgram(url, child);
     let hasEnded = false;

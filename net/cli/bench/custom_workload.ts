@@ -1,3 +1,4 @@
+import { LineEndings } from "../../../core/sql_text/line_endings.ts";
 import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -5,7 +6,7 @@ import { randomUpTo, statementFields, withCommas, type Workload } from "./worklo
 
 /** Returns a workload in which each request runs all statements as one transaction. Throws UsageError. */
 export function customWorkload(scripts: readonly string[], randomMax: number): Workload {
-  const statements = scripts.flatMap((script) => [...statementsOf(script)]);
+  const statements = scripts.flatMap((script) => [...statementsOf(new LineEndings().convert(script, true))]);
   if (statements.length === 0) {
     throw new UsageError("Cannot run the benchmark: the SQL contains no statement");
   }

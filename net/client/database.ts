@@ -25,6 +25,7 @@ import type {
 import { knownOptions } from "./values/option_checks.ts";
 import { checkOptions } from "./values/method_options.ts";
 import { type RowOptions, toNumber, toStatementResult, toWriteFacts } from "./values/results.ts";
+import { isGeneratedWrite } from "./values/sql_tag.ts";
 import { Consumers } from "./consumers.ts";
 import { diff, diffAll } from "./diff_calls.ts";
 import type { Diff, DiffAllOptions, DiffOptions, WholeDiff } from "./values/diff.ts";
@@ -164,7 +165,10 @@ export class Database {
     LiveConnection.close(this.#runner, this);
   }
 
-  /** Runs one read-only statement. A statement that writes fails with `read_only`. */
+  /**
+   * Runs one read-only statement. A statement that writes fails with `read_only`, unless `walraft types`
+   * generated it. Such a write runs as in `execute`, with an idempotency key.
+   */
   query(
     text: string | SqlQuery<object>,
     params: SqlParameters | undefined,
@@ -181,7 +185,11 @@ export class Database {
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
     checkOptions("query", options);
-    return await query<Row>(this.#target, toStatement(text, params), options);
+    if (!isGeneratedWrite(text) || options.asOf !== undefined || options.level === "as_of") {
+      return await query<Row>(this.#target, toStatement(text, params), options);
+    }
+    const { rows, columns, types, index, timeMs } = await this.execute<Row>(text, params, options);
+    return { rows, columns, types, index, timeMs, level: "linearizable", ageMs: undefined };
   }
 
   /**
@@ -221,7 +229,7 @@ export class Database {
     return new LiveRows<Row>(this.#liveTarget, toStatement(text, params), options);
   }
 
-  /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
+  /** Like `query`, but returns the first row, or undefined. The whole result is fetched, so add LIMIT 1. */
   first<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
     params?: ParametersLike<Given, Row>,
@@ -282,7 +290,7 @@ export class Database {
         if (!isWalraftError(error, "forbidden")) throw error;
       }
     }
-    if (isPast || mayRead(sql)) {
+    if (isPast || (mayRead(sql) && !isGeneratedWrite(text))) {
       try {
         return unchanged(await this.query<Row>(text, params, options));
       } catch (error) {

@@ -33,6 +33,26 @@ Deno.test("run() tries an ambiguous statement as a query first and never writes 
   assert.deepEqual(calls(node), ["query", "query"]);
 });
 
+Deno.test("query() and first() write only a statement that the generator marked", async () => {
+  await using node = new SqliteNode();
+  const db = connect(node.url, { database: "main" });
+  await db.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)");
+  const plain = () => sql`WITH n AS (VALUES (NULL)) INSERT INTO t SELECT * FROM n RETURNING a`;
+  const marked = Object.assign(plain(), { isWrite: true });
+  calls(node);
+  assert.deepEqual(await db.first(marked), { a: 1 });
+  assert.ok(node.requests.at(-1)!.headers.has("idempotency-key"));
+  assert.deepEqual((await db.query(marked, undefined, { rows: "arrays", level: "stale" })).rows, [[2]]);
+  assert.equal((await db.run(marked)).changes, 1);
+  assert.deepEqual(calls(node), ["execute", "execute", "execute"]);
+  const isReadOnly = (error: unknown) => isWalraftError(error, "read_only");
+  for (const other of [plain(), sql`${marked}`, JSON.parse(JSON.stringify(marked))]) {
+    await assert.rejects(db.first(other), isReadOnly);
+  }
+  await assert.rejects(db.query(marked, undefined, { asOf: 3 }), isReadOnly);
+  assert.deepEqual(calls(node), ["query", "query", "query", "query"]);
+});
+
 const MIGRATIONS = [
   "CREATE TABLE note (id INTEGER PRIMARY KEY, text TEXT)",
   ["ALTER TABLE note ADD COLUMN city TEXT", "INSERT INTO note (text, city) VALUES ('first', 'Oslo')"],

@@ -68,6 +68,14 @@ function isSql(value: unknown): value is Sql<object> {
   return value !== null && typeof value === "object" && (value as { [MARK]?: unknown })[MARK] === true;
 }
 
+/**
+ * Whether `walraft types` marked a statement as a write. A template that embeds the statement has no mark, and
+ * parsed JSON cannot imitate it.
+ */
+export function isGeneratedWrite(text: unknown): boolean {
+  return isSql(text) && "isWrite" in text && text.isWrite === true;
+}
+
 /** Needed because `Array.isArray` does not narrow readonly arrays. */
 function isList(value: SqlTagValue): value is readonly SqlParameter[] {
   return Array.isArray(value);

@@ -51,8 +51,8 @@ export class Project {
 
   /** Returns the files whose changes require a sync. */
   paths(): string[] {
-    const { migrations, queries } = this.#files;
-    const scripts = [migrations, queries].flatMap((path) =>
+    const { migrations, queries, overrides } = this.#files;
+    const scripts = [migrations, queries, overrides].flatMap((path) =>
       path === undefined ? [] : [path, ...scriptsIn(path)]
     );
     return [...scripts, ...[...this.#sources.values()].flat()];

@@ -1,56 +1,31 @@
-/** Reads named queries from `.sql` files, and finds their parameters and type overrides. */
+/** Reads named queries from `.sql` files. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { COMMENT, QUOTED, type SqlToken, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
+import { COMMENT, QUOTED, skipBlank, type SqlToken, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { readScript } from "../schema/migration_files.ts";
-
-export interface QueryFile {
-  readonly path: string;
-  readonly text: string;
-}
-
-/** Offsets in the file. */
-interface Span {
-  readonly start: number;
-  readonly end: number;
-}
-
-/** One occurrence of a parameter. The span of a list includes its parentheses. */
-export interface ParameterUse extends Span {
-  readonly name: string;
-  readonly isList: boolean;
-  /** Whether the query tests the value for NULL. Bytecode cannot show this, because index lookups do the same. */
-  readonly expectsNull: boolean;
-  /** Whether the value is a full-text query. */
-  readonly isMatched: boolean;
-}
-
-export interface Override {
-  readonly kind: "column" | "param";
-  readonly name: string;
-  readonly type: string;
-  readonly start: number;
-}
+import { type Embed, type ParameterUse, placeholdersOf } from "./placeholders.ts";
+import { located, QueryError, type QueryFile, type Report, reporting, type Span } from "./query_problems.ts";
+import type { ColumnInfo } from "./row_interfaces.ts";
 
 export interface NamedQuery extends Span {
   readonly file: QueryFile;
   readonly name: string;
+  /** The offset of the `-- name:` comment. */
+  readonly headerStart: number;
+  readonly isWrite: boolean;
+  readonly tokens: readonly SqlToken[];
   readonly uses: readonly ParameterUse[];
-  readonly overrides: readonly Override[];
+  readonly embeds: readonly Embed[];
 }
 
-/** An error whose message starts with `FILE:LINE:COLUMN`. */
-export class QueryError extends Error {
-  constructor({ path, text }: QueryFile, offset: number, problem: string) {
-    const lines = text.slice(0, offset).split("\n");
-    super(`${path}:${lines.length}:${lines.at(-1)!.length + 1}: ${problem}`);
-  }
+export interface Comment extends Span {
+  readonly text: string;
 }
 
 /** Strings are matched too, so that a comment inside one is skipped. */
-const COMMENT_OR_QUOTED = new RegExp(`${COMMENT}|${QUOTED}`, "g");
+const COMMENT_OR_QUOTED = new RegExp(`(${COMMENT})|${QUOTED}`, "g");
 const HEADER = /^(?:--|\/\*)\s*name\s*:\s*(.*?)\s*(?:\*\/)?$/i;
 /** sqlc's suffixes, such as `:one`, need no counterpart, because the caller chooses the method. */
 const NAME = /^([\p{ID_Start}_$][\p{ID_Continue}$]*)(?:\s+:\w+)?$/u;
@@ -60,16 +35,6 @@ const RESERVED: ReadonlySet<string> = new Set(
   public return static super switch this throw true try typeof var void while with yield
   kysely sql GeneratedSql SqlParameter SqlValue`.split(/\s+/),
 );
-/** Only these types may appear in an override, so that a comment cannot become code. */
-const TYPE = String
-  .raw`(?:number|bigint|string|boolean|null|Uint8Array|Float32Array|SqlValue|-?\d+|"[^"\\\r]*")`;
-const OVERRIDE = new RegExp(
-  String.raw`^--\s*@(column|param)\s+(.+?)\s*:\s*(${TYPE}(?:\s*\|\s*${TYPE})*)\s*$`,
-);
-/** Matches the tokens before a parameter that follows IS, or that is inside coalesce(). */
-const BEFORE_NULLABLE = / (?:is|is not|distinct from|(?:coalesce|ifnull) \((?: \w+ \(| \S+ ,)*)$/;
-/** Enough tokens for a few arguments or nested calls. */
-const LOOKBEHIND = 12;
 
 /** @param path a file, or a directory whose `.sql` files are read recursively */
 export async function readQueryFiles(path: string): Promise<QueryFile[]> {
@@ -86,38 +51,56 @@ export async function readQueryFiles(path: string): Promise<QueryFile[]> {
   }
 }
 
-/** @throws QueryError */
-export function queriesIn(file: QueryFile): NamedQuery[] {
-  const comments = [...file.text.matchAll(COMMENT_OR_QUOTED)];
-  const headers = comments.filter(([comment]) => HEADER.test(comment));
-  requireNoStatement(file, 0, headers[0]?.index);
-  return headers.map(({ 0: header, index: from }, at) => {
-    const given = HEADER.exec(header)![1]!;
-    const name = NAME.exec(given)?.[1];
-    if (name === undefined || RESERVED.has(name)) {
-      throw new QueryError(file, from, `"${given}" cannot name a function; use a name such as openTasks`);
+export function commentsIn({ text }: QueryFile): Comment[] {
+  return [...text.matchAll(COMMENT_OR_QUOTED)].flatMap(({ 1: comment, index }) =>
+    comment === undefined ? [] : { text: comment, start: index, end: index + comment.length }
+  );
+}
+
+export function headersIn(file: QueryFile): Comment[] {
+  return commentsIn(file).filter(({ text }) => HEADER.test(text));
+}
+
+/** Returns the queries that can be compiled. The columns name the parameters of an INSERT without a column list. */
+export function queriesIn(file: QueryFile, columns: readonly ColumnInfo[], report: Report): NamedQuery[] {
+  const headers = headersIn(file);
+  reportUnnamed(file, 0, headers[0]?.start, report);
+  return headers.flatMap(({ text: header, start: from }, at) =>
+    reporting(report, () => {
+      const given = HEADER.exec(header)![1]!;
+      const name = NAME.exec(given)?.[1] ?? given;
+      if (!NAME.test(given) || RESERVED.has(name)) {
+        report.error(located(file, from, `"${given}" cannot name a function; use a name such as openTasks`));
+      }
+      const to = headers[at + 1]?.start;
+      const [statement] = statementsOf(file.text.slice(from, to));
+      if (statement === undefined) {
+        throw new QueryError(file, from, `${name} has no statement; add one or remove this line`);
+      }
+      reportUnnamed(file, from + statement.end, to, report);
+      const tokens = tokensIn(file, from, from + statement.end);
+      const placeholders = placeholdersOf(file, tokens, columns, report);
+      if (placeholders === undefined) return [];
+      const span = { start: tokens[0]!.start, end: tokens.at(-1)!.end };
+      const isWrite = statement.kind === "write";
+      return [{ file, name, headerStart: from, isWrite, tokens, ...span, ...placeholders }];
+    })
+  );
+}
+
+/** Also finds the names of queries that do not compile. */
+export function reportRepeatedNames(files: readonly QueryFile[], report: Report): void {
+  const paths = new Map<string, string>();
+  for (const file of files) {
+    for (const { text, end } of headersIn(file)) {
+      const name = NAME.exec(HEADER.exec(text)![1]!)?.[1];
+      if (name === undefined) continue;
+      if (paths.has(name)) {
+        const problem = `${paths.get(name)} already has a query named ${name}; rename one`;
+        report.error(located(file, skipBlank(file.text, end), problem));
+      } else paths.set(name, file.path);
     }
-    const to = headers[at + 1]?.index ?? file.text.length;
-    const [statement] = statementsOf(file.text.slice(from, to));
-    if (statement === undefined) {
-      throw new QueryError(file, from, `${name} has no statement; add one or remove this line`);
-    }
-    requireNoStatement(file, from + statement.end, to);
-    const tokens = tokensIn(file, from, from + statement.end);
-    const overrides = comments
-      .filter(({ 0: comment, index }) =>
-        index > from && index < to && /^--\s*@(?:column|param)\b/.test(comment)
-      )
-      .map(({ 0: comment, index }) => overrideOf(file, comment, index));
-    return {
-      file,
-      name,
-      start: tokens[0]!.start,
-      end: tokens.at(-1)!.end,
-      uses: usesOf(file, tokens),
-      overrides,
-    };
-  });
+  }
 }
 
 /** Omits semicolons. */
@@ -126,52 +109,24 @@ function tokensIn({ text }: QueryFile, from: number, to: number | undefined): Sq
     .map((token) => ({ ...token, start: from + token.start, end: from + token.end }));
 }
 
-function requireNoStatement(file: QueryFile, from: number, to: number | undefined): void {
-  const [token] = tokensIn(file, from, to);
-  if (token === undefined) return;
-  throw new QueryError(
-    file,
-    token.start,
-    'this statement has no name; put a line such as "-- name: openTasks" before it',
-  );
-}
-
-function overrideOf(file: QueryFile, comment: string, start: number): Override {
-  const [, kind, name, type] = OVERRIDE.exec(comment) ?? [];
-  if (type !== undefined) {
-    return { kind: kind as Override["kind"], name: name!.replace(/^[:@$]/, ""), type, start };
+function reportUnnamed(file: QueryFile, from: number, to: number | undefined, report: Report): void {
+  const problem = 'this statement has no name; put a line such as "-- name: openTasks" before it';
+  let start = from;
+  for (const { end } of statementsOf(file.text.slice(from, to))) {
+    report.error(located(file, tokensIn(file, start, from + end)[0]!.start, problem));
+    start = from + end;
   }
-  throw new QueryError(
-    file,
-    start,
-    'invalid override; write "-- @column NAME: TYPE" or "-- @param NAME: TYPE", with a union of number, bigint, ' +
-      "string, boolean, null, Uint8Array, Float32Array, SqlValue and literals",
-  );
 }
 
-function usesOf(file: QueryFile, tokens: readonly SqlToken[]): ParameterUse[] {
-  const words = (from: number, to: number): string =>
-    tokens.slice(Math.max(0, from), to).map(({ text }) => text.toLowerCase()).join(" ");
-  return tokens.flatMap((token, at) => {
-    if (token.text.startsWith("?") || words(at, at + 2) === "sqlc .") {
-      throw new QueryError(file, token.start, "write each parameter as :name, and a list as IN (:names)");
+/** Returns the SQL before, between and after the parameters, with each `sqlc.embed()` replaced. */
+export function textParts({ file, start, end, uses, embeds }: NamedQuery): string[] {
+  return [...uses, { start: end }].map((next, at) => {
+    let from = uses[at - 1]?.end ?? start;
+    let text = "";
+    for (const embed of embeds.filter(({ start }) => start >= from && start < next.start)) {
+      text += file.text.slice(from, embed.start) + embed.sql;
+      from = embed.end;
     }
-    if (!/^[:@$]./.test(token.text)) return [];
-    const [before, after] = [` ${words(at - LOOKBEHIND, at)}`, `${words(at + 1, at + 3)} `];
-    const isEnclosed = before.endsWith(" in (") && after.startsWith(") ");
-    return {
-      name: token.text.slice(1),
-      start: tokens[isEnclosed ? at - 1 : at]!.start,
-      end: tokens[isEnclosed ? at + 1 : at]!.end,
-      isList: isEnclosed || before.endsWith(" in"),
-      expectsNull: BEFORE_NULLABLE.test(before) ||
-        /^(?:is|isnull|notnull|not null) /.test(after),
-      isMatched: before.endsWith(" match"),
-    };
+    return text + file.text.slice(from, next.start);
   });
-}
-
-/** Returns the SQL before, between and after the parameters. */
-export function textParts({ file, start, end, uses }: NamedQuery): string[] {
-  return [...uses, { start: end }].map((next, at) => file.text.slice(uses[at - 1]?.end ?? start, next.start));
 }

@@ -1,7 +1,8 @@
 /** Generates one TypeScript function for each named query. */
 import type { Database } from "../../client/mod.ts";
-import { queriesIn, QueryError, readQueryFiles, textParts } from "./query_files.ts";
-import { type TypedQuery, typeQuery } from "./query_types.ts";
+import { headersIn, readQueryFiles, reportRepeatedNames, textParts } from "./query_files.ts";
+import type { Report } from "./query_problems.ts";
+import { type TypedQuery, typeQueries } from "./query_types.ts";
 import {
   type ColumnInfo,
   type IntegerType,
@@ -17,12 +18,12 @@ interface QueryContext {
   readonly integers: IntegerType;
   readonly names: TypeNames;
   readonly signal: AbortSignal;
-  readonly onSkipped: (note: string) => void;
+  readonly report: Report;
 }
 
-/** @throws Error with one line for each invalid query */
+/** The result is incomplete if an error was reported. */
 export async function queryFunctions(path: string, context: QueryContext): Promise<string[]> {
-  const { db, columns, integers, names, signal, onSkipped } = context;
+  const { db, columns, integers, names, signal, report } = context;
   const files = await readQueryFiles(path);
   const { rows } = await db.query<{ sql: string }>(SCHEMA_STATEMENTS, [], { signal });
   const statements = rows.map(({ sql }) => sql);
@@ -32,37 +33,18 @@ export async function queryFunctions(path: string, context: QueryContext): Promi
   );
   using copy = await SchemaCopy.open(
     statements.filter((sql) => needsIndexes || !sql.startsWith("CREATE INDEX")),
-    onSkipped,
+    report.warn,
   );
-  const schema = { copy, btrees: copy.btrees(columns), integers };
-  const errors: string[] = [];
-  const collecting = <T>(work: () => T[]): T[] => {
-    try {
-      return work();
-    } catch (error) {
-      if (!(error instanceof QueryError)) throw error;
-      errors.push(error.message);
-      return [];
-    }
-  };
-  const queries = files.flatMap((file) => collecting(() => queriesIn(file)));
-  const declarations = queries.flatMap((query) =>
-    collecting(() => {
-      const first = queries.find(({ name }) => name === query.name)!;
-      if (first === query) return declarationsOf(typeQuery(query, schema), names);
-      throw new QueryError(
-        query.file,
-        query.start,
-        `${first.file.path} already has a query named ${query.name}; rename one`,
-      );
-    })
-  );
-  if (errors.length > 0) throw new Error(`Cannot generate the queries:\n${errors.join("\n")}`);
-  if (queries.length === 0) onSkipped(`${path} has no named queries`);
-  return declarations;
+  const schema = { copy, columns, btrees: copy.btrees(columns), integers };
+  const queries = files.flatMap((file) => typeQueries(file, schema, report));
+  reportRepeatedNames(files, report);
+  if (files.every((file) => headersIn(file).length === 0)) report.warn(`${path} has no named queries`);
+  // A query's function can hide the global.
+  const assign = queries.some(({ name }) => name === "Object") ? "globalThis.Object.assign" : "Object.assign";
+  return queries.flatMap((query) => declarationsOf(query, names, assign));
 }
 
-function declarationsOf(query: TypedQuery, names: TypeNames): string[] {
+function declarationsOf(query: TypedQuery, names: TypeNames, assign: string): string[] {
   const { name, uses, parameters, columns } = query;
   const params = parameters.size === 0 ? undefined : names.add(`${name} params`);
   const row = columns.size === 0 ? undefined : names.add(`${name} row`);
@@ -70,13 +52,16 @@ function declarationsOf(query: TypedQuery, names: TypeNames): string[] {
     `\${params${propertyName(use.name) === use.name ? `.${use.name}` : `[${propertyName(use.name)}]`}}`
   );
   const template = String.raw({ raw: textParts(query).map(inTemplate) }, ...values);
+  const tagged = `sql<${row ?? "never"}>\`${template}\``;
+  // The mark is a plain property, so that the file also works with clients that ignore it.
+  const statement = query.isWrite ? `${assign}(${tagged}, { isWrite: true })` : tagged;
   return [
     ...params === undefined ? [] : [interfaceText(params, parameters)],
     ...row === undefined ? [] : [interfaceText(row, columns)],
     `export function ${name}(${params === undefined ? "" : `params: ${params}`}): GeneratedSql<${
       row ?? "never"
     }> {\n` +
-    `  return sql<${row ?? "never"}>\`${template}\`;\n}\n`,
+    `  return ${statement};\n}\n`,
   ];
 }
 

@@ -2,7 +2,11 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { foldCase, nameOf, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { BytecodeTypes, USAGES } from "./bytecode_types.ts";
-import { type NamedQuery, type Override, type ParameterUse, QueryError, textParts } from "./query_files.ts";
+import { expandEmbeds } from "./embeds.ts";
+import { type CompiledQuery, type Override, queryOverrides } from "./overrides.ts";
+import type { ParameterUse } from "./placeholders.ts";
+import { type NamedQuery, queriesIn, textParts } from "./query_files.ts";
+import { located, QueryError, type QueryFile, type Report, reporting } from "./query_problems.ts";
 import { type ColumnInfo, type IntegerType, typeNames } from "./row_interfaces.ts";
 import type { Btree, SchemaCopy } from "./schema_copy.ts";
 import { ANY, CLASSES, NONE, NULL, NUMBER, ONE, Origins, union, type Values, ZERO } from "./value_sets.ts";
@@ -15,6 +19,7 @@ export interface TypedQuery extends NamedQuery {
 
 export interface QuerySchema {
   readonly copy: SchemaCopy;
+  readonly columns: readonly ColumnInfo[];
   readonly btrees: ReadonlyMap<number, Btree>;
   readonly integers: IntegerType;
 }
@@ -31,24 +36,53 @@ const UNKNOWN: ValueType = { classes: ANY, columns: [] };
 
 const placeholderOf = ({ isList }: ParameterUse): string => isList ? LIST : "?";
 
-/** @throws QueryError */
-export function typeQuery(query: NamedQuery, { copy, btrees, integers }: QuerySchema): TypedQuery {
-  const { uses } = query;
-  const sql = String.raw({ raw: textParts(query) }, ...uses.map(placeholderOf));
-  const names = columnNames(query, sql, copy);
-  const program = copy.explain(sql, uses.length) ?? [];
+const sqlOf = (query: NamedQuery): string =>
+  String.raw({ raw: textParts(query) }, ...query.uses.map(placeholderOf));
+
+/** Returns the queries that compile, and reports the problems of all. */
+export function typeQueries(file: QueryFile, schema: QuerySchema, report: Report): TypedQuery[] {
+  const compiled = queriesIn(file, schema.columns, report).flatMap((written) =>
+    reporting(report, () => {
+      const query = expandEmbeds(written, (probe) => columnNames(probe, schema.copy));
+      return [{ ...query, columnNames: columnNames(query, schema.copy) }];
+    })
+  );
+  return [...queryOverrides(file, compiled, report)].map(([query, overrides]) => {
+    warnOfDuplicates(query, report);
+    return typeQuery(query, overrides, schema, report);
+  });
+}
+
+function warnOfDuplicates({ file, start, name, columnNames }: CompiledQuery, report: Report): void {
+  const repeated = new Set(columnNames.filter((column, at) => columnNames.indexOf(column) !== at));
+  if (repeated.size === 0) return;
+  const problem =
+    `${name} has duplicate column names (${[...repeated].join(", ")}), and a row keeps only the ` +
+    "last of each; rename them with AS, or use sqlc.embed(table)";
+  report.warn(located(file, start, problem));
+}
+
+function typeQuery(
+  query: CompiledQuery,
+  overrides: readonly Override[],
+  { copy, btrees, integers }: QuerySchema,
+  report: Report,
+): TypedQuery {
+  const { uses, columnNames: names } = query;
+  const program = copy.explain(sqlOf(query), uses.length) ?? [];
   const analyze = (valuesOf: (name: string, origins: Origins) => Values): BytecodeTypes => {
     const origins = new Origins();
     return new BytecodeTypes(program, btrees, origins, uses.map(({ name }) => valuesOf(name, origins)));
   };
   // The first analysis follows the parameters to their uses. The last knows their types.
   const first = analyze((parameter, origins) => origins.bitOf(`:${parameter}`, { parameter }) | NULL);
-  requireValues(query, first);
+  requireValues(query, first, report);
   const grouped = Map.groupBy(uses, ({ name }) => name);
   const withNull = (name?: string): BytecodeTypes => analyze((other) => other === name ? NULL : ANY & ~NULL);
   const withoutNull = program.some(({ opcode }) => opcode === "OpenWrite") ? withNull() : undefined;
-  const inferred = new Map([...grouped].map(([name, own]) => {
+  const inferred = new Map([...grouped].map(([name, own]): [string, ValueType] => {
     const type = parameterType(own, first);
+    if (own.some(({ isNullable }) => isNullable)) return [name, { ...type, classes: type.classes | NULL }];
     const isPlain = first.usages.has(`stored ${name}`) && !own.some(({ expectsNull }) => expectsNull);
     return [
       name,
@@ -56,7 +90,7 @@ export function typeQuery(query: NamedQuery, { copy, btrees, integers }: QuerySc
     ];
   }));
   const { result, origins } = uses.length === 0 ? first : analyze((name, origins) => {
-    const isOverridden = query.overrides.some((each) => each.kind === "param" && each.name === name);
+    const isOverridden = overrides.some((each) => each.kind === "param" && each.name === name);
     const { classes, columns } = isOverridden ? UNKNOWN : inferred.get(name)!;
     const values = classes | union(columns.map((column) => origins.ofColumn(column))) & ~NULL;
     // A number is bound as INTEGER or REAL, depending on its value.
@@ -67,20 +101,20 @@ export function typeQuery(query: NamedQuery, { copy, btrees, integers }: QuerySc
     names.map((name, at) => [name, columnText(typeOf(result[at] ?? NONE, origins), integers)]),
   );
   const parameters = new Map([...inferred].map(([name, type]) => [name, parameterText(type)]));
-  for (const override of query.overrides) {
-    apply(query, override, override.kind === "param" ? parameters : columns);
-  }
+  for (const { kind, name, type } of overrides) (kind === "param" ? parameters : columns).set(name, type);
   for (const [name, own] of grouped) {
     const other = own.find(({ isList }) => isList !== own[0]!.isList);
     if (other) {
-      throw new QueryError(query.file, other.start, `:${name} is both a list and one value; use two names`);
+      report.error(located(query.file, other.start, `:${name} is both a list and one value; use two names`));
     }
     if (own[0]!.isList) parameters.set(name, `readonly (${parameters.get(name)})[]`);
   }
   return { ...query, parameters, columns };
 }
 
-function columnNames(query: NamedQuery, sql: string, copy: SchemaCopy): string[] {
+/** @throws QueryError */
+function columnNames(query: NamedQuery, copy: SchemaCopy): string[] {
+  const sql = sqlOf(query);
   try {
     const names = copy.columnNames(sql);
     if (!names.some((name) => name.includes(LIST))) return names;
@@ -110,29 +144,20 @@ function offsetOf(
     ? tokensOf(sql).find((token) => foldCase(nameOf(token)) === name)?.start ?? 0
     : new TextDecoder().decode(new TextEncoder().encode(sql).subarray(0, bytes)).length;
   let offset = query.start + inSql;
-  for (const use of query.uses) {
-    if (use.start < offset) {
-      offset = Math.max(use.start, offset + use.end - use.start - placeholderOf(use).length);
-    }
+  const replaced = [...query.uses.map((use) => ({ ...use, sql: placeholderOf(use) })), ...query.embeds];
+  for (const { start, end, sql } of replaced.sort((left, right) => left.start - right.start)) {
+    if (start < offset) offset = offset < start + sql.length ? start : offset + end - start - sql.length;
   }
   return offset;
 }
 
 /** Rejects a write that can only store NULL in a NOT NULL column. */
-function requireValues({ file, start }: NamedQuery, { required }: BytecodeTypes): void {
+function requireValues({ file, start }: NamedQuery, { required }: BytecodeTypes, report: Report): void {
   for (const [{ p4: column }, values] of required) {
     if (values === NULL) {
-      throw new QueryError(file, start, `NOT NULL constraint failed: ${column}; give the column a value`);
+      report.error(located(file, start, `NOT NULL constraint failed: ${column}; give the column a value`));
     }
   }
-}
-
-function apply(query: NamedQuery, { kind, name, type, start }: Override, types: Map<string, string>): void {
-  if (!types.has(name)) {
-    const known = [...types.keys()].join(", ") || "none";
-    throw new QueryError(query.file, start, `${query.name} has no ${kind} named ${name}; it has: ${known}`);
-  }
-  types.set(name, type);
 }
 
 function parameterType(uses: readonly ParameterUse[], { usages, origins }: BytecodeTypes): ValueType {

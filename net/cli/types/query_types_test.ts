@@ -3,8 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { QUERY_SCHEMA, QueryGenerator } from "../../../tests/support/generated_queries.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { local } from "../../client/procedures/mod.ts";
-import { queriesIn } from "./query_files.ts";
-import { typeQuery } from "./query_types.ts";
+import { typeQueries } from "./query_types.ts";
 import type { IntegerType } from "./row_interfaces.ts";
 import { SchemaCopy } from "./schema_copy.ts";
 import { readColumns } from "./table_columns.ts";
@@ -21,8 +20,9 @@ async function open(schema: readonly string[], integers: IntegerType = "number")
   db.close();
   const copy = await SchemaCopy.open(schema, assert.fail);
   const btrees = copy.btrees(columns);
+  const report = { error: (message: string) => assert.fail(message), warn: () => {} };
   const inFile = (text: string) =>
-    queriesIn({ path: "q.sql", text }).map((query) => typeQuery(query, { copy, btrees, integers }));
+    typeQueries({ path: "q.sql", text }, { copy, columns, btrees, integers }, report);
   const type = (sql: string) => inFile(`-- name: q\n${sql}`)[0]!;
   return { type, inFile, [Symbol.dispose]: () => copy[Symbol.dispose]() };
 }
@@ -133,6 +133,12 @@ const CASES: readonly (readonly [string, string, string?])[] = [
   ["UPDATE user SET name = coalesce(:a, trim(:b), name)", "", "string | null, string | null"],
   ["UPDATE user SET name = iif(:a IS NULL, name, :a)", "", "string | null"],
   ["INSERT INTO tag VALUES (1 + 1, 'a') ON CONFLICT DO UPDATE SET task = task + 1 RETURNING task", "number"],
+  [
+    "SELECT sqlc.narg(a) FROM task WHERE title = sqlc.narg(a) AND id IN (sqlc.slice(('b'))) AND owner IN (?)",
+    "string | null",
+    `string | null, readonly (${INT})[], ${INT}`,
+  ],
+  ["UPDATE user SET name = coalesce(sqlc.arg(a), ?, name)", "", "string | null, string | null"],
   ["CALL orders.buy(:input)", "SqlValue, SqlValue", "SqlParameter"],
 ];
 
@@ -149,6 +155,46 @@ Deno.test("queries get the types of their columns and parameters", async () => {
   assert.deepEqual(found, CASES);
 });
 
+Deno.test("each positional parameter gets a distinct name from its column", async () => {
+  using schema = await open(SCHEMA);
+  const expected = {
+    "SELECT 1 FROM task t WHERE t.id = ? AND ? < hours AND title LIKE '%' || ? || '%'": "id hours title",
+    "SELECT 1 FROM task WHERE id BETWEEN ? AND ? OR id IN (?, ?) OR owner = :id_2": "id id_3 id_4 id_5 id_2",
+    "SELECT 1 FROM task WHERE (?2 IS NULL OR title = ?2) AND id = ?1 AND owner = ?": "title title id owner",
+    "SELECT 1 FROM task WHERE id = ? OR owner = ?1": "id id",
+    "SELECT 1 FROM task WHERE title = sqlc.arg(id) AND id = ? AND owner = ?1": "id id_2 owner",
+    "SELECT 1 FROM task WHERE lower(title) = lower(CAST(? AS TEXT)) COLLATE nocase": "title",
+    "SELECT 1 FROM task WHERE (hours, id) > (?, ?) LIMIT ? OFFSET ?": "hours id limit offset",
+    "SELECT 1 FROM task WHERE title IS NOT DISTINCT FROM ? LIMIT ?, ?": "title offset limit",
+    "SELECT ? AS tag, ?, ? FROM task GROUP BY owner HAVING count(*) > ?": "tag param param_2 count",
+    'INSERT INTO task ("owner", title) VALUES (?, trim(?)), (1, ?)': "owner title title_2",
+    "INSERT INTO user VALUES (?, ?, (SELECT title FROM task WHERE owner = ?), ?)": "id name owner admin",
+    "INSERT INTO tag AS t (label, task) SELECT ?, id FROM task WHERE owner = ?": "label owner",
+    "REPLACE INTO main.tag VALUES (?, ?) ON CONFLICT DO UPDATE SET label = ?": "task label label_2",
+    "UPDATE task SET hours = hours + ?, title = CASE WHEN id = ? THEN ? ELSE '' END": "hours id title",
+    "UPDATE task SET (title, hours) = (?, ?), file = coalesce(?, file) WHERE id = ?": "title hours file id",
+  };
+  const found = Object.keys(expected).map((
+    sql,
+  ) => [sql, schema.type(sql).uses.map(({ name }) => name).join(" ")]);
+  assert.deepEqual(Object.fromEntries(found), expected);
+});
+
+Deno.test("sqlc.embed() gives each column its table's name as a prefix", async () => {
+  using schema = await open(SCHEMA);
+  const expected = {
+    "SELECT sqlc.embed(a), ?, sqlc.embed(b) FROM tag a JOIN tag b USING (task)":
+      "a.task a.label ? b.task b.label",
+    "SELECT SQLC.EMBED(tag), sqlc.embed(tag), * FROM tag":
+      "tag.task tag.label tag_2.task tag_2.label task label",
+    "WITH c AS (SELECT 1 AS n) SELECT sqlc.embed(c) FROM c UNION SELECT ? ORDER BY 1": "c.n",
+    "SELECT sqlc.embed(work) FROM work UNION SELECT sqlc.embed(tag) FROM tag": "work.name work.title",
+    "INSERT INTO tag SELECT sqlc.embed(t) FROM tag t RETURNING sqlc.embed(tag)": "tag.task tag.label",
+  };
+  const found = Object.keys(expected).map((sql) => [sql, [...schema.type(sql).columns.keys()].join(" ")]);
+  assert.deepEqual(Object.fromEntries(found), expected);
+});
+
 Deno.test("an invalid query's error has its line and column", async () => {
   using schema = await open(SCHEMA);
   const errors = {
@@ -158,7 +204,11 @@ Deno.test("an invalid query's error has its line and column", async () => {
     "UPDATE task SET titel = 1": "2:17: no such column: titel",
     "INSERT INTO task (owner) VALUES (:o)": "2:1: NOT NULL constraint failed: task.title",
     "UPDATE task SET title = NULL": "2:1: NOT NULL constraint failed: task.title",
-    "SELECT ?": "2:8: write each parameter as :name",
+    "SELECT sqlc.arg('a', 'b')": "2:8: invalid macro",
+    "SELECT sqlc.arg(?)": "2:8: invalid macro",
+    "SELECT 1 WHERE 1 IN (2, sqlc.slice(a))": "2:25: sqlc.slice() must be the whole list",
+    "SELECT sqlc.embed(task), sqlc.arg(a), titel FROM task": "2:39: no such column: titel",
+    "SELECT 1, sqlc.embed(tusk) FROM task": "2:11: no such table: tusk",
     "SELECT 1; DELETE FROM task": "2:11: this statement has no name",
     "SELECT 1 WHERE 1 IN (:a) OR :a": "2:29: :a is both a list",
     "SELECT 1 IN (:a)": "2:1: a column that contains a list",

@@ -16,6 +16,8 @@ export interface ColumnInfo {
   readonly defaultSql: string | null;
   /** The literal types of all non-null values that the column allows, if they are known. */
   readonly union?: readonly string[] | undefined;
+  /** The types of the non-null values, if the user has replaced the declared type. */
+  readonly override?: readonly string[];
 }
 
 /**
@@ -85,13 +87,33 @@ function typeOf(column: ColumnInfo, integers: IntegerType): string {
 
 /** Returns the TypeScript types of a column's non-null values, or undefined if it can hold any value. */
 export function typeNames(column: ColumnInfo, integers: IntegerType): readonly string[] | undefined {
+  if (column.override !== undefined) return column.override.includes(ANY) ? undefined : column.override;
   return column.union ?? valueTypes(column)?.map((name) => name === "integer" ? integers : name);
 }
 
 /** Like `typeNames`, but without literal types, and with `integer` for integers. */
-export function valueTypes({ type, defaultSql }: ColumnInfo): readonly string[] | undefined {
+export function valueTypes({ type, defaultSql, override }: ColumnInfo): readonly string[] | undefined {
+  if (override !== undefined) return override.includes(ANY) ? undefined : override.flatMap(valueTypesOf);
   const found = TYPES.find(([pattern]) => pattern.test(type.toUpperCase()))?.[1];
   return found && STRING_DEFAULT.test(defaultSql ?? "") ? [...found, "string"] : found;
+}
+
+function valueTypesOf(typeName: string): string[] {
+  if (typeName === "number") return ["number", "integer"];
+  if (typeName === "string" || typeName.startsWith('"')) return ["string"];
+  return [typeName.endsWith("Array") ? "Uint8Array" : "integer"];
+}
+
+/** Returns a warning for each column that may hold binary JSON, which its generated type excludes. */
+export function jsonbWarnings(columns: readonly ColumnInfo[]): string[] {
+  return columns
+    .filter(({ type, override }) => /JSON.?B/i.test(type) && override === undefined)
+    .map(({ relation, name, type, isNullable }) =>
+      `${relation}.${name} is declared ${type} and typed as JSON text, but jsonb() values are Uint8Array; state ` +
+      `its type in the --overrides file, as in "-- @column ${relation}.${name}: Uint8Array${
+        isNullable ? " | null" : ""
+      }"`
+    );
 }
 
 /** The names of one file's interfaces. */

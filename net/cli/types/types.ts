@@ -15,6 +15,12 @@ export const TYPE_OPTIONS = [
   },
   {
     kind: "text",
+    name: "overrides",
+    value: "FILE",
+    help: 'file of "-- @column TABLE.COLUMN: TYPE" lines that replace column types',
+  },
+  {
+    kind: "text",
     name: "integers",
     value: "TYPE",
     default: "number",

@@ -43,7 +43,8 @@ Deno.test("query() and first() write only a statement that the generator marked"
   assert.deepEqual(await db.first(marked), { a: 1 });
   assert.ok(node.requests.at(-1)!.headers.has("idempotency-key"));
   assert.deepEqual((await db.query(marked, undefined, { rows: "arrays", level: "stale" })).rows, [[2]]);
-  assert.equal((await db.run(marked)).changes, 1);
+  const insert = sql`WITH n AS (VALUES (NULL)) INSERT INTO t SELECT * FROM n`;
+  assert.equal((await db.run(Object.assign(insert, { isWrite: true }))).changes, 1);
   assert.deepEqual(calls(node), ["execute", "execute", "execute"]);
   const isReadOnly = (error: unknown) => isWalraftError(error, "read_only");
   for (const other of [plain(), sql`${marked}`, JSON.parse(JSON.stringify(marked))]) {

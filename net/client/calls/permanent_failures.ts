@@ -8,6 +8,9 @@ export class PermanentFailure extends WalraftError {}
 const REJECTIONS: readonly RegExp[] = [
   // The Fetch standard blocks the ports of some other protocols.
   /^bad port$|Requests to port \d+ are blocked/,
+  // An option is invalid, possibly one that a custom `fetch` added.
+  /^Request constructor: |^Failed to execute 'fetch'|^Invalid redirect value|^Unsupported cache mode/,
+  /'RequestInitializerDict' is not implemented/,
   // Deno lacks a permission.
   /^Requires net access/,
   // workerd restricts where and how often a worker may send requests.

@@ -51,6 +51,7 @@ Deno.test("an invalid token fails immediately, and is not quoted", async () => {
 Deno.test("a request that the runtime rejects is tried once per URL, unlike a network failure", async () => {
   const cases = [
     [new TypeError("fetch failed", { cause: new Error("bad port") }), "invalid_argument", 2],
+    [new TypeError("Invalid redirect value, must be follow or manual"), "invalid_argument", 2],
     [new Error("Too many subrequests."), "invalid_argument", 2],
     [new TypeError("fetch failed", { cause: new Error("other side closed") }), "network_error", 16],
   ] as const;

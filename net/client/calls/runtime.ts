@@ -53,10 +53,18 @@ function newKey(): string {
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
+/** Next.js replaces this expression in its bundles, so it must be spelled out. */
+declare const process: { readonly env: { readonly __NEXT_CONFIG_OUTPUT?: string } };
+
+/** Whether Next.js is building a static site, from which it omits every page that bypasses the cache. */
+function isStaticExport(): boolean {
+  return "__nextPatched" in Object(globalThis.fetch) && process.env.__NEXT_CONFIG_OUTPUT === "export";
+}
+
 /** Returns the option that keeps a framework's `fetch`, such as the one in Next.js, from caching responses. */
 function cacheOption(): RequestInit {
   // Browsers do not cache these requests, and the option would make Chromium repeat every CORS preflight.
-  if (isBrowser()) return {};
+  if (isBrowser() || isStaticExport()) return {};
   const option = { cache: "no-store" } as const;
   try {
     new Request("http://localhost/", option);

@@ -33,3 +33,21 @@ Deno.test("requests use the current global fetch, and bypass its cache if the ru
   }
   deepEqual(modes, ["no-store", undefined]);
 });
+
+Deno.test("requests set no cache mode during a static export of Next.js", async () => {
+  const { fetch } = globalThis;
+  let seen: unknown;
+  const patched = (_: unknown, init: unknown): Promise<Response> => {
+    seen = init;
+    return Promise.resolve(new Response());
+  };
+  try {
+    globalThis.fetch = Object.assign(patched, { __nextPatched: true });
+    Deno.env.set("__NEXT_CONFIG_OUTPUT", "export");
+    await webRuntime().fetch("http://a", {});
+  } finally {
+    globalThis.fetch = fetch;
+    Deno.env.delete("__NEXT_CONFIG_OUTPUT");
+  }
+  deepEqual(seen, {});
+});

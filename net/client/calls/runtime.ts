@@ -17,8 +17,8 @@ export interface Runtime {
    */
   readonly resendsStrings?: boolean;
   /**
-   * Whether timers and abort signals belong to the incoming request that created them, as in workerd. Calls then
-   * cannot share a probe.
+   * Whether a timer belongs to the incoming request that started it, as in workerd. Another request cannot cancel
+   * it, so calls cannot share a probe.
    */
   readonly isolatesRequests?: boolean;
   /**

@@ -5,8 +5,9 @@ import type { TextQuery } from "../../sql_text/table_references.ts";
 import { schemaStatementOf } from "../../sql_text/temporary_names.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { bindParameters } from "../parameters.ts";
-import type { SqlSession } from "../sql_session.ts";
+import { finishing, type SqlSession } from "../sql_session.ts";
 import { RebuiltParents } from "./rebuilt_parents.ts";
+import { SavedChildren } from "./saved_children.ts";
 
 const UTF8 = new TextDecoder();
 
@@ -24,6 +25,7 @@ export class Rebuilds {
     );
   readonly #copies = new CopiedTables(this.#query);
   readonly #parents = new RebuiltParents(this.#query);
+  readonly #children = new SavedChildren(this.#query, this.#parents);
 
   constructor(session: SqlSession) {
     this.#session = session;
@@ -46,11 +48,16 @@ export class Rebuilds {
    * @returns whether the statement is a DROP TABLE that must run with foreign keys off
    * @throws NodeError
    */
-  beforeStatement({ sql, facts }: CompiledStatement, isGuarded: boolean): boolean {
+  beforeStatement(compiled: CompiledStatement, isGuarded: boolean): boolean {
+    const { sql, facts } = compiled;
+    if (!isGuarded) this.#children.beforeStatement(compiled, this.#runWithoutKeys);
     const table = facts.changesSchema ? droppedTableOf(sql) : undefined;
     if (table === undefined || !facts.changedTables.some((name) => foldCase(name) === table)) return false;
     const isRebuild = this.#copies.has(table) || (sql.startsWith(REBUILD_MARK) && !isGuarded);
-    return isRebuild ? this.#parents.add(table) : isGuarded;
+    if (!isRebuild) return isGuarded;
+    if (!this.#parents.add(table)) return false;
+    if (!isGuarded) this.#children.noteDrop(table);
+    return true;
   }
 
   /**
@@ -60,6 +67,7 @@ export class Rebuilds {
   afterStatement(compiled: CompiledStatement, isEnforced: boolean): void {
     const { sql, facts } = compiled;
     if (!isEnforced && facts.writes.length > 0) this.#parents.forbidActions();
+    if (!compiled.engine.isExplain) this.#children.note(compiled);
     if (!Rebuilds.concerns(compiled) || compiled.engine.isExplain) return;
     // A temporary table with this name may hide the permanent one.
     const isPermanent = facts.changedTables.some((name) => !name.startsWith("sqlite_"));
@@ -72,6 +80,7 @@ export class Rebuilds {
   /** Must be called if an error has undone statements that succeeded. */
   noteFailure(): void {
     this.#copies.noteFailure();
+    this.#children.clear();
   }
 
   /**
@@ -82,11 +91,22 @@ export class Rebuilds {
     const { connection } = this.#session;
     // The commit will fail. Deleting a violating row would hide that error from the client.
     if (connection.hasDeferredViolations()) return;
-    this.#parents.finish((sql, parameters) =>
-      this.#session.use(sql, ({ engine }) => {
-        bindParameters(engine, parameters);
-        engine.step();
-      })
-    );
+    this.#parents.finish(this.#run);
   }
+
+  readonly #run = (sql: string, parameters: readonly string[]): void =>
+    this.#session.use(sql, ({ engine }) => {
+      bindParameters(engine, parameters);
+      engine.step();
+    });
+
+  /** Runs a write while the client's next statement is already compiled, and restores the options that it needs. */
+  readonly #runWithoutKeys = (sql: string, parameters: readonly string[]): void => {
+    const session = this.#session;
+    session.setForeignKeys(false);
+    finishing(
+      () => session.withoutQuotedTexts(() => this.#run(sql, parameters)),
+      () => session.setForeignKeys(true),
+    );
+  };
 }

@@ -250,3 +250,36 @@ Deno.test("a dry run reports the rows that a rebuild would delete", async () => 
   equal(changes.find(({ table }) => table === "pet")?.removed, 1);
   equal(await family.pets(), ALL);
 });
+
+const SAVE_PETS = "CREATE TEMP TABLE pets AS SELECT * FROM pet WHERE id < 9";
+const RESTORE_PETS = "INSERT INTO pet SELECT * FROM pets";
+
+Deno.test("a rebuild that expects the cascade, and restores the child rows from a copy, has each row once", async () => {
+  const saveToys = ["CREATE TABLE toys (pet)", "INSERT INTO toys SELECT * FROM toy"];
+  const scripts = [
+    [SAVE_PETS, ...saveToys, ...REBUILD, RESTORE_PETS, "INSERT INTO toy SELECT * FROM toys"],
+    [SAVE_PETS, ...REBUILD, RESTORE_PETS],
+    [SAVE_PETS, ...REBUILD, `${RESTORE_PETS} WHERE id = 1`, `${RESTORE_PETS} WHERE id > 1`],
+    [SAVE_PETS, ...saveToys, ...REBUILD],
+    [SAVE_PETS, CREATE, COPY, "SAVEPOINT s", DROP, "ROLLBACK TO s", `${RESTORE_PETS} WHERE 0`],
+    [...REBUILD, SAVE_PETS, `${RESTORE_PETS} WHERE 0`],
+    ["CREATE TABLE ids AS SELECT id FROM pet", ...REBUILD, "INSERT INTO pet SELECT id, 1 FROM ids WHERE 0"],
+  ];
+  for (const statements of scripts) {
+    using family = await open();
+    family.transaction(statements);
+    equal(await family.pets(), ALL, String(statements));
+    deepEqual(await family.database.rows("SELECT pet FROM toy"), [[1], [3]], String(statements));
+  }
+});
+
+Deno.test("restoring child rows never deletes a row that was added after the drop", async () => {
+  using family = await open();
+  family.transaction([
+    SAVE_PETS,
+    ...REBUILD,
+    "INSERT INTO pet VALUES (10, 1)",
+    `${RESTORE_PETS} WHERE 1 ON CONFLICT DO NOTHING`,
+  ]);
+  equal(await family.pets(), `${ALL} 10:1`);
+});

@@ -63,6 +63,11 @@ export class RebuiltParents {
     return true;
   }
 
+  /** Returns a JSON array of the `keyText` of the rows that already lacked a parent when the table was added. */
+  oldKeysOf(table: string): string {
+    return this.#oldKeys.get(table) ?? "[]";
+  }
+
   /** SQLite updates the references to a renamed table. The old name stays, because a rollback can restore it. */
   noteRename(from: string, to: string): void {
     const keys = this.#oldKeys.get(from);

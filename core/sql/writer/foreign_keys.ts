@@ -9,7 +9,7 @@ import type { CompiledStatement } from "../compiled_statement.ts";
 import type { StatementFacts } from "../policy/statement_policy.ts";
 import { rejected } from "../sql_errors.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
-import type { ClientState } from "../values.ts";
+import type { ClientState, SqlParameters } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
 import { Rebuilds } from "./rebuilds.ts";
 
@@ -79,10 +79,12 @@ export class ForeignKeys {
    * @returns whether it produced a row
    * @throws NodeError, SqliteError
    */
-  step(compiled: CompiledStatement, step: () => boolean): boolean {
+  step(compiled: CompiledStatement, parameters: SqlParameters, step: () => boolean): boolean {
     if (Rebuilds.concerns(compiled)) this.#rebuilds ??= new Rebuilds(this.#session);
-    if (!this.#areOn || compiled.isReadOnly || !this.#rebuilds?.beforeStatement(compiled, this.#isGuarded)) {
-      return step();
+    const rebuilds = this.#rebuilds;
+    if (!this.#areOn || compiled.isReadOnly || rebuilds === undefined) return step();
+    if (!rebuilds.beforeStatement(compiled, this.#isGuarded)) {
+      return rebuilds.repeatedRows.step(compiled, parameters, step);
     }
     this.enforce(false);
     return finishing(step, () => this.enforce(true));

@@ -7,6 +7,7 @@ import type { CompiledStatement } from "../compiled_statement.ts";
 import { bindParameters } from "../parameters.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import { RebuiltParents } from "./rebuilt_parents.ts";
+import { RepeatedRows } from "./repeated_rows.ts";
 import { SavedChildren } from "./saved_children.ts";
 
 const UTF8 = new TextDecoder();
@@ -26,9 +27,27 @@ export class Rebuilds {
   readonly #copies = new CopiedTables(this.#query);
   readonly #parents = new RebuiltParents(this.#query);
   readonly #children = new SavedChildren(this.#query, this.#parents);
+  readonly repeatedRows: RepeatedRows;
+
+  readonly #run = (sql: string, parameters: readonly string[]): void =>
+    this.#session.use(sql, ({ engine }) => {
+      bindParameters(engine, parameters);
+      engine.step();
+    });
+
+  /** Runs a write while the client's next statement is already compiled, and restores the options that it needs. */
+  readonly #runWithoutKeys = (sql: string, parameters: readonly string[]): void => {
+    const session = this.#session;
+    session.setForeignKeys(false);
+    finishing(
+      () => session.withoutQuotedTexts(() => this.#run(sql, parameters)),
+      () => session.setForeignKeys(true),
+    );
+  };
 
   constructor(session: SqlSession) {
     this.#session = session;
+    this.repeatedRows = new RepeatedRows(session, this.#query, this.#runWithoutKeys);
   }
 
   /** Whether `finish` has work to do. */
@@ -54,9 +73,9 @@ export class Rebuilds {
     const table = facts.changesSchema ? droppedTableOf(sql) : undefined;
     if (table === undefined || !facts.changedTables.some((name) => foldCase(name) === table)) return false;
     const isRebuild = this.#copies.has(table) || (sql.startsWith(REBUILD_MARK) && !isGuarded);
-    if (!isRebuild) return isGuarded;
-    if (!this.#parents.add(table)) return false;
+    if (!(isRebuild ? this.#parents.add(table) : isGuarded)) return false;
     if (!isGuarded) this.#children.noteDrop(table);
+    this.repeatedRows.noteDrop(table);
     return true;
   }
 
@@ -93,20 +112,4 @@ export class Rebuilds {
     if (connection.hasDeferredViolations()) return;
     this.#parents.finish(this.#run);
   }
-
-  readonly #run = (sql: string, parameters: readonly string[]): void =>
-    this.#session.use(sql, ({ engine }) => {
-      bindParameters(engine, parameters);
-      engine.step();
-    });
-
-  /** Runs a write while the client's next statement is already compiled, and restores the options that it needs. */
-  readonly #runWithoutKeys = (sql: string, parameters: readonly string[]): void => {
-    const session = this.#session;
-    session.setForeignKeys(false);
-    finishing(
-      () => session.withoutQuotedTexts(() => this.#run(sql, parameters)),
-      () => session.setForeignKeys(true),
-    );
-  };
 }

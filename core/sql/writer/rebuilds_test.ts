@@ -283,3 +283,30 @@ Deno.test("restoring child rows never deletes a row that was added after the dro
   ]);
   equal(await family.pets(), `${ALL} 10:1`);
 });
+
+Deno.test("after a rebuild, the application can insert a kept row again, but not a different one", async () => {
+  const guardedDrop = [
+    modeStatement("guarded"),
+    CREATE,
+    "INSERT INTO next VALUES (1, 'x'), (2, 'y')",
+    DROP,
+    RENAME,
+  ];
+  for (const rebuild of [REBUILD, guardedDrop]) {
+    using family = await open();
+    family.database.writer.beginTransaction();
+    const fails = (sql: string): void =>
+      match(errorOf(() => family.run(sql)).message, /UNIQUE constraint failed/);
+    fails("INSERT INTO pet VALUES (1, 1)");
+    family.run(
+      ...rebuild,
+      "INSERT INTO pet VALUES (1, 1);",
+      "INSERT INTO pet (owner, id) VALUES (1, 2), (1, 10)",
+    );
+    fails("INSERT INTO pet VALUES (1, 1), (3, 1)");
+    fails("INSERT INTO owner SELECT * FROM owner");
+    family.database.commitTransaction();
+    equal(await family.pets(), `${ALL} 10:1`);
+    deepEqual(await family.database.rows("SELECT pet FROM toy"), [[1], [3]]);
+  }
+});

@@ -505,7 +505,7 @@ export class WriteRunner {
   ): StatementOutcome {
     const { connection } = this.#session;
     bindParameters(compiled.engine, parameters);
-    const step = () => this.changeTotal.counting(compiled, () => this.#step(compiled, target));
+    const step = () => this.changeTotal.counting(compiled, () => this.#step(compiled, parameters, target));
     if (!compiled.countsChanges) return step();
     this.#changesOnFailure = 0;
     try {
@@ -521,7 +521,7 @@ export class WriteRunner {
     }
   }
 
-  #step(compiled: CompiledStatement, target: ResponseTarget): StatementOutcome {
+  #step(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): StatementOutcome {
     const { connection } = this.#session;
     const { writer } = target;
     const { engine } = compiled;
@@ -533,7 +533,7 @@ export class WriteRunner {
     const { analyzedCount } = this.#session.policy;
     let hasRow = false;
     if (compiled.columnChange === undefined) {
-      hasRow = this.foreignKeys.step(compiled, () => this.#legacyAlter.step(compiled));
+      hasRow = this.foreignKeys.step(compiled, parameters, () => this.#legacyAlter.step(compiled));
     } else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
     let rowCount = 0;
     if (compiled.returnsRows) {

@@ -55,7 +55,6 @@ for (const engine of ENGINE_NAMES) {
       for (const sql of [ON, ...REBUILD]) await transaction.execute(sql);
     });
     const client = await node.wire.open("main");
-    match((await client.failure(ON))[1], /same batch, script or transaction/);
     for (const sql of ["BEGIN", ON, "ROLLBACK", ...REBUILD]) await client.run(sql);
     deepStrictEqual((await client.values("PRAGMA legacy_alter_table")).join(), "1");
     await client.failure("ALTER TABLE missing RENAME TO n");

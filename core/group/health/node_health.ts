@@ -62,6 +62,7 @@ export class NodeHealth {
   readonly #stalls = new Map<ProblemKind, { readonly progress: number; readonly ms: Milliseconds }>();
   #probationEndMs: Milliseconds = -Infinity;
   #slowUntilMs: Milliseconds = -Infinity;
+  #watchedPaths: readonly string[] | undefined;
   #nextDirectoryCheckMs: Milliseconds = -Infinity;
 
   constructor(deps: NodeHealthDeps) {
@@ -182,7 +183,11 @@ export class NodeHealth {
     const { clock, disk } = this.#deps;
     if (clock.nowMs() < this.#nextDirectoryCheckMs) return undefined;
     this.#nextDirectoryCheckMs = clock.nowMs() + DIRECTORY_CHECK.everyMs;
-    const missing = DIRECTORY_CHECK.paths.find((path) => !mayExist(disk, path));
+    // Only the first group's directory has the node's identity.
+    this.#watchedPaths ??= DIRECTORY_CHECK.paths.filter((path) =>
+      path !== NODE_IDENTITY_PATH || mayExist(disk, path)
+    );
+    const missing = this.#watchedPaths.find((path) => !mayExist(disk, path));
     if (missing === undefined) return undefined;
     return `has lost its data directory (${missing} is missing); replace the node, and if it is the only one, ` +
       "try walraft backup before you stop it";

@@ -16,6 +16,9 @@ async function print(words: readonly string[], environment = {}) {
   return { code, unit: context.output.out, error: context.output.err };
 }
 
+/** The executable and the working directory may have a space in their paths. */
+const quoted = (word: string, quote = '"') => word.includes(" ") ? quote + word + quote : word;
+
 const GIVEN = ["--data", "data", "--join", "a:1", "b:2", "--retain", "90m", "--bootstrap", "false"];
 
 Deno.test("service prints a unit with the serve options, absolute paths and quoted words", async () => {
@@ -24,8 +27,8 @@ Deno.test("service prints a unit with the serve options, absolute paths and quot
   const [, command] = /^ExecStart=(.*)$/m.exec(unit) ?? [];
   strictEqual(
     command,
-    `${Deno.execPath()} run "/opt/wal raft/main.ts" serve --data=${Deno.cwd()}/data --join=a:1,b:2 --weight=7 ` +
-      "--retain=90m --engine=wa-sqlite --shutdown-delay=5s",
+    `${quoted(Deno.execPath())} run "/opt/wal raft/main.ts" serve ${quoted(`--data=${Deno.cwd()}/data`)} ` +
+      "--join=a:1,b:2 --weight=7 --retain=90m --engine=wa-sqlite --shutdown-delay=5s",
   );
 });
 
@@ -191,10 +194,10 @@ Deno.test("service needs no file of keys if the archive uses a role", async () =
 Deno.test("service makes an archive directory absolute and keeps it outside containers", async () => {
   const directory = `${Deno.cwd()}/old`;
   const { unit } = await print(["--data", "d", "--archive", "old"]);
-  ok(unit.includes(` --archive=${directory} `) && unit.includes(`700 ${Deno.cwd()}/d ${directory}\n`), unit);
-  ok(
-    (await print(["--container", "--archive", "old"])).unit.includes(` --volume ${directory}:${directory} `),
-  );
+  ok(unit.includes(` ${quoted(`--archive=${directory}`)} `), unit);
+  ok(unit.includes(`700 ${quoted(`${Deno.cwd()}/d`, "'")} ${quoted(directory, "'")}\n`), unit);
+  const container = await print(["--container", "--archive", "old"]);
+  ok(container.unit.includes(` --volume ${quoted(`${directory}:${directory}`, "'")} `), container.unit);
   match((await print([...SAFE_PODS, "--archive", "old"])).error, /each pod would have its own/);
 });
 

@@ -39,6 +39,22 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^core\/(group\/patches\/patches|sql\/parsed_schemas)_test\.ts$/, CI_TOGETHER],
   [/^core\/sql\/vectors\/filtered_candidates_test\.ts$/, CI_TOGETHER],
   [/^net\/((client\/orm|cli\/types)\/.*|protocols\/hrana\/lost_streams)_test\.ts$/, CI_TOGETHER],
+  [
+    /^core\/node\/(corruption|full_disk|keyed_changes|many_databases|past|roles|vector_search)_test\.ts$/,
+    CI_TOGETHER,
+  ],
+  [
+    /^core\/node\/(large_transaction|serving\/borrowed_views|replicas\/embedded_replicas)_test\.ts$/,
+    CI_TOGETHER,
+  ],
+  [
+    /^core\/group\/.*\/(branch_copies|module_code|range_change|retention|timer_runner)_test\.ts$/,
+    CI_TOGETHER,
+  ],
+  [/^core\/sql\/(.*\/)?(instance_pool|random_tables|soundness|vector_copies)_test\.ts$/, CI_TOGETHER],
+  [/^core\/(archive\/.*\/(archiver|daily_check)|host\/executor\/executor_process)_test\.ts$/, CI_TOGETHER],
+  [/^net\/client\/(jobs\/pattern_source|procedures\/procedure_types)_test\.ts$/, CI_TOGETHER],
+  [/^net\/(cli\/(cluster\/cluster|process)|protocols\/hrana\/native_clients)_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
   [/^tests\/(scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],

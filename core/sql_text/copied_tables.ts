@@ -6,15 +6,27 @@ import { type Control, parseControl } from "./control.ts";
 import { copySourcesOf } from "./copy_sources.ts";
 import { throughViews, wasCopiedByRow } from "./hidden_copies.ts";
 import { SavepointStack } from "./savepoint_stack.ts";
+import { startOfStatement } from "./sql_tokens.ts";
 import { keywordOf } from "./statements.ts";
 import type { TextQuery } from "./table_references.ts";
 import { schemaStatementOf } from "./temporary_names.ts";
 
 /**
- * Starts a DROP TABLE whose script copied the table, possibly in an earlier transaction, which the writer cannot
- * know. It is a comment, so releases before 0.7 ignore it.
+ * Marks a DROP TABLE whose script copied the table, possibly in an earlier transaction, which the writer cannot
+ * know. It is a comment, so releases before 0.7 ignore it. It follows the word DROP, because sessions remove leading
+ * comments.
  */
-export const REBUILD_MARK = "/*rebuild*/";
+const REBUILD_MARK = "/*rebuild*/";
+const DROP = "DROP";
+
+export function withRebuildMark(dropSql: string): string {
+  const at = startOfStatement(dropSql) + DROP.length;
+  return dropSql.slice(0, at) + REBUILD_MARK + dropSql.slice(at);
+}
+
+export function hasRebuildMark(sql: string): boolean {
+  return sql.startsWith(REBUILD_MARK, startOfStatement(sql) + DROP.length);
+}
 
 /** All names are in lowercase. */
 type Step =
@@ -92,6 +104,11 @@ export class CopiedTables {
     return wasCopiedByRow(this.#query, table, new Set(created));
   }
 
+  /** Whether the script has created, copied, dropped or renamed a table with this name. */
+  involves(table: string): boolean {
+    return this.#steps.some((step) => step.kind !== "failure" && step.table === table);
+  }
+
   /** If a failure has left the answer unknown, it is true. */
   #hasCopy(table: string): boolean {
     const names = new Set([table]);
@@ -111,7 +128,7 @@ export class CopiedTables {
   /** Returns the SQL to send: with `REBUILD_MARK` if it drops a copied table, and otherwise unchanged. */
   mark(sql: string): string {
     const table = this.#steps.length === 0 ? undefined : droppedTableOf(sql);
-    return table !== undefined && this.has(table) ? REBUILD_MARK + sql : sql;
+    return table !== undefined && this.has(table) ? withRebuildMark(sql) : sql;
   }
 
   #noteControl(control: Control | undefined): void {

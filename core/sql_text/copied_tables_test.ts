@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { copiedBy, CopiedTables, REBUILD_MARK } from "./copied_tables.ts";
+import { copiedBy, CopiedTables, hasRebuildMark } from "./copied_tables.ts";
 
 Deno.test("copiedBy() finds the tables that supply rows", () => {
   const cases = {
@@ -54,6 +54,6 @@ Deno.test("CopiedTables marks the DROP of a copied table, through renames, rollb
       if (sql === "failure") copies.noteFailure();
       else copies.note(sql);
     }
-    equal(copies.mark(`DROP TABLE ${table}`).startsWith(REBUILD_MARK), isMarked, `${script}: ${table}`);
+    equal(hasRebuildMark(copies.mark(`DROP TABLE ${table}`)), isMarked, `${script}: ${table}`);
   }
 });

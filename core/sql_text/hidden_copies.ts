@@ -4,6 +4,7 @@ import { columnsOf, findReferringTable, quotedName, type TextQuery } from "./tab
 
 const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
 const ANY_VIEW = `${VIEW} UNION ALL ${VIEW.replace("sqlite_", "sqlite_temp_")}`;
+const AFFIX = /^(?:[\d_]|v\d|new|next|tmp|temp|temporary|copy|backup|rebuilt)*$/;
 
 /** Returns the names, and for those that are views, the tables that supply their rows. */
 export function throughViews(query: TextQuery, names: readonly string[]): string[] {
@@ -18,7 +19,8 @@ export function throughViews(query: TextQuery, names: readonly string[]): string
 
 /**
  * Whether an application has read a referenced table and inserted its rows elsewhere: a new table has all of them, in
- * the columns that both tables have. A single column is not enough, because unrelated tables have the same IDs.
+ * the columns that both tables have. A single column is not enough, because unrelated tables have the same IDs. The
+ * rows may differ if the new table is named after the old one and has most of its columns.
  */
 export function wasCopiedByRow(query: TextQuery, table: string, newTables: ReadonlySet<string>): boolean {
   if (newTables.size === 0 || newTables.has(table) || findReferringTable(query, table) === undefined) {
@@ -29,6 +31,15 @@ export function wasCopiedByRow(query: TextQuery, table: string, newTables: Reado
   return [...newTables].some((copy) => {
     const shared = columnsOf(query, copy).map(({ name }) => name).filter((name) => names.includes(name));
     const rowsOf = (name: string): string => `SELECT ${shared.map(quotedName)} FROM main.${quotedName(name)}`;
+    if (shared.length > names.length / 2 && isNamedAfter(copy, table)) return hasRows(rowsOf(copy));
     return shared.length > 1 && hasRows(rowsOf(copy)) && !hasRows(`${rowsOf(table)} EXCEPT ${rowsOf(copy)}`);
   });
+}
+
+/** Whether the name is the table's, with only digits, underscores and words such as `new` added. */
+function isNamedAfter(name: string, table: string): boolean {
+  for (let at = name.indexOf(table); at >= 0; at = name.indexOf(table, at + 1)) {
+    if (AFFIX.test(name.slice(0, at)) && AFFIX.test(name.slice(at + table.length))) return true;
+  }
+  return false;
 }

@@ -47,7 +47,15 @@ Deno.test("every entry point keeps the rows that refer to a rebuilt table", asyn
   await test.step("any other rebuild keeps its rows or fails", async () => {
     for (const entry of ENTRY_NAMES) {
       for (
-        const script of [[CREATE, COPY, ...REPLACE], THROUGH_COPY, RENAME_FIRST, atomic(entry, RENAME_FIRST)]
+        const script of [
+          [CREATE, COPY, ...REPLACE],
+          [CREATE, COPY, "UPDATE rebuilt SET v = 1;", "DELETE FROM p WHERE id < 0;", ...REPLACE],
+          [CREATE, COPY, "SAVEPOINT s;", REPLACE[0]!, "ROLLBACK TO s;", ...REPLACE, "RELEASE s;"],
+          [CREATE, COPY, "DROP /* the old */ TABLE p;", REPLACE[1]!],
+          THROUGH_COPY,
+          RENAME_FIRST,
+          atomic(entry, RENAME_FIRST),
+        ]
       ) {
         match((await run(entry, script)).state, ALL_CHILDREN, `${entry}: ${script}`);
       }

@@ -1,4 +1,4 @@
-import { CopiedTables, droppedTableOf, REBUILD_MARK } from "../../sql_text/copied_tables.ts";
+import { CopiedTables, droppedTableOf, hasRebuildMark } from "../../sql_text/copied_tables.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { keywordOf } from "../../sql_text/statements.ts";
 import type { TextQuery } from "../../sql_text/table_references.ts";
@@ -72,7 +72,7 @@ export class Rebuilds {
     if (!isGuarded) this.#children.beforeStatement(compiled, this.#runWithoutKeys);
     const table = facts.changesSchema ? droppedTableOf(sql) : undefined;
     if (table === undefined || !facts.changedTables.some((name) => foldCase(name) === table)) return false;
-    const isRebuild = this.#copies.has(table) || (sql.startsWith(REBUILD_MARK) && !isGuarded);
+    const isRebuild = this.#copies.has(table) || (hasRebuildMark(sql) && !isGuarded);
     if (!(isRebuild ? this.#parents.add(table) : isGuarded)) return false;
     if (!isGuarded) this.#children.noteDrop(table);
     this.repeatedRows.noteDrop(table);

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { REBUILD_MARK } from "../../sql_text/copied_tables.ts";
+import { withRebuildMark } from "../../sql_text/copied_tables.ts";
 import { modeStatement } from "../../sql_text/foreign_keys_switch.ts";
 import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 
@@ -81,6 +81,18 @@ const WAYS: Record<string, string[]> = {
     DROP,
     RENAME,
   ],
+  "the application, with changed values": [
+    CREATE.replace("next", "_owner_new"),
+    "INSERT INTO _owner_new VALUES (1, 'A'), (2, 'B')",
+    DROP,
+    RENAME.replace("next", "_owner_new"),
+  ],
+  "subqueries": [
+    CREATE.replace("next", "owner2"),
+    "INSERT INTO owner2 SELECT value, (SELECT upper(name) FROM owner WHERE id = value) FROM json_each('[1,2]')",
+    DROP,
+    RENAME.replace("next", "owner2"),
+  ],
   "a later rename": [...REBUILD, "ALTER TABLE owner RENAME TO person"],
   "a rebuilt child": [
     ...REBUILD,
@@ -154,13 +166,13 @@ Deno.test("a rebuild fails if the referenced table or key is missing at its end"
     "DROP TABLE old",
   ];
   const swap = [CREATE, COPY, "ALTER TABLE owner RENAME TO old", RENAME, "DROP TABLE old"];
-  for (const statements of [[CREATE, COPY, DROP], renameFirst, swap, [REBUILD_MARK + DROP]]) {
+  for (const statements of [[CREATE, COPY, DROP], renameFirst, swap, [withRebuildMark(DROP)]]) {
     match(
       errorOf(() => family.database.batch(statements)).message,
       /3 rows of pet refer to it, but it was copied/,
     );
   }
-  match(errorOf(() => family.database.execute(REBUILD_MARK + DROP)).message, /not replaced/);
+  match(errorOf(() => family.database.execute(withRebuildMark(DROP))).message, /not replaced/);
   const keyless = ["CREATE TABLE next AS SELECT name FROM owner", DROP, RENAME];
   match(errorOf(() => family.database.batch(keyless)).message, /a key that the new owner lacks/);
   equal(await family.pets(), ALL);
@@ -174,6 +186,9 @@ Deno.test("every other DROP TABLE acts immediately", async () => {
     ["INSERT INTO other SELECT count(*), 'owners' FROM owner"],
     ["INSERT INTO other SELECT id, 'x' FROM pet WHERE owner IN (SELECT id FROM owner)"],
     ["INSERT INTO pet VALUES (4, (SELECT max(id) FROM owner))"],
+    [CREATE, "INSERT INTO next VALUES (1, 'x'), (2, 'y')"],
+    ["CREATE TABLE owner_note (id, note)", "INSERT INTO owner_note VALUES (1, 'a'), (2, 'b')"],
+    ["CREATE TABLE owners (id, name)", "INSERT INTO owners VALUES (1, 'x'), (2, 'y')"],
     [CREATE, "SAVEPOINT s", COPY, "ROLLBACK TO s"],
     REBUILD,
   ];

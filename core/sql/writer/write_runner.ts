@@ -1,7 +1,7 @@
 import type { Caller } from "../../base/caller.ts";
 import { assert } from "../../base/assert.ts";
 import { isCall } from "../../sql_text/call_statement.ts";
-import { REBUILD_MARK } from "../../sql_text/copied_tables.ts";
+import { hasRebuildMark } from "../../sql_text/copied_tables.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -432,7 +432,7 @@ export class WriteRunner {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
-      const needsCheck = this.foreignKeys.isGuarded || sql.startsWith(REBUILD_MARK) ||
+      const needsCheck = this.foreignKeys.isGuarded || hasRebuildMark(sql) ||
         (this.#quota.isSet && compiled.facts.adds);
       if (compiled.needsTransaction || needsCheck) return this.#inTransaction(run);
       return this.#checked(() => {

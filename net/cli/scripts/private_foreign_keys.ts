@@ -16,7 +16,7 @@ const UPSERT = /\bDO\s+UPDATE\b/i;
 const SIDE_EFFECTS = `SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema)
   WHERE tbl_name = ? COLLATE NOCASE AND (type = 'trigger' OR sql LIKE '%CONFLICT%REPLACE%')`;
 /** With foreign keys on, these steps of a table rebuild would delete child rows, redirect references or fail. */
-const REBUILDS = /^DROP\s+TABLE\b|^ALTER\b.*\b(?:RENAME\s+TO|REFERENCES)\b/is;
+const REBUILDS = /^DROP\b.*\bTABLE\b|^ALTER\b.*\b(?:RENAME\s+TO|REFERENCES)\b/is;
 /** The errors for a foreign key whose parent table or unique index has not been created yet. */
 const MISSING_PARENT = /^no such table: (?:main|temp)\.|^foreign key mismatch/;
 /**

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type Control, opens } from "../../../core/sql_text/control.ts";
-import { droppedTableOf, REBUILD_MARK } from "../../../core/sql_text/copied_tables.ts";
+import { droppedTableOf, hasRebuildMark } from "../../../core/sql_text/copied_tables.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 import type { SqlStatement } from "../values/row_types.ts";
@@ -67,7 +67,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
   }
 
   /**
-   * @param sql the statement's text, with `REBUILD_MARK` if it needs that
+   * @param sql the statement's text, with a rebuild mark if it needs that
    * @param canSplit whether a batch may end before this statement
    */
   add(statement: Statement, sql: string, canSplit: boolean): void {
@@ -78,7 +78,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
       this.#fullBatches.push(this.#batch.splice(0));
       this.#batchSize = { count: 0, bytes: 0 };
     }
-    if (sql.startsWith(REBUILD_MARK)) this.#rebuilt = droppedTableOf(sql);
+    if (hasRebuildMark(sql)) this.#rebuilt = droppedTableOf(sql);
     else if (this.#rebuilt !== undefined && !continuesRebuild(statement, this.#rebuilt)) {
       this.#rebuilt = undefined;
     }

@@ -1,13 +1,14 @@
 import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 import { copiedBy, CopiedTables } from "../../../core/sql_text/copied_tables.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
+import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 
 /** Bounds the memory of a connection that only ever changes the schema. A rebuild takes four steps. */
 const STEPS_MAX = 1_000;
 
 /**
  * Tells the writer about a rebuild that a session runs outside a transaction, so that it fails instead of deleting
- * child rows. A script is one request, or a CREATE and the schema changes and copies that directly follow it.
+ * child rows. A script is one request, or lasts from a CREATE until a write that uses none of its tables.
  */
 export class SessionCopies {
   /** Until `beginRequest` is first called, each statement counts as a separate request. */
@@ -37,7 +38,9 @@ export class SessionCopies {
     return andThen(catching(() => run({ ...statement, text: copies.mark(text) }), rethrow), (result) => {
       const isStep = copies.note(text, keyword);
       if (keyword === "CREATE") this.#continuesScript = true;
-      else if (kind === "write" && !isStep && keyword !== "PRAGMA") this.#continuesScript = false;
+      else if (kind === "write" && !isStep && keyword !== "PRAGMA") {
+        this.#continuesScript &&= tableUsesOf(text).some(({ name }) => copies.involves(name));
+      }
       return result;
     });
   }

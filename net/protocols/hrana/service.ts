@@ -260,7 +260,7 @@ export class HranaService {
           this.#streams.requireFreeSpace(ownerOf(message));
         }
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
-          stream.transaction.nextKey = key;
+          stream.transaction.useKey(key);
           const results: (string | Uint8Array)[] = [];
           for (const request of requests) {
             if (results.length > 0) results.push(",");

@@ -76,7 +76,7 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  get transaction(): Pick<Session["transaction"], "nextKey" | "commitKind" | "isBegun"> {
+  get transaction(): Pick<Session["transaction"], "useKey" | "commitKind" | "isBegun"> {
     return this.#session.transaction;
   }
 
@@ -217,9 +217,8 @@ export class Stream {
   /** Like `batch`, but returns JSON lines: the start of each step, its rows and its end. */
   async cursor(batch: Batch, signal: CancelSignal): Promise<Json> {
     const lines: (string | Uint8Array)[] = [];
-    this.#session.format = "hrana_cursor";
     try {
-      const steps = await this.#steps(batch, (stmt) => this.#run(stmt, signal));
+      const steps = await this.#steps(batch, (stmt) => this.#run(stmt, signal, "hrana_cursor"));
       steps.forEach(({ result: fields, error }, step) => {
         if (error !== undefined) lines.push(JSON.stringify({ type: "step_error", step, error }), "\n");
         if (fields === undefined) return;
@@ -228,8 +227,6 @@ export class Stream {
       });
     } catch (error) {
       lines.push(JSON.stringify({ type: "error", error: toHranaError(error) }), "\n");
-    } finally {
-      this.#session.format = "hrana";
     }
     return lines;
   }
@@ -245,7 +242,6 @@ export class Stream {
         "its statements already run as one transaction; use a client that supports streams to control transactions",
       );
     }
-    this.#session.format = "hrana_plain";
     // A single statement runs in autocommit mode, because VACUUM and some PRAGMAs cannot run in a
     // transaction.
     const isTransaction = list.length > 1;
@@ -253,7 +249,7 @@ export class Stream {
     if (isTransaction) await this.#session.run(onlyStatement(begin), [], signal);
     const responses: (string | Uint8Array)[] = [];
     for (const stmt of list) {
-      const fields = await this.#run(stmt, signal);
+      const fields = await this.#run(stmt, signal, "hrana_plain");
       responses.push(responses.length === 0 ? "[" : ",", '{"results":{');
       responses.push(hasRows(fields) ? fields.bytes : '"columns":[],"rows":[]');
       responses.push(`,"rows_read":0,"rows_written":${fields.outcome?.changes ?? 0},"query_duration_ms":0}}`);
@@ -296,10 +292,10 @@ export class Stream {
     return outcomes;
   }
 
-  async #run(stmt: Stmt, signal: CancelSignal): Promise<EncodedFields> {
+  async #run(stmt: Stmt, signal: CancelSignal, format?: string): Promise<EncodedFields> {
     this.#requireFreeSpace();
     const statement = onlyStatement(this.#textOf(stmt));
-    const fields = await this.#runStatement(statement, parametersOf(stmt), signal) ?? NOTHING;
+    const fields = await this.#runStatement(statement, parametersOf(stmt), signal, format) ?? NOTHING;
     const bytes = this.responseBytes + fields.bytes.length;
     // Only the result of a read can be rejected. A write has already taken effect, so its result must be
     // returned.
@@ -313,10 +309,11 @@ export class Stream {
     statement: StatementText,
     parameters: SqlParameters,
     signal: CancelSignal,
+    format?: string,
   ): Promise<EncodedFields | undefined> {
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
     try {
-      return await this.#session.run(statement, parameters, signal);
+      return await this.#session.run(statement, parameters, signal, { format });
     } catch (error) {
       this.wasCanceled ||= error instanceof NodeError && error.code === "cancelled";
       throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"

@@ -172,8 +172,8 @@ test(
     await site.run(session, `BEGIN TRANSACTION READONLY; ${READ}`);
     strictEqual(await site.isBlocked(), false);
     await site.run(session, "COMMIT");
-    session.isolation = "repeatable_read";
-    await site.run(session, `BEGIN; ${READ}`);
+    await session.run(statementsOf("BEGIN").next().value!, [], undefined, { isolation: "repeatable_read" });
+    await site.run(session, READ);
     strictEqual(await site.isBlocked(), false);
 
     // This session loses its write permission after the conflict.

@@ -64,6 +64,16 @@ export interface SessionOptions {
   readonly isConnection?: boolean;
 }
 
+/** The options of one statement. */
+export interface RunOptions {
+  /** Defaults to `SessionOptions.format`. */
+  readonly format?: ResultFormat | undefined;
+  /** The time limit if the statement only reads. Defaults to `Session.timeout`. */
+  readonly queryTimeoutMs?: Milliseconds | undefined;
+  /** For BEGIN, the isolation of this transaction and of later ones that specify none. */
+  readonly isolation?: Isolation | undefined;
+}
+
 /** A session's state between transactions, as JSON. A missing field has the value of a new session. */
 export interface SessionState {
   readonly foreignKeys?: "on" | "off" | undefined;
@@ -89,15 +99,12 @@ const callsRandomFunction = callsOneOf("random", "randomblob");
  * errors are NodeErrors, which each protocol translates.
  */
 export class Session {
-  /** The time limit for statements that only read, or undefined to use `timeout`. */
-  queryTimeoutMs: Milliseconds | undefined;
   /** All requests go through this object. */
   readonly script: ScriptTransaction;
   readonly #database: string;
-  /** The format of subsequent results. */
-  format: ResultFormat;
-  /** The isolation of the next transaction. Do not change it while a transaction is open. */
-  isolation: Isolation = "serializable";
+  /** The options of the running statement. */
+  #running: RunOptions = NO_OPTIONS;
+  #isolation: Isolation = "serializable";
   readonly foreignKeys: ForeignKeySetting;
   readonly timeout: TimeoutSetting;
   readonly #options: SessionOptions;
@@ -113,15 +120,13 @@ export class Session {
   #observedIndex: LogIndex | undefined;
   /** The value of `PRAGMA legacy_alter_table`, or undefined if the client never turned it on. */
   #altersAsLegacy: boolean | undefined;
-  /** The log index of the last transaction committed with COMMIT. */
-  committedIndex: LogIndex | undefined;
+  #committedIndex: LogIndex | undefined;
 
   constructor(node: SessionNode, database: string, options: SessionOptions) {
     const temporary = this.temporary = options.temporary ?? new TemporaryNames();
     const script = this.script = new ScriptTransaction(node, temporary, this.#onCommit);
     this.#database = database;
     this.#options = options;
-    this.format = options.format;
     this.timeout = options.timeout ?? new TimeoutSetting({ role: "client" });
     this.foreignKeys = new ForeignKeySetting(options.foreignKeys);
     const { timeout } = this;
@@ -143,6 +148,20 @@ export class Session {
       ...(total !== undefined && { totalChanges: total }),
     };
     return mode === "guarded" ? { ...client, guardsForeignKeys: true } : client;
+  }
+
+  get #format(): ResultFormat {
+    return this.#running.format ?? this.#options.format;
+  }
+
+  /** The isolation of the latest transaction. */
+  get isolation(): Isolation {
+    return this.#isolation;
+  }
+
+  /** The log index of the last transaction committed with COMMIT. */
+  get committedIndex(): LogIndex | undefined {
+    return this.#committedIndex;
   }
 
   get holdsLock(): boolean {
@@ -228,7 +247,9 @@ export class Session {
     statement: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,
+    options: RunOptions = NO_OPTIONS,
   ): MaybePromise<EncodedFields | undefined> {
+    this.#running = options;
     if (statement.kind === "read") return this.#run(statement, parameters, signal);
     return this.copies.run(statement, (marked) => this.#run(marked, parameters, signal));
   }
@@ -424,7 +445,7 @@ export class Session {
   }
 
   readonly #onCommit = (index: LogIndex): undefined => {
-    this.committedIndex = index;
+    this.#committedIndex = index;
     this.#observeIndex(index);
   };
 
@@ -446,7 +467,7 @@ export class Session {
     if (value !== "read" && (value || this.#altersAsLegacy)) this.#altersAsLegacy = value;
     if (value === true) return undefined;
     const text = `SELECT ${this.#altersAsLegacy === true} AS legacy_alter_table WHERE ${value === "read"}`;
-    return this.run({ ...statement, kind: "read", keyword: "SELECT", text }, [], signal);
+    return this.run({ ...statement, kind: "read", keyword: "SELECT", text }, [], signal, this.#running);
   }
 
   /** The writer keeps `legacy_alter_table` for only one transaction, so each ALTER TABLE repeats the setting. */
@@ -528,9 +549,9 @@ export class Session {
 
   #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
     const { rowShape } = RESPONSE;
-    const timeoutMs = this.queryTimeoutMs ?? this.timeout.ms;
+    const timeoutMs = this.#running.queryTimeoutMs ?? this.timeout.ms;
     const database = this.#database;
-    const { format } = this;
+    const format = this.#format;
     const { mayBeMissing } = this.#options;
     const index = this.#observedIndex;
     this.#observeIndex(0);
@@ -540,7 +561,7 @@ export class Session {
 
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
     const own = { client: this.#client, activityId: this.#options.activityId, timeoutMs: this.timeout.ms };
-    const request = { ...RESPONSE, ...own, format: this.format, database: this.#database };
+    const request = { ...RESPONSE, ...own, format: this.#format, database: this.#database };
     this.#observeIndex(0);
     const response = await this.script.write({
       ...request,
@@ -559,7 +580,8 @@ export class Session {
     this.foreignKeys.beginTransaction();
     const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
     this.#observeIndex(0);
-    await this.transaction.begin(options, this.isolation);
+    this.#isolation = this.#running.isolation ?? this.#isolation;
+    await this.transaction.begin(options, this.#isolation);
   }
 
   #runInTransaction(
@@ -571,8 +593,8 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
-    const timeoutMs = (mayWrite ? undefined : this.queryTimeoutMs) ?? this.timeout.ms;
-    const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.format, needsWriter, signal };
+    const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;
+    const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.#format, needsWriter, signal };
     const { recordTotal, rethrowWithTotal } = this.counters;
     const run = (): MaybePromise<EncodedFields> => this.transaction.run(text, parameters, options);
     const runCounted = mayWrite ? () => andThen(catching(run, rethrowWithTotal), recordTotal) : run;
@@ -585,4 +607,5 @@ export class Session {
 }
 
 const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
+const NO_OPTIONS: RunOptions = {};
 const NO_OP = "SELECT 1";

@@ -385,9 +385,9 @@ for (const isolation of ["serializable", "repeatable_read", "read_committed"] as
     const cluster = await NodeCluster.start(3);
     const client = new Client(cluster, 1);
     await client.run("CREATE TABLE t (a)");
-    client.session.isolation = isolation;
     cluster.network.partition([1], [2, 3]);
-    await client.run("BEGIN; INSERT INTO t VALUES (1)");
+    await client.session.run(statementsOf("BEGIN").next().value!, [], undefined, { isolation });
+    await client.run("INSERT INTO t VALUES (1)");
     await rejects(client.run("ROLLBACK"), { message: /could not be confirmed/, mayHaveCommitted: false });
     strictEqual(client.session.hasTransaction, false);
     await cluster.close();

@@ -43,8 +43,7 @@ const IDLE: TransactionState = { phase: "idle" };
 /** Begins and ends a session's transactions, and runs statements in them. */
 export class SessionTransaction {
   readonly savepoints: SavepointStack<void> = new SavepointStack();
-  /** The idempotency key of the next transaction. */
-  nextKey: string | undefined;
+  #nextKey: string | undefined;
   readonly #deps: SessionTransactionDeps;
   readonly #conflicts = new ConflictHistory();
   /**
@@ -117,9 +116,14 @@ export class SessionTransaction {
     return isReadOnly === true || hasWriter === false ? "empty" : undefined;
   }
 
+  /** Gives the next transaction an idempotency key. */
+  useKey(key: string | undefined): void {
+    this.#nextKey = key;
+  }
+
   async begin(options: TransactionOptions, isolation: Isolation): Promise<void> {
-    const key = this.nextKey;
-    this.nextKey = undefined;
+    const key = this.#nextKey;
+    this.#nextKey = undefined;
     if (key !== undefined) options = { ...options, idempotencyKey: key };
     const { script, database } = this.#deps;
     const { access } = options;

@@ -412,18 +412,20 @@ export class ClientSession implements ServerFacts {
     return { changes: this.#own.keep(rows, into!), insertId: 0 };
   }
 
+  get #queryTimeoutMs(): number | undefined {
+    return settingOf(this, "max_execution_time") as number | undefined;
+  }
+
   async #rowsOf(
     query: ClientStatement,
     parameters: readonly SqlParameter[],
     signal: CancelSignal,
     session = this.transactions.sessionFor(query.database),
   ): Promise<readonly (readonly JsonValue[])[]> {
-    const { format } = session;
-    session.format = AS_ROWS.format;
     query.ownText?.report(this.#deps.node, query.database ?? this.database, query.text);
     const sent = query.isSqliteDialect ? toSqlite(query, query.text) : query;
-    const fields = await Promise.resolve(session.run(sent, parameters, signal))
-      .finally(() => session.format = format);
+    const queryTimeoutMs = query.fillsTable ? undefined : this.#queryTimeoutMs;
+    const fields = await session.run(sent, parameters, signal, { format: AS_ROWS.format, queryTimeoutMs });
     return toRows(fields!.bytes);
   }
 
@@ -473,7 +475,6 @@ export class ClientSession implements ServerFacts {
       for (const { text, sources, write } of [statement, ...statement.more]) {
         const part = { ...statement, ...only(text), sources, write };
         if (statement.fillsTable && part.kind === "read") {
-          session.queryTimeoutMs = undefined;
           changes = Number((await this.#rowsOf(part, [], signal, session))[0]![0]);
           continue;
         }
@@ -508,18 +509,17 @@ export class ClientSession implements ServerFacts {
     session = this.transactions.sessionFor(statement.database),
   ): MaybePromise<Result> {
     const { kind, database = this.database } = statement;
-    session.format = format;
-    session.queryTimeoutMs = settingOf(this, "max_execution_time") as number | undefined;
-    if (kind === "write" || kind === "call") return this.#write(statement, bind, signal, session);
+    if (kind === "write" || kind === "call") return this.#write(statement, bind, format, signal, session);
+    const options = { format, queryTimeoutMs: this.#queryTimeoutMs };
     statement.ownText?.report(this.#deps.node, database, statement.text);
     const response = catching(
-      () => session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal),
+      () => session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal, options),
       (error) => {
         if (kind === "begin_immediate" && error instanceof NodeError && error.code === "cancelled") {
           const { number, state, message } = failureOf(error);
           throw new CanceledBegin(number, state, message);
         }
-        const hasOwnLimit = kind === "read" && session.queryTimeoutMs !== undefined;
+        const hasOwnLimit = kind === "read" && options.queryTimeoutMs !== undefined;
         throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
       },
     );
@@ -529,6 +529,7 @@ export class ClientSession implements ServerFacts {
   async #write(
     statement: ClientStatement,
     bind: WritePlace["bind"],
+    format: string,
     signal: CancelSignal,
     session: Session,
   ): Promise<Result> {
@@ -539,7 +540,7 @@ export class ClientSession implements ServerFacts {
     else this.#writing = session;
     const run: WritePlace["run"] = (text, values) => {
       statement.ownText?.report(this.#deps.node, database, text);
-      return session.run(toSqlite(statement, text), values, signal);
+      return session.run(toSqlite(statement, text), values, signal, { format });
     };
     const rows: WritePlace["rows"] = (text, values) =>
       this.#rowsOf(

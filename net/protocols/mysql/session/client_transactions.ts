@@ -296,8 +296,8 @@ export class ClientTransactions {
   ): Promise<void> {
     isReadOnly ||= !this.#mayWrite(database) && !mayCallSome(this.#deps.principal, database);
     // The isolation level makes no difference in a locked database, because no other client can change it.
-    if (this.#tables.get(database) === undefined) session.isolation = isolation;
-    await session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, []);
+    const options = this.#tables.get(database) === undefined ? { isolation } : {};
+    await session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, [], undefined, options);
   }
 
   /** Performs MySQL's implicit commit, and releases all table locks even if the commit fails. */

@@ -132,14 +132,7 @@ export class TemporaryTables {
   }
 
   async #query(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
-    const { session } = this.#transactions;
-    const { format } = session;
-    session.format = AS_ROWS.format;
-    try {
-      return (await session.run(only(sql), parameters))!;
-    } finally {
-      session.format = format;
-    }
+    return (await this.#transactions.session.run(only(sql), parameters, undefined, AS_ROWS))!;
   }
 }
 

@@ -47,14 +47,8 @@ export async function alterTables(
   needsTables = true,
 ): Promise<void> {
   const run: Run = async (sql, parameters = []) => {
-    const { format } = session;
-    session.format = AS_ROWS.format;
-    try {
-      const fields = await session.run(statementsOf(sql).next().value!, parameters, signal);
-      return fields === undefined ? [] : toRows<Value[]>(fields.bytes);
-    } finally {
-      session.format = format;
-    }
+    const fields = await session.run(statementsOf(sql).next().value!, parameters, signal, AS_ROWS);
+    return fields === undefined ? [] : toRows<Value[]>(fields.bytes);
   };
   const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS]) : run;
   const isInside = session.transaction.isBegun;

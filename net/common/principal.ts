@@ -58,7 +58,7 @@ export interface Principal {
   readonly user?: Identity | "unknown" | null | undefined;
   /**
    * Set for a token from an identity provider. Anyone may be able to sign up with the provider, so an end user
-   * is trusted less than a program with the same grants (`net/server/service/end_users.ts`).
+   * is trusted less than a program with the same grants (`net/server/access/end_users.ts`).
    */
   readonly isEndUser?: true | undefined;
 }

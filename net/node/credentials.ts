@@ -5,9 +5,9 @@ import type { SystemClock } from "../../core/host/system_clock.ts";
 import { readOptionFile } from "../common/special_files.ts";
 import type { ServeOptions } from "../server/serve_options.ts";
 import { UsageError } from "../common/usage_error.ts";
-import type { AccessDeps } from "../server/service/access.ts";
-import { AdminTokenFile } from "../server/service/admin_tokens.ts";
-import type { SignedTokens } from "../server/service/signed_tokens.ts";
+import type { AccessDeps } from "../server/access/access.ts";
+import { AdminTokenFile } from "../server/access/admin_tokens.ts";
+import type { SignedTokens } from "../server/access/signed_tokens.ts";
 import type { MemberTls } from "../peer/member_tls.ts";
 import type { TlsFiles } from "../common/tcp/credentials.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
@@ -32,7 +32,7 @@ export async function tokenVerifiers(
 ): Promise<Pick<AccessDeps, "signed" | "provider">> {
   const signed = await signedTokens(options, clock, events);
   if (options.provider === undefined) return { signed };
-  const { openProvider } = await import("../server/service/provider/open_provider.ts");
+  const { openProvider } = await import("../server/access/provider/open_provider.ts");
   return { signed, provider: await openProvider(options.provider, clock, events) };
 }
 
@@ -42,7 +42,7 @@ async function signedTokens(
   events: ConsoleEvents,
 ): Promise<SignedTokens | undefined> {
   if (jwtKeyFile === undefined) return undefined;
-  const { readKeys, SignedTokens } = await import("../server/service/signed_tokens.ts");
+  const { readKeys, SignedTokens } = await import("../server/access/signed_tokens.ts");
   try {
     const keys = readKeys(readOptionFile(jwtKeyFile));
     events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });

@@ -6,9 +6,9 @@ import type { SystemRandom } from "../../core/host/system_random.ts";
 import type { AddressName } from "../../core/raft/membership.ts";
 import type { ProtocolListener, ServeOptions } from "../server/serve_options.ts";
 import { UsageError } from "../common/usage_error.ts";
-import type { ClientMemory } from "../server/service/client_memory.ts";
+import type { ClientMemory } from "../server/sessions/client_memory.ts";
 import type { HttpServer } from "../server/http/server.ts";
-import type { Access } from "../server/service/access.ts";
+import type { Access } from "../server/access/access.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
 
 /**

@@ -27,13 +27,13 @@ import type { HttpHandler, HttpResponse } from "../server/http/http_message.ts";
 import { memberOrigins, type Scheme } from "../server/http/member_origins.ts";
 import { EventStreams } from "../server/http/event_streams.ts";
 import { HttpMetrics } from "../server/http/metrics.ts";
-import { ClientMemory } from "../server/service/client_memory.ts";
+import { ClientMemory } from "../server/sessions/client_memory.ts";
 import { addressLimitOf } from "../common/tcp/places.ts";
 import { HttpServer } from "../server/http/server.ts";
-import { ChangeWaits } from "../server/service/change_waits.ts";
-import { JobWaits } from "../server/service/job_waits.ts";
+import { ChangeWaits } from "../server/waits/change_waits.ts";
+import { JobWaits } from "../server/waits/job_waits.ts";
 import { warnAboutWeakSecrets } from "../common/secret_file.ts";
-import { Access } from "../server/service/access.ts";
+import { Access } from "../server/access/access.ts";
 import { listen } from "../common/tcp/listen.ts";
 import { markOlderDirectory } from "../server/older_directory_mark.ts";
 import { loadProtocols } from "./protocol_servers.ts";
@@ -43,7 +43,7 @@ import { fatal, nodeOptions } from "./core_options.ts";
 import { connectionsOfEach } from "./connection_limit.ts";
 import { watchIsolation } from "./isolation.ts";
 import { hasRun04, lastRelease } from "./last_release.ts";
-import { Drain } from "../server/service/drain.ts";
+import { Drain } from "../server/waits/drain.ts";
 import { stopNode } from "./stop_node.ts";
 
 export interface RunningNode {

@@ -5,7 +5,7 @@ import type { Clock } from "../../core/base/ports.ts";
 import { sleep } from "../../core/base/sleep.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { HranaService } from "../protocols/hrana/service.ts";
-import type { Drain } from "../server/service/drain.ts";
+import type { Drain } from "../server/waits/drain.ts";
 
 /** Bounds the transfer and the grace period together, because Docker kills a container after 10 seconds. */
 const TOTAL_MS_MAX = 8_000;

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { SERVE } from "../../net/cli/node/serve.ts";
-import { ProviderKeys } from "../../net/server/service/provider/provider_keys.ts";
-import { ProviderTokens } from "../../net/server/service/provider/provider_tokens.ts";
+import { ProviderKeys } from "../../net/server/access/provider/provider_keys.ts";
+import { ProviderTokens } from "../../net/server/access/provider/provider_tokens.ts";
 import { keySetText, SigningKey } from "../support/identity_provider.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { options } from "../support/parsed_line.ts";

@@ -3,7 +3,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { SELECT_QUOTAS } from "../../core/service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import { FORK_REPORT_PATH, readForkReport, writeForkReport } from "../../core/group/health/fork_report.ts";
-import { Tokens } from "../../net/server/service/tokens.ts";
+import { Tokens } from "../../net/server/access/tokens.ts";
 import { MemoryPages } from "../support/memory_pages.ts";
 import { NodeCluster } from "../support/node_cluster.ts";
 import { SeededRandom } from "../support/seeded_random.ts";

@@ -1,7 +1,7 @@
 import { SystemClock } from "../../core/host/system_clock.ts";
 import type { Node } from "../../core/node/node.ts";
 import { PagesServer } from "../../net/protocols/grpsqlite/server.ts";
-import type { Access } from "../../net/server/service/access.ts";
+import type { Access } from "../../net/server/access/access.ts";
 import { listen } from "../../net/common/tcp/listen.ts";
 import { WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";

@@ -10,7 +10,7 @@ import {
   TEXT_CHARSET,
   VERSION,
 } from "../../net/protocols/mysql/packets/protocol.ts";
-import { sha256 } from "../../net/server/service/tokens.ts";
+import { sha256 } from "../../net/server/access/tokens.ts";
 
 /**
  * The offset of the nonce, which comes after the protocol version, the NUL-terminated server version and the

@@ -8,7 +8,7 @@ import { HEAD_BYTES } from "../../net/protocols/mysql/packets/packet_writer.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { Reply } from "../../net/protocols/mysql/packets/reply.ts";
 import { NamedLocks } from "../../net/protocols/mysql/session/named_locks.ts";
-import { ClientMemory } from "../../net/server/service/client_memory.ts";
+import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
 import { NodeCluster } from "../support/node_cluster.ts";
 import { openAccess } from "../support/open_access.ts";
 

@@ -1,6 +1,6 @@
 import type { Clock } from "../../core/base/ports.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
-import { Access } from "../../net/server/service/access.ts";
+import { Access } from "../../net/server/access/access.ts";
 import { SeededRandom } from "./seeded_random.ts";
 
 /** Returns access control for a node with no token or a single token. */

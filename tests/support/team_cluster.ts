@@ -1,7 +1,7 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { AS_ROWS, toRows } from "../../core/base/settings.ts";
-import { Access } from "../../net/server/service/access.ts";
-import { GrantRules } from "../../net/server/service/provider/grant_rules.ts";
+import { Access } from "../../net/server/access/access.ts";
+import { GrantRules } from "../../net/server/access/provider/grant_rules.ts";
 import { BranchCluster } from "./branch_cluster.ts";
 import { deployment } from "./module_text.ts";
 import type { NodeTuning } from "./node_cluster.ts";

@@ -8,7 +8,8 @@ const SQL = `${STORAGE} core/sql/`;
 /** The parts of the service contract that a group needs at run time. */
 const CONTRACT = "core/service/quota_table.ts core/service/undone_name.ts";
 const GROUP = `${SQL} core/raft/ core/executor/ core/archive/ core/group/ type:core/service/ ${CONTRACT}`;
-const SERVER = "core/service/ core/sql/ net/common/ net/server/service/ net/server/api/ net/server/http/";
+const SERVER =
+  "core/service/ core/sql/ net/common/ net/server/access/ net/server/sessions/ net/server/waits/ net/server/api/ net/server/http/";
 
 /**
  * Maps each directory to the directories that it may import from. A directory may always import from itself,

@@ -35,7 +35,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   ],
   [/^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/, CI_TOGETHER],
   [/^(tests\/(scripts\/commands|mysql\/scan)|core\/node\/overload)_test\.ts$/, CI_TOGETHER],
-  [/^net\/server\/service\/tenant_faults_test\.ts$/, CI_TOGETHER],
+  [/^net\/server\/access\/tenant_faults_test\.ts$/, CI_TOGETHER],
   [/^core\/(group\/patches\/patches|sql\/parsed_schemas)_test\.ts$/, CI_TOGETHER],
   [/^core\/sql\/vectors\/filtered_candidates_test\.ts$/, CI_TOGETHER],
   [/^net\/((client\/orm|cli\/types)\/.*|protocols\/hrana\/lost_streams)_test\.ts$/, CI_TOGETHER],

@@ -4,7 +4,7 @@ import type { Change, ChangesOptions, Database } from "../../../net/client/mod.t
 import { fetchFrom } from "../../../net/embedded/app_fetch.ts";
 import { Changes } from "../../../net/server/api/response_schemas.ts";
 import { createApp } from "../../../net/server/http/app.ts";
-import { ChangeWaits } from "../../../net/server/service/change_waits.ts";
+import { ChangeWaits } from "../../../net/server/waits/change_waits.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";

@@ -5,7 +5,7 @@ import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { Tokens } from "../../server/service/tokens.ts";
+import { Tokens } from "../../server/access/tokens.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { copySettings } from "./archive/archived_settings.ts";
 import { withTokenWarning } from "./restored_tokens.ts";

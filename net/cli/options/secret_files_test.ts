@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { assertRejected, options } from "../../../tests/support/parsed_line.ts";
-import { readKeys } from "../../server/service/signed_tokens.ts";
+import { readKeys } from "../../server/access/signed_tokens.ts";
 import { STATUS } from "../admin/status.ts";
 import { SERVE } from "../node/serve.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { callerText, TRUSTED_CALLER } from "../../../core/base/caller.ts";
-import { claimsOf } from "../../server/service/callers.ts";
+import { claimsOf } from "../../server/access/callers.ts";
 import { CALLER, currentUser } from "./current_user.ts";
 
 Deno.test("currentUser() returns a token's large integers exactly, at any depth", () => {

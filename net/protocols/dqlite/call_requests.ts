@@ -3,7 +3,7 @@ import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { QueryRequest, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
-import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { withPlace } from "../../common/error_position.ts";
 import { respond, type Result } from "./result.ts";
 import {

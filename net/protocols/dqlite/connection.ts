@@ -1,5 +1,5 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
-import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
 import { TupleError } from "../../common/dqlite/tuple/tuple_error.ts";

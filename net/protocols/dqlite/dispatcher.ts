@@ -1,6 +1,6 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
-import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
 import { CallRequests } from "./call_requests.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
@@ -9,9 +9,9 @@ import { FAILURE } from "../../common/dqlite/failure_codes.ts";
 import type { ProtocolVersion } from "../../common/dqlite/handshake.ts";
 import type { Request } from "../../common/dqlite/request.ts";
 import { SqlRequests } from "./sql_requests.ts";
-import type { CompatibilitySettings } from "../../server/service/compatibility.ts";
+import type { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 import type { Principal } from "../../common/principal.ts";
-import { TimeoutSetting } from "../../server/service/timeout_setting.ts";
+import { TimeoutSetting } from "../../server/sessions/timeout_setting.ts";
 
 /** The value that dqlite sends. Clients ignore it. */
 const HEARTBEAT_TIMEOUT_MS = 15_000;

@@ -3,8 +3,8 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
-import type { Access } from "../../server/service/access.ts";
-import { ClientMemory } from "../../server/service/client_memory.ts";
+import type { Access } from "../../server/access/access.ts";
+import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
 import { MessageStream, type MessageStreamLimits, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
@@ -14,7 +14,7 @@ import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { ADDRESS_NAME } from "./cluster_requests.ts";
 import { DqliteConnection, type DqliteConnectionDeps } from "./connection.ts";
 import { FrameReader } from "../../common/dqlite/frame_reader.ts";
-import type { CompatibilitySettings } from "../../server/service/compatibility.ts";
+import type { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 
 type ServerLimits = MessageStreamLimits & { readonly connectionCountMax: number };
 

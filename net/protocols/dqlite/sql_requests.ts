@@ -6,8 +6,8 @@ import type { Databases } from "../../../core/service/databases.ts";
 import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../core/sql/values.ts";
 import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
-import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
-import { Session, type SessionOptions } from "../../server/service/session.ts";
+import { type ClientMemory, Kept } from "../../server/sessions/client_memory.ts";
+import { Session, type SessionOptions } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ConnectionSettings } from "./connection_settings.ts";
 import { UNNAMED_COLUMN } from "./result_writer.ts";
@@ -27,7 +27,7 @@ import type {
 } from "../../common/dqlite/request.ts";
 import { COUNTS_CHANGES, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
-import { StatementTable } from "../../server/service/statement_table.ts";
+import { StatementTable } from "../../server/sessions/statement_table.ts";
 
 type Settings = Pick<SessionOptions, "compatibility" | "timeout">;
 

@@ -2,7 +2,7 @@ import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
 import { TemporaryFile, TemporarySpace } from "../../../core/sql/temporary_file.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";
 import { Client, type ClientDeps, databaseOf } from "./client.ts";
 import { ClientTable } from "./client_table.ts";

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import type { LogIndex } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import { showCounter } from "./change_counter.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";
 import { Client, type ClientDeps, databaseOf } from "./client.ts";

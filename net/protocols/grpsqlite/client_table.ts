@@ -2,7 +2,7 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { Pages } from "../../../core/service/pages.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { Client, ClientDeps } from "./client.ts";
 import type { Caller } from "./grpc_connection.ts";

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { ServedConnection } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { Deadline } from "../../common/tcp/deadline.ts";

@@ -1,4 +1,4 @@
-import { ClientMemory } from "../../server/service/client_memory.ts";
+import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { LIMITS } from "../../../core/base/limits.ts";

@@ -3,7 +3,7 @@ import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
 import type { PageWriter } from "../../../core/service/pages.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import type { Principal } from "../../common/principal.ts";
 import { decodeMessage, encodeMessage, type MessageOf } from "./protobuf.ts";
 

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import { CallsV1 } from "./calls_v1.ts";
 import { CallsV2 } from "./calls_v2.ts";
 import type { Caller } from "./grpc_connection.ts";

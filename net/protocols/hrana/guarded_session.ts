@@ -7,8 +7,8 @@ import { AS_ROWS, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
-import { WITH_ACTIONS } from "../../server/service/foreign_key_setting.ts";
-import { Session, type SessionOptions } from "../../server/service/session.ts";
+import { WITH_ACTIONS } from "../../server/sessions/foreign_key_setting.ts";
+import { Session, type SessionOptions } from "../../server/sessions/session.ts";
 import type { ForeignKeySwitches, SwitchOwner } from "./foreign_key_switches.ts";
 
 /** The first peer protocol version whose nodes know native clients and the mode `guarded`. */

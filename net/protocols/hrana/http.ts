@@ -25,7 +25,7 @@ import {
 import { writeCursorResponse, writePipelineResponse } from "./protobuf_responses.ts";
 import { readCursor, readPipeline } from "./protobuf_requests.ts";
 import { joinJson } from "./stream.ts";
-import { rejectEndUser } from "../../server/service/end_users.ts";
+import { rejectEndUser } from "../../server/access/end_users.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ReceivedMessages } from "../../server/http/received_messages.ts";
 import type { HranaMessage, HranaService } from "./service.ts";

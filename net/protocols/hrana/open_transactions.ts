@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import type { Drain, Drainable } from "../../server/service/drain.ts";
+import type { Drain, Drainable } from "../../server/waits/drain.ts";
 import { batonOf, hasTransaction, RESPONSE_HEAD_BYTES } from "./baton.ts";
 import { mayBegin } from "./may_commit.ts";
 import type { StreamRequest } from "./messages.ts";

@@ -11,7 +11,7 @@ import {
   JSON_HEADER,
   TEXT_HEADER,
 } from "../../server/http/http_message.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import { databaseOf } from "./http.ts";
 
 /** The client appends a slash to its URL even if the URL already ends with one. */

@@ -4,12 +4,12 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock, Random } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { HttpRequest } from "../../server/http/http_message.ts";
-import type { Access } from "../../server/service/access.ts";
-import { ClientMemory } from "../../server/service/client_memory.ts";
-import { ExpectedRetries } from "../../server/service/expected_retries.ts";
+import type { Access } from "../../server/access/access.ts";
+import { ClientMemory } from "../../server/sessions/client_memory.ts";
+import { ExpectedRetries } from "../../server/sessions/expected_retries.ts";
 import { ADMIN, may, type Principal, timeoutMsMax } from "../../common/principal.ts";
-import { Session } from "../../server/service/session.ts";
-import { TimeoutSetting } from "../../server/service/timeout_setting.ts";
+import { Session } from "../../server/sessions/session.ts";
+import { TimeoutSetting } from "../../server/sessions/timeout_setting.ts";
 import { batonOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
@@ -23,7 +23,7 @@ import { revivedState, StreamLost } from "./lost_streams.ts";
 import { REVIVES_STREAMS, type StreamState } from "./stream_state.ts";
 import { StreamTable } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
-import { Drain } from "../../server/service/drain.ts";
+import { Drain } from "../../server/waits/drain.ts";
 import { OpenTransactions } from "./open_transactions.ts";
 
 /** An HTTP request for one database. */

@@ -1,6 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
+import { type ClientMemory, Kept } from "../../server/sessions/client_memory.ts";
 
 /** SQL strings that a client has stored and refers to by ID. */
 export class StoredSql {

@@ -3,7 +3,7 @@
  * signature, so the state is untrusted input. It has nothing that its client could not set with SQL.
  */
 import { z } from "zod";
-import type { SessionState } from "../../server/service/session.ts";
+import type { SessionState } from "../../server/sessions/session.ts";
 
 /** The first peer protocol version whose nodes accept a baton with state, and a message with `revived`. */
 export const REVIVES_STREAMS = 9;

@@ -6,7 +6,7 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { request, serverFixture, within } from "../../../tests/support/http_fixture.ts";
-import { ClientMemory } from "../../server/service/client_memory.ts";
+import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { UpgradedConnection } from "../../server/http/http_message.ts";
 import { ReceivedMessages } from "../../server/http/received_messages.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";

@@ -1,6 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
-import { rejection } from "../../server/service/session_transaction.ts";
+import { rejection } from "../../server/sessions/session_transaction.ts";
 import type { LineRequest } from "./request.ts";
 
 /** Remembers the temporary objects that a connection's requests did not drop. */

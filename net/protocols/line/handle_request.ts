@@ -4,11 +4,11 @@ import type { LogIndex } from "../../../core/base/ids.ts";
 import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
-import type { ClientMemory } from "../../server/service/client_memory.ts";
-import type { WritingCalls } from "../../server/service/writing_calls.ts";
+import type { ClientMemory } from "../../server/sessions/client_memory.ts";
+import type { WritingCalls } from "../../server/sessions/writing_calls.ts";
 import { spliceFields } from "../../server/http/response_encoding.ts";
 import { DATABASE_DEFAULT, type Format, type LineRequest } from "./request.ts";
-import { withTimeoutAdvice } from "../../server/service/timeout_setting.ts";
+import { withTimeoutAdvice } from "../../server/sessions/timeout_setting.ts";
 
 /** The response to one request. */
 export interface Result {

@@ -1,8 +1,8 @@
 import { type ErrorCode, stackOf } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
-import type { Access } from "../../server/service/access.ts";
-import { ClientMemory } from "../../server/service/client_memory.ts";
+import type { Access } from "../../server/access/access.ts";
+import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";

@@ -1,5 +1,5 @@
 import type { EventSink } from "../../../core/base/ports.ts";
-import type { Access } from "../../server/service/access.ts";
+import type { Access } from "../../server/access/access.ts";
 import {
   type Grant,
   matches,
@@ -8,7 +8,7 @@ import {
   rankOf,
   type Right,
 } from "../../common/principal.ts";
-import { digestOf, type KeptToken, principalOf } from "../../server/service/tokens.ts";
+import { digestOf, type KeptToken, principalOf } from "../../server/access/tokens.ts";
 import { bySpecificity, canMatch, matchesHost, matchesHostPrefix } from "./account_hosts.ts";
 import { MysqlFailure, unsupported } from "./failure.ts";
 import { isPassword } from "./packets/handshake.ts";

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { andThen, type MaybePromise } from "../../../core/base/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
-import { Kept } from "../../server/service/client_memory.ts";
+import { Kept } from "../../server/sessions/client_memory.ts";
 import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import type { SqlParameter } from "../../../core/sql/values.ts";

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
-import type { Access } from "../../server/service/access.ts";
-import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { Access } from "../../server/access/access.ts";
+import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";

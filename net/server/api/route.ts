@@ -60,7 +60,7 @@ type SchemaName<Table> = Extract<keyof Table, string>;
 
 /**
  * The minimum access that a route requires: `nothing`, a single-use `link`, any `token`, the `monitor` or
- * `admin` role, or a permission on the database. `net/server/service/granted_node.ts` enforces access. A test
+ * `admin` role, or a permission on the database. `net/server/access/granted_node.ts` enforces access. A test
  * checks that the enforced access matches each route's `needs` field.
  */
 export type Need = "nothing" | "link" | "token" | "monitor" | "call" | "read" | "write" | "schema" | "admin";

@@ -6,9 +6,9 @@ import { NodeError, stackOf } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import type { RouteId } from "../api/route.ts";
-import type { Access } from "../service/access.ts";
-import { ChangeWaits } from "../service/change_waits.ts";
-import { JobWaits } from "../service/job_waits.ts";
+import type { Access } from "../access/access.ts";
+import { ChangeWaits } from "../waits/change_waits.ts";
+import { JobWaits } from "../waits/job_waits.ts";
 import type { Principal } from "../../common/principal.ts";
 import { acceptedFormat } from "./response_encoding.ts";
 import { bearerToken, requireLocalClient } from "./auth.ts";
@@ -58,7 +58,7 @@ import { BodySpace } from "./read_body.ts";
 import { upgradeToRequests } from "./request_socket.ts";
 import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
 import { andThen, attempt, type MaybePromise } from "../../../core/base/maybe_promise.ts";
-import { Drain } from "../service/drain.ts";
+import { Drain } from "../waits/drain.ts";
 
 export interface AppOptions {
   readonly clock: Clock;

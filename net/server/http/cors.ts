@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { EventSink } from "../../../core/base/ports.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
-import type { CompatibilitySettings } from "../service/compatibility.ts";
+import type { CompatibilitySettings } from "../sessions/compatibility.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 
 const METHODS = "GET, POST, PUT, DELETE";

@@ -1,4 +1,4 @@
-import type { Drain } from "../service/drain.ts";
+import type { Drain } from "../waits/drain.ts";
 import type { WebSocket } from "./websocket.ts";
 
 const GOING_AWAY = 1001;

@@ -2,7 +2,7 @@ import type { NodeError } from "../../../core/base/errors.ts";
 import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
 import { type BodyFormat, encodeBody, mediaHeader } from "./response_encoding.ts";
 import type { HttpResponse } from "./http_message.ts";
-import { withTimeoutAdvice } from "../service/timeout_setting.ts";
+import { withTimeoutAdvice } from "../sessions/timeout_setting.ts";
 
 /** The retry delay, in seconds, for errors caused by load, leadership changes or rate limits. */
 const RETRY_AFTER = "retry-after: 1";

@@ -4,7 +4,7 @@ import { NodeError, stackOf } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { toErrorBody } from "../../common/error_body.ts";
-import type { PendingResponses } from "../service/pending_responses.ts";
+import type { PendingResponses } from "../sessions/pending_responses.ts";
 import { bearerToken } from "./auth.ts";
 import type { Exchange } from "./exchange.ts";
 import type { HttpResponse } from "./http_message.ts";

@@ -5,11 +5,11 @@ import type { Clock } from "../../../core/base/ports.ts";
 import { sleep } from "../../../core/base/sleep.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { KeyedRequest } from "../../../core/service/request_keys.ts";
-import type { Access } from "../service/access.ts";
-import type { ChangeWaits } from "../service/change_waits.ts";
-import type { JobWaits } from "../service/job_waits.ts";
+import type { Access } from "../access/access.ts";
+import type { ChangeWaits } from "../waits/change_waits.ts";
+import type { JobWaits } from "../waits/job_waits.ts";
 import { forbidden, type Principal } from "../../common/principal.ts";
-import { isTokenId, sha256 } from "../service/tokens.ts";
+import { isTokenId, sha256 } from "../access/tokens.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { decodeUtf8 } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
@@ -37,7 +37,7 @@ import type { HttpMetrics } from "./metrics.ts";
 import { type BodyDecoders, type BodySpace, readAll, readValue, VALUES } from "./read_body.ts";
 import type { RouteMatch } from "./router.ts";
 import { andThen, type MaybePromise } from "../../../core/base/maybe_promise.ts";
-import type { Drain } from "../service/drain.ts";
+import type { Drain } from "../waits/drain.ts";
 
 /** One of `QUERY_SCHEMAS`. */
 type QuerySchema = Schema & { readonly shape: object };

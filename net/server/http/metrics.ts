@@ -1,8 +1,8 @@
 import { TimerDelays } from "../../../core/base/timer_delays.ts";
 import type { Metric } from "../../../core/service/cluster.ts";
 import type { RouteId } from "../api/route.ts";
-import { ClientMemory } from "../service/client_memory.ts";
-import type { PendingResponses } from "../service/pending_responses.ts";
+import { ClientMemory } from "../sessions/client_memory.ts";
+import type { PendingResponses } from "../sessions/pending_responses.ts";
 import type { ServerTls } from "../../common/tcp/server_tls.ts";
 import type { HttpExtension } from "./http_message.ts";
 

@@ -1,6 +1,6 @@
 import { orRaiseMemory } from "../../../core/base/buffer_limits.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { ClientMemory } from "../service/client_memory.ts";
+import type { ClientMemory } from "../sessions/client_memory.ts";
 
 /** The status code and reason for closing a WebSocket. */
 export type CloseReason = readonly [code: number, reason: string];

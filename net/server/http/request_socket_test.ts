@@ -8,7 +8,7 @@ import { type Runtime, webRuntime } from "../../client/calls/runtime.ts";
 import type { HttpHandler, HttpRequest } from "./http_message.ts";
 import { HttpMetrics } from "./metrics.ts";
 import { upgradeToRequests } from "./request_socket.ts";
-import { Drain } from "../service/drain.ts";
+import { Drain } from "../waits/drain.ts";
 
 const echo: HttpHandler = ({ body }) => ({
   status: 200,

@@ -3,8 +3,8 @@ import type { LentViews } from "../../../core/node/serving/lent_views.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { errorResponse } from "../http/error_response.ts";
 import { bodyLength, type HttpHandler, isStream } from "../http/http_message.ts";
-import type { Access } from "../service/access.ts";
-import type { PendingResponses } from "../service/pending_responses.ts";
+import type { Access } from "../access/access.ts";
+import type { PendingResponses } from "../sessions/pending_responses.ts";
 import { type MainCalls, withCommitAge } from "./calls.ts";
 
 interface MainCallsDeps {

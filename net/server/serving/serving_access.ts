@@ -7,7 +7,7 @@ import type { Channel } from "../../../core/service/channel.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../../../core/service/sql.ts";
 import { ADMIN, may, type Principal } from "../../common/principal.ts";
-import { Access } from "../service/access.ts";
+import { Access } from "../access/access.ts";
 import {
   type Admission,
   commitTimeOf,

@@ -7,7 +7,7 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { HttpMetrics } from "../http/metrics.ts";
-import { Access } from "../service/access.ts";
+import { Access } from "../access/access.ts";
 import type { MainCalls, ServingCalls } from "./calls.ts";
 import { PlacePool } from "./place_pool.ts";
 import type { RelayClient } from "./relay_calls.ts";
@@ -53,6 +53,7 @@ class FakeChild implements Child {
         listen: () => void (this.isListening = true),
         update: () => {},
         shedAll: () => {},
+        disconnectAll: () => {},
         shed: () => void this.shedCount++,
         leave,
         stop: leave,

@@ -1,4 +1,4 @@
-import { isSame, sha256 } from "../../../server/service/tokens.ts";
+import { isSame, sha256 } from "../../../server/access/tokens.ts";
 import { CAPABILITIES, Capability, Status, TEXT_CHARSET, VERSION } from "./protocol.ts";
 import { MysqlFailure } from "../failure.ts";
 import { PacketWriter } from "./packet_writer.ts";

@@ -3,7 +3,7 @@ import { andThen, catching, type MaybePromise } from "../../../../core/base/mayb
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
-import type { Session } from "../../../server/service/session.ts";
+import type { Session } from "../../../server/sessions/session.ts";
 import type { Accounts } from "../accounts.ts";
 import { alterTables } from "../tables/alter_tables.ts";
 import {
@@ -50,7 +50,7 @@ import { FOUND_ROWS } from "../sql/sql_writer.ts";
 import { hasCounters, hasTable, requireUnreferenced } from "../tables/table_columns.ts";
 import { preparedScript } from "../sql/script.ts";
 import { type ServerFacts, type SqliteStatement } from "../sql/translate.ts";
-import { withTimeoutAdvice } from "../../../server/service/timeout_setting.ts";
+import { withTimeoutAdvice } from "../../../server/sessions/timeout_setting.ts";
 
 /** A result set, or the outcome of a statement that returns no rows. */
 export type Result = Rows | Written;

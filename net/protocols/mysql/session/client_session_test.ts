@@ -2,7 +2,7 @@ import { ok, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../../tests/support/open_access.ts";
-import { ClientMemory } from "../../../server/service/client_memory.ts";
+import { ClientMemory } from "../../../server/sessions/client_memory.ts";
 import { Accounts } from "../accounts.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";
 import { ClientSession } from "./client_session.ts";

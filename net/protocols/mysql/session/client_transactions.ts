@@ -10,10 +10,10 @@ import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { may, mayCallSome, type Principal, requireTimeout } from "../../../common/principal.ts";
-import type { ClientMemory } from "../../../server/service/client_memory.ts";
-import type { CompatibilitySettings } from "../../../server/service/compatibility.ts";
-import { type LockWait, Session, type SessionNode } from "../../../server/service/session.ts";
-import { type Isolation, readsTables } from "../../../server/service/unchecked_transaction.ts";
+import type { ClientMemory } from "../../../server/sessions/client_memory.ts";
+import type { CompatibilitySettings } from "../../../server/sessions/compatibility.ts";
+import { type LockWait, Session, type SessionNode } from "../../../server/sessions/session.ts";
+import { type Isolation, readsTables } from "../../../server/sessions/unchecked_transaction.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { Status } from "../packets/protocol.ts";
 import {
@@ -34,7 +34,7 @@ import { OtherReads } from "./other_reads.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
 import { withinWait, type WriterWait } from "./writer_wait.ts";
-import { TimeoutSetting } from "../../../server/service/timeout_setting.ts";
+import { TimeoutSetting } from "../../../server/sessions/timeout_setting.ts";
 
 const TIMEOUT = "walraft_statement_timeout";
 

@@ -16,7 +16,7 @@ import type {
 } from "../../../../core/service/sql.ts";
 import type { ClientState, EncodedFields, Statement } from "../../../../core/sql/values.ts";
 import { keywordOf } from "../../../../core/sql_text/statements.ts";
-import type { SessionNode } from "../../../server/service/session.ts";
+import type { SessionNode } from "../../../server/sessions/session.ts";
 
 const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;
 /** Rolling back to this savepoint undoes the client's changes without releasing the write lock. */

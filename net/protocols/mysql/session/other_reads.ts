@@ -3,7 +3,7 @@ import type { LogIndex, Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
-import type { Session } from "../../../server/service/session.ts";
+import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";
 import { ROLLBACK } from "../sql/client_statement.ts";
 

@@ -1,5 +1,5 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
-import { type ClientMemory, Kept } from "../../../server/service/client_memory.ts";
+import { type ClientMemory, Kept } from "../../../server/sessions/client_memory.ts";
 import { MysqlFailure } from "../failure.ts";
 import { FOUND_ROWS, type SqliteStatement } from "../sql/sql_writer.ts";
 

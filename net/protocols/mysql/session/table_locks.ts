@@ -1,6 +1,6 @@
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import type { Session } from "../../../server/service/session.ts";
+import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { LockedTable } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";

@@ -1,4 +1,4 @@
-import type { Isolation } from "../../../server/service/unchecked_transaction.ts";
+import type { Isolation } from "../../../server/sessions/unchecked_transaction.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import type { Variables } from "../sql/settings.ts";
 

@@ -4,7 +4,7 @@ import type { CancelSignal } from "../../../../core/base/ports.ts";
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_statements.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
-import type { Session } from "../../../server/service/session.ts";
+import type { Session } from "../../../server/sessions/session.ts";
 import { statementsOf } from "../../../../core/sql_text/statements.ts";
 import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";

@@ -6,7 +6,7 @@ import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_s
 import type { SessionLimits } from "../../../../core/sql/session_limits.ts";
 import type { SqlParameters } from "../../../../core/sql/values.ts";
 import { SqlDatabase } from "../../../../tests/support/sql_database.ts";
-import type { Session } from "../../../server/service/session.ts";
+import type { Session } from "../../../server/sessions/session.ts";
 import type { StatementText } from "../../../../core/sql_text/statements.ts";
 import { alterTables } from "./alter_tables.ts";
 import { MysqlFailure } from "../failure.ts";

@@ -2,7 +2,7 @@ import { AS_ROWS, SETTINGS_DATABASE, toSettingsError } from "../../../../core/ba
 import { changeOf, compatibilityWrites } from "../../../common/compatibility_table.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import { SetCompatibilityRequestBody } from "../../api/schemas.ts";
-import { readCompatibility } from "../../service/compatibility.ts";
+import { readCompatibility } from "../../sessions/compatibility.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 

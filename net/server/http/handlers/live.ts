@@ -5,7 +5,7 @@ import type { LiveRequest } from "../../../../core/service/live.ts";
 import type { QueryRequest } from "../../../../core/service/sql.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
 import { LiveRequestBody } from "../../api/schemas.ts";
-import { LatestResults, type Outcome } from "../../service/latest_results.ts";
+import { LatestResults, type Outcome } from "../../waits/latest_results.ts";
 import type { ServerEvent } from "../event_streams.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";

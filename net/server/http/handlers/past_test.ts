@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { appFixture, errorOf, send } from "../../../../tests/support/http_fixture.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { History, RestoreAsOfAnswer, RollbackAnswer } from "../../api/response_schemas.ts";
-import { Access } from "../../service/access.ts";
-import { GrantRules } from "../../service/provider/grant_rules.ts";
-import type { ProviderTokens } from "../../service/provider/provider_tokens.ts";
+import { Access } from "../../access/access.ts";
+import { GrantRules } from "../../access/provider/grant_rules.ts";
+import type { ProviderTokens } from "../../access/provider/provider_tokens.ts";
 
 const RESTORE = { method: "POST", target: "/v1/databases/shop/restore" };
 

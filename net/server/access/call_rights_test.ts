@@ -6,9 +6,9 @@ import { BUILT_IN } from "../../../core/sql/procedures/built_in/built_in.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
-import { ClientMemory } from "./client_memory.ts";
+import { ClientMemory } from "../sessions/client_memory.ts";
 import type { Grant } from "../../common/principal.ts";
-import { Session } from "./session.ts";
+import { Session } from "../sessions/session.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
 
 const ORDERS = `

@@ -4,8 +4,8 @@ import type { Live, LiveRequest, LiveUpdate } from "../../../core/service/live.t
 import { statementsSize } from "../../../core/sql/statement_size.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { withPlace } from "../../common/error_position.ts";
-import type { ClientMemory } from "./client_memory.ts";
-import type { PendingResponses } from "./pending_responses.ts";
+import type { ClientMemory } from "../sessions/client_memory.ts";
+import type { PendingResponses } from "../sessions/pending_responses.ts";
 
 /** A new result, or the error that ended the subscription. */
 export type Outcome = (LiveUpdate & { readonly result: EncodedFields }) | NodeError;

@@ -3,7 +3,7 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import { forbidden, mayCall } from "../../common/principal.ts";
-import { grantedRanges } from "./granted_ranges.ts";
+import { grantedRanges } from "../access/granted_ranges.ts";
 import { LongPolls } from "./long_polls.ts";
 import { type JobSelection, ReadyDatabases } from "./ready_databases.ts";
 

@@ -4,7 +4,7 @@ import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
-import { CompatibilitySettings } from "./compatibility.ts";
+import { CompatibilitySettings } from "../sessions/compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { endUserOf, rejectEndUser } from "./end_users.ts";
 import { grantedNode } from "./granted_node.ts";

@@ -29,6 +29,7 @@ import type { NamedLocks } from "./named_locks.ts";
 import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
 import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
+import { analyzeTables } from "./analyze_tables.ts";
 import { PointReads } from "./point_reads.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
@@ -258,6 +259,11 @@ export class ClientSession implements ServerFacts {
       case "explain":
         return this.#rowsOf(statement, parameters(), signal)
           .then((steps) => respond(planText(steps.map((step) => String(step[3])))));
+      case "analyze": {
+        const { database = this.database } = statement;
+        return analyzeTables(action, { ...this.#deps, transactions: this.transactions, database, signal })
+          .then(respond);
+      }
       case "execute":
         return this.#execute(action.name, parameters(), format, signal);
       case "use":

@@ -1,6 +1,7 @@
 /** Parses the statements that the session runs itself, without SQLite. */
 import { syntaxFailure } from "../failure.ts";
 import type { AccountStatement } from "./forms/accounts.ts";
+import type { Analysis } from "./forms/maintenance.ts";
 import { listOf } from "./grammar/clauses.ts";
 import { requireWholeStatement } from "./grammar/statement_shapes.ts";
 import type { Token } from "./grammar/statement.ts";
@@ -27,6 +28,7 @@ export type Action =
   /** If `id` is undefined, the statement's only parameter holds it. */
   | { readonly kind: "kill"; readonly id: string | undefined; readonly isQueryOnly: boolean }
   | { readonly kind: "warnings"; readonly isCount: boolean }
+  | Analysis
   | Begin
   | {
     readonly kind: "end";

@@ -20,7 +20,7 @@ import { deleteRows } from "./forms/delete.ts";
 import { alterTable } from "./forms/alter_table.ts";
 import { insert } from "./forms/insert.ts";
 import { deallocate, prepare } from "./forms/prepared.ts";
-import { checksum, maintain } from "./forms/maintenance.ts";
+import { analyze, check, checksum, optimize } from "./forms/maintenance.ts";
 import { query, withText } from "./forms/query.ts";
 import { create, drop, renameTables, truncate } from "./forms/schema.ts";
 import { set } from "./forms/set.ts";
@@ -113,9 +113,9 @@ const FORMS: ReadonlyMap<string, (writer: SqlWriter, tokens: Tokens) => void> = 
   ["EXPLAIN", explain],
   ["DESCRIBE", explain],
   ["DESC", explain],
-  ["CHECK", maintain],
-  ["REPAIR", maintain],
-  ["OPTIMIZE", maintain],
+  ["CHECK", check],
+  ["REPAIR", check],
+  ["OPTIMIZE", optimize],
   ["CHECKSUM", checksum],
   ["GRANT", grant],
   ["REVOKE", grant],
@@ -242,7 +242,7 @@ function write(writer: SqlWriter, tokens: Tokens): void {
   if (word === "INSERT" || word === "REPLACE") requireTimelyValues(writer, tokens);
   // Distinguish MySQL's ANALYZE TABLE from SQLite's ANALYZE.
   const isAnalyze = word === "ANALYZE" && /^(?:LOCAL|NO_WRITE_TO_BINLOG|TABLES?)$/.test(next);
-  const form = isAnalyze ? maintain : ACCOUNT_FORMS.get(`${word} ${next}`);
+  const form = isAnalyze ? analyze : ACCOUNT_FORMS.get(`${word} ${next}`);
   if (form !== undefined) return form(writer, tokens);
   if (writer.isSqliteDialect && passesThrough(tokens)) return writer.add(sqliteStatement(writer, tokens));
   (FORMS.get(tokens[0]?.word ?? "") ?? plain)(writer, tokens);

@@ -1,13 +1,10 @@
-/**
- * Translates CHECK TABLE and related statements into queries that return MySQL's result columns. Most of
- * these statements are no-ops in SQLite.
- */
+/** Translates CHECK TABLE and related statements into queries that return MySQL's result columns. */
 import { unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { tableNameAt } from "../grammar/tables.ts";
-import { plainName, quoted, quotedName, toBinary } from "../literals.ts";
+import { plainName, quoted, quotedName, toBinary, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
@@ -17,42 +14,90 @@ interface Named {
   readonly title: string;
   /** The table name as a SQL literal. */
   readonly name: string;
+  readonly database: Token | undefined;
   readonly token: Token;
 }
 
-/** Operations that are no-ops on this server, mapped to the message that each returns. */
-const NOTES: ReadonlyMap<string, string> = new Map([
-  ["OPTIMIZE", "Not needed: free pages are reused automatically"],
-  ["ANALYZE", "Not needed: queries are planned without it"],
-]);
+/** The reason that ANALYZE TABLE skipped a table, or failed for it. */
+export interface NotAnalyzed {
+  readonly message: string;
+  readonly isError: boolean;
+}
+
+/** The session analyzes the tables, and then runs the query that `report` returns. */
+export interface Analysis {
+  readonly kind: "analyze";
+  readonly tables: readonly string[];
+  readonly report: (problems: ReadonlyMap<string, NotAnalyzed>) => string;
+}
+
+/** The type and text of a result row, as binary strings. */
+type Message = readonly [type: string, text: string];
+
+const OK: Message = ["status", "OK"];
+const FAILED: Message = ["status", "Operation failed"];
 const OPTION = /^(?:QUICK|FAST|MEDIUM|EXTENDED|CHANGED|USE_FRM|FOR)$/;
 
-/** CHECK and REPAIR read the whole table and its indexes. */
-export function maintain(writer: SqlWriter, tokens: Tokens): void {
-  const action = tokens[0]!.word;
-  const note = NOTES.get(action);
-  const rows = tablesOf(writer, tokens).map(({ title, name }) => {
-    const found = `EXISTS (SELECT 1 FROM main.sqlite_schema WHERE name = ${name} COLLATE NOCASE)`;
-    const row = (kind: string, text: string, condition: string): string =>
-      `SELECT ${title} AS "Table", ${
-        quoted(action.toLowerCase())
-      } AS Op, ${kind} AS Msg_type, ${text} AS Msg_text
-        WHERE ${condition}`;
-    const missing = [
-      row("'Error'", `'Table ''' || ${title} || ''' doesn''t exist'`, `NOT ${found}`),
-      row("'status'", "'Operation failed'", `NOT ${found}`),
-    ];
-    if (note !== undefined) {
-      return [row("'note'", quoted(note), found), row("'status'", "'OK'", found), ...missing];
-    }
+/** Translates CHECK TABLE and REPAIR TABLE, which read the whole table and its indexes. */
+export function check(writer: SqlWriter, tokens: Tokens): void {
+  const action = tokens[0]!.word.toLowerCase();
+  const rows = tablesOf(writer, tokens).flatMap((table) => {
+    const { title, name } = table;
     const fault =
       `(SELECT nullif(group_concat(integrity_check, '; '), 'ok') FROM pragma_integrity_check(${name}))`;
-    const checked = `SELECT ${title} AS "Table", ${quoted(action.toLowerCase())} AS Op,
+    const checked = `SELECT ${title} AS "Table", ${quoted(action)} AS Op,
       iif(fault IS NULL, 'status', 'error') AS Msg_type, coalesce(fault, 'OK') AS Msg_text
-      FROM (SELECT ${fault} AS fault) WHERE ${found}`;
-    return [checked, ...missing];
+      FROM (SELECT ${fault} AS fault) WHERE ${existsText(table)}`;
+    return [checked, ...reportRows(table, action, [])];
   });
-  writer.add(rows.flat().join(" UNION ALL "));
+  writer.add(rows.join(" UNION ALL "));
+}
+
+export function optimize(writer: SqlWriter, tokens: Tokens): void {
+  const note: Message = ["note", "Not needed: free pages are reused automatically"];
+  const rows = tablesOf(writer, tokens).flatMap((table) => reportRows(table, "optimize", [note, OK]));
+  writer.add(rows.join(" UNION ALL "));
+}
+
+export function analyze(writer: SqlWriter, tokens: Tokens): void {
+  const named = tablesOf(writer, tokens).map((table) => {
+    const { schema: [stored], columns } = writer.tableFacts({ database: table.database, table: table.token });
+    const isAnalyzed = stored?.type === "table" && columns[0]?.isTemporary !== true;
+    return { table, name: isAnalyzed ? stored.name : undefined };
+  });
+  const text = (problems: ReadonlyMap<string | undefined, NotAnalyzed>): string =>
+    named.flatMap(({ table, name }) => reportRows(table, "analyze", messagesOf(problems.get(name))))
+      .join(" UNION ALL ");
+  writer.add(text(new Map()));
+  writer.action = {
+    kind: "analyze",
+    tables: named.flatMap(({ name }) => name ?? []),
+    report: (problems) => toText(text(problems))!,
+  };
+}
+
+function messagesOf(problem: NotAnalyzed | undefined): readonly Message[] {
+  if (problem === undefined) return [OK];
+  const text = toBinary(problem.message);
+  return problem.isError ? [["Error", text], FAILED] : [["note", text], OK];
+}
+
+/** Returns queries for the messages about an existing table, and for the error about a missing one. */
+function reportRows(table: Named, action: string, messages: readonly Message[]): readonly string[] {
+  const { title } = table;
+  const found = existsText(table);
+  const row = (type: string, sql: string, condition: string): string =>
+    `SELECT ${title} AS "Table", ${quoted(action)} AS Op, ${quoted(type)} AS Msg_type, ${sql} AS Msg_text
+      WHERE ${condition}`;
+  return [
+    ...messages.map(([type, text]) => row(type, quoted(text), found)),
+    row("Error", `'Table ''' || ${title} || ''' doesn''t exist'`, `NOT ${found}`),
+    row(FAILED[0], quoted(FAILED[1]), `NOT ${found}`),
+  ];
+}
+
+function existsText({ name }: Named): string {
+  return `EXISTS (SELECT 1 FROM main.sqlite_schema WHERE name = ${name} COLLATE NOCASE)`;
 }
 
 /** Translates CHECKSUM TABLE. The checksum is independent of row order, and differs from MySQL's. */
@@ -86,6 +131,6 @@ function tablesOf(writer: SqlWriter, tokens: Tokens): readonly Named[] {
     writer.table(database, table);
     const place = database === undefined ? toBinary(writer.facts.database) : plainName(database.text);
     const name = plainName(table.text);
-    return { title: quoted(`${place}.${name}`), name: quoted(name), token: table };
+    return { title: quoted(`${place}.${name}`), name: quoted(name), database, token: table };
   });
 }

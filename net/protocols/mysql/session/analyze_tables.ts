@@ -1,0 +1,70 @@
+/** Runs ANALYZE TABLE. Unlike in MySQL, it does not commit the client's transaction. */
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { CancelSignal } from "../../../../core/base/ports.ts";
+import { AS_ROWS } from "../../../../core/base/settings.ts";
+import { may } from "../../../common/principal.ts";
+import { MysqlFailure } from "../failure.ts";
+import { failureOf } from "../failure_codes.ts";
+import { only } from "../sql/client_statement.ts";
+import type { Analysis, NotAnalyzed } from "../sql/forms/maintenance.ts";
+import { quotedName } from "../sql/literals.ts";
+import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
+import { withinWait } from "./writer_wait.ts";
+
+type Deps = Pick<ClientTransactionsDeps, "principal"> & {
+  readonly transactions: ClientTransactions;
+  readonly database: string;
+  readonly signal: CancelSignal;
+};
+
+/** Returns the query that reports each table's outcome. As in MySQL, a failure is a row of that report. */
+export async function analyzeTables({ tables, report }: Analysis, deps: Deps): Promise<string> {
+  const note = reasonToSkip(deps);
+  const problems = new Map<string, NotAnalyzed>();
+  for (const table of tables) {
+    const message = note ?? await analyze(table, deps);
+    if (message !== undefined) problems.set(table, { message, isError: note === undefined });
+  }
+  return report(problems);
+}
+
+function reasonToSkip({ principal, transactions, database }: Deps): string | undefined {
+  if (!may(principal, "write", database)) return `Not analyzed: write permission on ${database} is required`;
+  try {
+    transactions.requireWritePermission(database);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MysqlFailure)) throw error;
+    return `Not analyzed: ${error.message}`;
+  }
+}
+
+/** @returns the error message if the analysis failed */
+async function analyze(table: string, deps: Deps): Promise<string | undefined> {
+  const { transactions, database, signal } = deps;
+  const sql = `ANALYZE main.${quotedName(table)}`;
+  const session = transactions.sessionFor(database);
+  const { holdsLock } = session;
+  // A transaction without the write lock must not take it here, because it would keep it until COMMIT.
+  const isSeparate = session.transaction.isBegun && !holdsLock;
+  const run = async (): Promise<unknown> =>
+    isSeparate
+      ? await session.script.write({
+        ...AS_ROWS,
+        database,
+        kind: "execute",
+        statements: [{ sql, parameters: [] }],
+        activityId: transactions.activityId,
+        timeoutMs: session.timeout.ms,
+      })
+      : await session.run(only(sql), [], signal);
+  try {
+    await withinWait(run, transactions.waitIn(database));
+    return undefined;
+  } catch (error) {
+    const isCanceled = error instanceof NodeError && error.code === "cancelled";
+    const isRolledBack = holdsLock && !session.holdsLock;
+    if (isCanceled || isRolledBack) throw error;
+    return failureOf(error).message;
+  }
+}

@@ -18,6 +18,7 @@ import { EntryType } from "../raft/message.ts";
 import { Raft } from "../raft/raft.ts";
 import { noteLeases } from "./lease_note.ts";
 import { newestPublished, readCheckpoints, removeOrphans } from "./storage/checkpoints.ts";
+import { rejectCopiedFiles } from "./storage/own_files.ts";
 import { finishRenames, settleFileNames } from "./storage/file_names.ts";
 import { finishSnapshot, MANIFEST_PATH, removeManifest } from "./storage/snapshot_files.ts";
 
@@ -114,6 +115,7 @@ async function readLog(
   hardState: HardStateFile,
 ) {
   const checkpoints = readCheckpoints(disk);
+  rejectCopiedFiles(checkpoints);
   const catalog = readCatalog(disk);
   const publishedIndex = newestPublished(checkpoints, catalog);
   const { base } = hardState;

@@ -3,7 +3,10 @@
  * overwrite. A `.db` file is a plain SQLite file, so only the files next to it show that the node created it. The
  * node therefore creates the checksum file first, and removes it last.
  */
+import type { DatabaseId } from "../../base/ids.ts";
 import type { Disk } from "../../base/ports.ts";
+import { metaFile } from "../../pages/checkpoint_meta.ts";
+import type { StoredCheckpoint } from "../../pages/page_store.ts";
 import { isSumFile } from "../../pages/page_sums.ts";
 
 /** The endings of a database's files, in the order in which they must be removed. */
@@ -31,5 +34,25 @@ export async function removeOwnFiles(disk: Disk, paths: readonly string[]): Prom
   );
   for (const path of own) {
     if (disk.exists(path)) await disk.removeLarge(path);
+  }
+}
+
+/**
+ * Throws if a user has copied a database's files within the directory. The node would otherwise delete one of the two
+ * sets. An interrupted snapshot installation can also leave two sets, so it must be finished first.
+ */
+export function rejectCopiedFiles(checkpoints: readonly StoredCheckpoint[]): void {
+  const names = new Map<DatabaseId, string>();
+  for (const { databaseId, name } of checkpoints) {
+    const other = names.get(databaseId);
+    if (other !== undefined) {
+      throw new Error(
+        `Cannot open the data directory: ${metaFile(other)} and ${
+          metaFile(name)
+        } describe the same database; ` +
+          "move the copy's .db, .sum and .meta files out of the directory",
+      );
+    }
+    names.set(databaseId, name);
   }
 }

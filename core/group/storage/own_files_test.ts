@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { RollbackCluster } from "../../../tests/support/rollback_cluster.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
@@ -51,6 +51,22 @@ Deno.test("a node leaves other files alone, even if a database or branch gets th
   await cluster.stop(1);
   expectForeignFiles(disk);
   await cluster.boot(1);
+  await cluster.close();
+});
+
+Deno.test("a node does not mistake a copy of a database's files for the database", async () => {
+  const cluster = await RollbackCluster.start(1, { retainMs: 0 });
+  const { disk } = cluster.member(1);
+  await cluster.execute("CREATE TABLE t AS SELECT 3 AS a", "app");
+  await cluster.checkpointAll("app");
+  const endings = [".db", ".sum", ".meta"];
+  for (const ending of endings) disk.putFile(`db/old${ending}`, readWholeFile(disk, `db/app${ending}`)!);
+  await cluster.execute("INSERT INTO t VALUES (4)", "app");
+  await cluster.stop(1);
+  await rejects(cluster.boot(1), /db\/old.meta and db\/app.meta describe the same database/);
+  for (const ending of endings) disk.remove(`db/old${ending}`);
+  await cluster.boot(1);
+  await cluster.expect({ main: [1, 2], app: [3, 4] });
   await cluster.close();
 });
 

@@ -18,6 +18,7 @@ export interface BufferLimits {
   readonly queuedFailuresBytesMax: number;
   readonly liveQueriesBytesMax: number;
   readonly transactionResultsBytesMax: number;
+  readonly journalsBytesMax: number;
   readonly logCacheBytesMax: number;
   readonly appendBytesInFlightMax: number;
   readonly patchesKeptBytesMax: number;
@@ -45,10 +46,11 @@ export function bufferLimits(shares: MemoryShares | undefined): BufferLimits {
     strangersBytesMax: atMost("strangersBytesMax", clients / 32),
     keptBytesMax: atMost("keptBytesMax", clients / 8),
     queuedWritesBytesMax: atMost("queuedWritesBytesMax", clients / 16),
-    queuedFailuresBytesMax: atMost("queuedFailuresBytesMax", clients / 64),
+    queuedFailuresBytesMax: atMost("queuedFailuresBytesMax", clients / 128),
     liveQueriesBytesMax: atMost("liveQueriesBytesMax", clients / 64),
     // These results are optional, so they get only the part of the share that responses cannot use.
     transactionResultsBytesMax: atMost("transactionResultsBytesMax", clients / 2 - LIMITS.responsesBytesMax),
+    journalsBytesMax: atMost("journalsBytesMax", clients / 128),
     logCacheBytesMax: atMost("logCacheBytesMax", replication / 8),
     appendBytesInFlightMax: atMost("appendBytesInFlightMax", replication / 8),
     patchesKeptBytesMax: atMost("patchesKeptBytesMax", replication / 16),

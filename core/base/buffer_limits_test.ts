@@ -21,7 +21,7 @@ Deno.test("bufferLimits() fits the client limits in their share, and never raise
     const results = limits.transactionResultsBytesMax === 1 ? 0 : limits.transactionResultsBytesMax;
     const sum = limits.requestBodiesBytesMax + limits.responsesBytesMax + limits.strangersBytesMax +
       limits.keptBytesMax + limits.queuedWritesBytesMax + limits.queuedFailuresBytesMax +
-      limits.liveQueriesBytesMax + results +
+      limits.liveQueriesBytesMax + limits.journalsBytesMax + results +
       connectionCountOf(shares) * LIMITS.connectionBufferBytes;
     ok(sum <= shares.clientBufferBytes, `${sum} of ${shares.clientBufferBytes} bytes`);
     ok(limits.requestBodiesBytesMax > LIMITS.statementBytesMax, "the longest statement fits");

@@ -1,7 +1,8 @@
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
+import type { LockReason } from "../sql/journal/lock_reason.ts";
 
-/** In the `idle` state, a transaction holds the write lock and waits for its client. */
+/** In the `idle` state, a transaction waits for its client. It holds the write lock unless it is concurrent. */
 export type ActivityState =
   | "running"
   | "idle"
@@ -36,6 +37,9 @@ export interface ActiveStatement extends Progress {
   readonly waitsFor?: object | undefined;
   /** See `Activity.isReservation`. */
   readonly isReservation?: true | undefined;
+  /** See `Activity.isConcurrent`. */
+  readonly isConcurrent?: true | undefined;
+  readonly lockReason?: LockReason | undefined;
   /** When the statement arrived. */
   readonly sinceMs: Milliseconds;
   readonly stateSinceMs: Milliseconds;

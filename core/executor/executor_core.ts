@@ -30,6 +30,7 @@ import { runCopyJob } from "./copy_job.ts";
 import { runDiffJob } from "./diff_job.ts";
 import type { MemoryKeeper } from "./executor_memory.ts";
 import { HeldResults } from "./held_results.ts";
+import { type SessionKind, sessionKindOf } from "./job.ts";
 import { LiveRunner } from "./live_job.ts";
 import { isRequestError, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
@@ -220,8 +221,8 @@ export class ExecutorCore {
   }
 
   /** Returns a database's reader session, for direct use by a caller on the same thread. */
-  reader({ groupId, id }: DatabaseKey): ReaderSession | undefined {
-    return this.#groups.get(groupId)?.readers.session(id);
+  reader({ groupId, id }: DatabaseKey, kind?: SessionKind): ReaderSession | undefined {
+    return this.#groups.get(groupId)?.readers.session(id, kind);
   }
 
   /** Whether another session fits without displacing one. */
@@ -233,8 +234,8 @@ export class ExecutorCore {
     return this.#sessions.memoryBytes;
   }
 
-  async openReader({ groupId, id }: DatabaseKey): Promise<void> {
-    await this.#groups.get(groupId)?.readers.open(id);
+  async openReader({ groupId, id }: DatabaseKey, kind?: SessionKind): Promise<void> {
+    await this.#groups.get(groupId)?.readers.open(id, kind);
   }
 
   close(): void {
@@ -305,12 +306,12 @@ export class ExecutorCore {
       this.#runningJobId = 0;
       const usedMs = this.#cpu.usedMs();
       this.#cpu.suspend();
-      const session = readers.session(job.databaseId);
+      const session = readers.session(job.databaseId, sessionKindOf(job));
       const foundSql = outcome.ok && session !== undefined
         ? findInline(session, message.groupId, job, this.#isWorthInspecting(job.sql))
         : undefined;
       // Measure the session again, because the query and its inspection may have enlarged it.
-      readers.session(job.databaseId);
+      readers.session(job.databaseId, sessionKindOf(job));
       if (outcome.ok) this.#seen.record(job.sql, foundSql !== undefined);
       const cpuMs = outcome.ok ? this.#seen.costMs([job], this.#checkCount, usedMs, this.#hasOpened) : usedMs;
       this.#held.add(job.jobId, cpuMs, outcome, foundSql, tallies);
@@ -353,7 +354,8 @@ export class ExecutorCore {
         const bytes = await runDiffJob(job.diff, job.format, deps);
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
-      const session = readers.session(job.databaseId) ?? await this.#openReader(readers, job);
+      const session = readers.session(job.databaseId, sessionKindOf(job)) ??
+        await this.#openReader(readers, job);
       if (job.kind === "changes") {
         const deps = { clock: this.#options.clock, cancel: this.#cancel, readers, session, deadlineMs };
         return {
@@ -395,12 +397,12 @@ export class ExecutorCore {
   }
 
   /** Opens a session and loads its schema. This does not count toward the query's time. */
-  async #openReader(readers: OpenReaders, { databaseId, viewIndex }: ReadJob): Promise<ReaderSession> {
+  async #openReader(readers: OpenReaders, job: ReadJob): Promise<ReaderSession> {
     this.#cpu.suspend();
     try {
-      const session = await readers.open(databaseId);
+      const session = await readers.open(job.databaseId, sessionKindOf(job));
       this.#hasOpened = true;
-      session.inspect(viewIndex);
+      session.inspect(job.viewIndex);
       return session;
     } finally {
       this.#cpu.start();
@@ -432,8 +434,18 @@ export class ExecutorCore {
       this.#checkCount = 0;
       this.#cpu.start();
       const batch = writers.runBatch(databaseId, requests, batchNumber, shared && isRequestError);
-      const { results, responses, replayed, bodies, parts, systemTables, lackingCode, diedAt, tallies } =
-        batch;
+      const {
+        results,
+        responses,
+        replayed,
+        bodies,
+        parts,
+        systemTables,
+        unreserved,
+        lackingCode,
+        diedAt,
+        tallies,
+      } = batch;
       const usedMs = this.#cpu.usedMs();
       const cpuMs = shared === undefined && results.every(({ ok }) => ok)
         ? this.#seen.costMs(
@@ -456,6 +468,7 @@ export class ExecutorCore {
         bodies,
         parts,
         systemTables,
+        unreserved,
         lackingCode,
         tallies,
         runMs,

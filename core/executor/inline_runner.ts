@@ -10,6 +10,9 @@ import type { InlineQuery } from "./job.ts";
 import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
 import type { Tally } from "../sql/statistics/tally.ts";
 
+/** A rehearsal may do as much work on the calling thread as this many statements. */
+const REHEARSED_STATEMENTS_MAX = 8;
+
 /** Runs approved statements on the calling thread, in the main process or in a serving process. */
 export class InlineRunner {
   readonly statements: InlineStatements;
@@ -44,15 +47,29 @@ export class InlineRunner {
   query(
     session: ReaderSession,
     database: DatabaseKey,
-    { sql, parameters, format, rowShape, wallMs }: InlineQuery,
+    { sql, parameters, format, rowShape, wallMs, rehearsal }: InlineQuery,
     viewIndex: LogIndex,
     schemaCookie: number,
   ): EncodedFields | undefined {
-    this.#guard.begin(1);
+    const earlier = rehearsal?.earlier ?? [];
+    if (earlier.some((each) => this.statements.schemaCookie(database, each.sql) !== schemaCookie)) {
+      return undefined;
+    }
+    this.#guard.begin(Math.min(1 + earlier.length, REHEARSED_STATEMENTS_MAX));
     // Without any deadline, the session would not poll the guard.
     const deadlineMs = Number.MAX_VALUE;
     try {
-      const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
+      const job = {
+        sql,
+        parameters,
+        deadlineMs,
+        format,
+        rowShape,
+        viewIndex,
+        schemaCookie,
+        wallMs,
+        rehearsal,
+      };
       session.meter.isInline = true;
       const { fields } = session.query(job);
       this.#tallies = session.meter.take();

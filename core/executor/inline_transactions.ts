@@ -1,7 +1,7 @@
 import { keywordOf } from "../sql_text/statements.ts";
 import type { Database } from "../pages/database.ts";
 import { statementSize } from "../sql/statement_size.ts";
-import type { SqlParameter, SqlParameters } from "../sql/values.ts";
+import { copiedParameters } from "../sql/parameters.ts";
 import type { InlineStatements } from "./inline_statements.ts";
 import {
   beginsTransaction,
@@ -75,7 +75,9 @@ export class InlineTransactions {
 
   #isApproved(database: Database, step: TransactionStep, sessionCookie: number | undefined): boolean {
     if (step.kind !== "run") return step.kind !== "part";
-    const { sql } = step.statement;
+    const { sql, recorded } = step.statement;
+    // A new session is stricter about reserved rowids, so it might not be able to repeat such a step.
+    if (recorded !== undefined) return false;
     if (SAVEPOINT_STATEMENT.test(sql)) return true;
     const cookie = this.#statements.schemaCookie(database, sql);
     if (cookie === undefined) return false;
@@ -146,14 +148,8 @@ function bytesOf(step: TransactionStep): number {
   return STEP_BYTES + statementSize(step.statement);
 }
 
-/** Copies a step's parameters, because a blob may be a view of a much larger buffer that its owner reuses. */
 function detached(step: TransactionStep): TransactionStep {
   if (step.kind !== "run") return step;
-  const copy = (value: SqlParameter): SqlParameter =>
-    value instanceof Uint8Array ? new Uint8Array(value) : value;
-  const { sql, parameters: given } = step.statement;
-  const parameters: SqlParameters = Array.isArray(given)
-    ? given.map(copy)
-    : Object.fromEntries(Object.entries(given).map(([name, value]) => [name, copy(value)]));
-  return { ...step, statement: { sql, parameters } };
+  const { sql, parameters, rowids } = step.statement;
+  return { ...step, statement: { sql, parameters: copiedParameters(parameters), rowids } };
 }

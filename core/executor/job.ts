@@ -4,6 +4,7 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { Database, LogHold, View } from "../pages/database.ts";
 import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
+import type { Rehearsal } from "../sql/journal/rehearser.ts";
 import type { ReadLane } from "./costs.ts";
 import type {
   ReadJobFields,
@@ -26,6 +27,14 @@ export interface InlineQuery {
   readonly wallMs?: Milliseconds | undefined;
   /** Whether the query only verifies an earlier result, so that statistics must not count it again. */
   readonly isRerun?: boolean;
+  readonly rehearsal?: Rehearsal | undefined;
+}
+
+/** Rehearsals have their own connection, so that the one for queries stays read-only. */
+export type SessionKind = "reader" | "rehearser";
+
+export function sessionKindOf({ rehearsal }: Pick<InlineQuery, "rehearsal">): SessionKind {
+  return rehearsal === undefined ? "reader" : "rehearser";
 }
 
 /** A query or other read job that any executor can run. */

@@ -7,7 +7,7 @@ import type { WriteJob } from "../sql/writer/writer_session.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
 import { InlineRunner } from "./inline_runner.ts";
 import { InlineTransactions } from "./inline_transactions.ts";
-import type { InlineQuery } from "./job.ts";
+import { type InlineQuery, type SessionKind, sessionKindOf } from "./job.ts";
 import type { InlineSql, MessageToExecutor, TransactionResults, WriteResults } from "./messages.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
@@ -178,9 +178,10 @@ export class LocalExecutor implements Executor {
     viewIndex: LogIndex,
     schemaCookie: number,
   ): EncodedFields | undefined {
-    const session = this.#core?.reader(database);
+    const kind = sessionKindOf(query);
+    const session = this.#core?.reader(database, kind);
     if (session === undefined) {
-      if (this.#mayOpen && !this.#openingReaders.has(database)) void this.#openReader(database);
+      if (this.#mayOpen && !this.#openingReaders.has(database)) void this.#openReader(database, kind);
       return undefined;
     }
     try {
@@ -192,7 +193,7 @@ export class LocalExecutor implements Executor {
     const fields = this.#runner.query(session, database, query, viewIndex, schemaCookie);
     if (fields !== undefined) this.readCount++;
     // Measure the session again, because the query may have enlarged it.
-    this.#core?.reader(database);
+    this.#core?.reader(database, kind);
     return fields;
   }
 
@@ -220,7 +221,7 @@ export class LocalExecutor implements Executor {
     return core.reader(database) === undefined && !this.#openingReaders.has(database);
   }
 
-  async #openReader(database: Database): Promise<void> {
+  async #openReader(database: Database, kind?: SessionKind): Promise<void> {
     this.opens();
     this.#openingReaders.add(database);
     const { clock } = this.#options;
@@ -229,7 +230,7 @@ export class LocalExecutor implements Executor {
         await sleep(clock, 0);
         if (!this.slot.follows(database)) return;
       }
-      await this.#core?.openReader(database);
+      await this.#core?.openReader(database, kind);
     } catch (error) {
       this.#failed(database, error);
     } finally {

@@ -14,6 +14,8 @@ import type { PageCorruption } from "../pages/page_corruption.ts";
 import type { ChangesJob } from "./changes_job.ts";
 import type { DatabaseFile, DiffJob } from "./diff_job.ts";
 import type { LiveJob } from "./live_job.ts";
+import type { Rehearsal } from "../sql/journal/rehearser.ts";
+import type { UnreservedRowids } from "../sql/journal/reserved_rowids.ts";
 import type { PackedResults } from "./packed_results.ts";
 import type { CallTotals } from "../sql/procedures/call_counts.ts";
 import type { ModuleRejection } from "../sql/procedures/built_in/built_in.ts";
@@ -39,6 +41,7 @@ export interface ReadJobFields {
   readonly runMsMax: Milliseconds;
   /** The time that SQL date functions return. Defaults to the current time. */
   readonly wallMs?: Milliseconds | undefined;
+  readonly rehearsal?: Rehearsal | undefined;
 }
 
 /** What a read job does. Only a query runs the job's `sql`; for the other kinds, `sql` is a description. */
@@ -131,6 +134,8 @@ interface WriterMessage extends GroupMessage {
   readonly moduleRejection?: ModuleRejection | undefined;
   /** If set, the reason why transactions cannot be replicated in parts. */
   readonly partsRejection?: string | undefined;
+  /** The value from the previous results. It is sent only to a new session. */
+  readonly unreserved?: UnreservedRowids | undefined;
 }
 
 export interface WriteMessage extends WriterMessage {
@@ -323,6 +328,7 @@ export interface WriteResults {
   readonly lackingCode?: LackingCode | undefined;
   /** See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;
+  readonly unreserved?: UnreservedRowids | undefined;
 }
 
 export interface TransactionResults {
@@ -341,6 +347,7 @@ export interface TransactionResults {
   readonly parts?: PartsSummary | undefined;
   /** Set only after `commit`. See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;
+  readonly unreserved?: UnreservedRowids | undefined;
   /** Whether the session was lost (promise 7). If it was on the main thread, an executor takes over. */
   readonly died: boolean;
   /** The time that SQL date functions returned. Set only on the main thread. */

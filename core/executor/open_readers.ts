@@ -10,6 +10,7 @@ import type { PageCorruption } from "../pages/page_corruption.ts";
 import { ChangeReader } from "../sql/changes/change_reader.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { fileSource, type PageSource, storesUtf16 } from "../sql/page_source.ts";
+import type { SessionKind } from "./job.ts";
 import type { PagesJob } from "./messages.ts";
 import type { OpenSession, OpenSessions } from "./open_sessions.ts";
 import { pagesWithCode } from "./pages_with_code.ts";
@@ -42,7 +43,10 @@ interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
 /** A followed database. Closing it keeps the page index, so the next query can reopen the session. */
 class OpenReader implements OpenSession {
   readonly source: LogPageSource;
-  session: ReaderSession | undefined;
+  readonly sessions: Record<SessionKind, ReaderSession | undefined> = {
+    reader: undefined,
+    rehearser: undefined,
+  };
   changes: ChangeReader | undefined;
 
   constructor(source: LogPageSource) {
@@ -50,7 +54,7 @@ class OpenReader implements OpenSession {
   }
 
   memoryBytes(): number {
-    return this.session?.memoryBytes ?? 0;
+    return (this.sessions.reader?.memoryBytes ?? 0) + (this.sessions.rehearser?.memoryBytes ?? 0);
   }
 
   isPinned(): boolean {
@@ -58,8 +62,10 @@ class OpenReader implements OpenSession {
   }
 
   close(): void {
-    this.session?.close();
-    this.session = undefined;
+    const { sessions } = this;
+    sessions.reader?.close();
+    sessions.rehearser?.close();
+    sessions.reader = sessions.rehearser = undefined;
     this.changes = undefined;
     this.source.close();
   }
@@ -89,16 +95,16 @@ export class OpenReaders {
   }
 
   /** Returns the database's session if it is open and has not crashed. This may close other sessions. */
-  session(databaseId: DatabaseId): ReaderSession | undefined {
+  session(databaseId: DatabaseId, kind: SessionKind = "reader"): ReaderSession | undefined {
     const reader = this.#readers.get(databaseId);
-    if (reader?.session?.isDead) reader.session = undefined;
-    if (reader?.session !== undefined) this.#options.sessions.use(reader);
-    return reader?.session;
+    if (reader?.sessions[kind]?.isDead) reader.sessions[kind] = undefined;
+    if (reader?.sessions[kind] !== undefined) this.#options.sessions.use(reader);
+    return reader?.sessions[kind];
   }
 
   /** Returns the database's session, opening it if necessary. */
-  async open(databaseId: DatabaseId): Promise<ReaderSession> {
-    const known = this.session(databaseId);
+  async open(databaseId: DatabaseId, kind: SessionKind = "reader"): Promise<ReaderSession> {
+    const known = this.session(databaseId, kind);
     if (known !== undefined) return known;
     const reader = this.#readers.get(databaseId);
     if (reader === undefined) throw new Error(`Database ${databaseId} is not followed by this thread`);
@@ -109,14 +115,15 @@ export class OpenReaders {
     const admission = sessions.admit(`reader ${groupId} ${databaseId}`);
     source.at = Infinity;
     const module = await this.#options.engineFor(storesUtf16(source));
-    const session = await ReaderSession.open({ ...this.#options, ...admission, module, source });
+    const rehearses = kind === "rehearser";
+    const session = await ReaderSession.open({ ...this.#options, ...admission, module, source, rehearses });
     // On the main thread, the database can be closed while its session opens.
     if (this.#readers.get(databaseId) !== reader) {
       session.close();
       source.close();
       return session;
     }
-    reader.session = session;
+    reader.sessions[kind] = session;
     sessions.add(reader, admission);
     return session;
   }

@@ -67,7 +67,15 @@ interface OpenWriter extends OpenSession {
 type BatchResults =
   & Pick<
     WriteResults,
-    "responses" | "replayed" | "bodies" | "parts" | "diedAt" | "systemTables" | "lackingCode" | "tallies"
+    | "responses"
+    | "replayed"
+    | "bodies"
+    | "parts"
+    | "diedAt"
+    | "systemTables"
+    | "unreserved"
+    | "lackingCode"
+    | "tallies"
   >
   & {
     /** The results before packing. */
@@ -153,12 +161,18 @@ export class OpenWriters {
 
   /** Sets the session's size quota, its WAL size and whether it may create system tables. */
   limit(
-    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection }: Pick<
+    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection, unreserved }: Pick<
       WriteMessage,
-      "databaseId" | "sizeBytesMax" | "systemTablesRejection" | "moduleRejection" | "partsRejection"
+      | "databaseId"
+      | "sizeBytesMax"
+      | "systemTablesRejection"
+      | "moduleRejection"
+      | "partsRejection"
+      | "unreserved"
     >,
   ): void {
     const { session } = this.#writer(databaseId);
+    if (unreserved !== undefined) session.continueFrom(unreserved);
     session.limitSize(sizeBytesMax);
     session.allowSpills(partsRejection);
     session.limitWal(this.#options.sessions.walBytesMax(this.#writers.size));
@@ -198,6 +212,7 @@ export class OpenWriters {
       tallies,
       ...encoded,
       systemTables: batch.systemTables,
+      unreserved: batch.unreserved,
       lackingCode,
     };
   }

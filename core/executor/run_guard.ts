@@ -59,6 +59,7 @@ const REQUEST_ERRORS: ReadonlySet<ErrorCode> = new Set([
   "constraint_failed",
   "parameter_mismatch",
   "read_only",
+  "transaction_conflict",
 ]);
 
 /** Whether a statement that failed with this error on the main thread would also fail in an executor. */

@@ -9,7 +9,7 @@ import type { Changes, WriterSession } from "../sql/writer/writer_session.ts";
 /** The result of a step, without the fields that identify the message. */
 export type StepResults = Pick<
   TransactionResults,
-  "responses" | "isOpen" | "bodies" | "parts" | "systemTables" | "died" | "wallMs" | "tallies"
+  "responses" | "isOpen" | "bodies" | "parts" | "systemTables" | "unreserved" | "died" | "wallMs" | "tallies"
 >;
 
 export type Encoded = Pick<StepResults, "bodies" | "parts">;
@@ -34,7 +34,7 @@ export function runTransactionStep(
   // The buffer is allocated on every call because it is transferred to another thread.
   let fields: EncodedFields = { format: "json", count: 0, bytes: new Uint8Array(0) };
   let encoded: Encoded = { bodies: [] };
-  let systemTables: StepResults["systemTables"];
+  let committed: Partial<Changes> = {};
   try {
     switch (step.kind) {
       case "begin":
@@ -43,12 +43,9 @@ export function runTransactionStep(
       case "run":
         fields = session.runInTransaction(step, wallMs);
         break;
-      case "commit": {
-        const batch = session.commitTransaction(batchNumber, step);
-        encoded = encode(batch);
-        systemTables = batch.systemTables;
+      case "commit":
+        encoded = encode(committed = session.commitTransaction(batchNumber, step));
         break;
-      }
       case "rollback":
         session.rollBackTransaction();
         break;
@@ -59,7 +56,8 @@ export function runTransactionStep(
       responses,
       isOpen: session.hasTransaction,
       ...encoded,
-      systemTables,
+      systemTables: committed.systemTables,
+      unreserved: committed.unreserved,
       died: false,
       wallMs,
       tallies,

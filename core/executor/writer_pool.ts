@@ -311,9 +311,10 @@ export class WriterPool {
     const { groupId, id: databaseId } = database;
     const isNew = known === undefined;
     const schemaCookie = isNew ? session.schemaCookie : undefined;
+    const unreserved = isNew ? work.unreserved : undefined;
     const { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection } = work;
     const forSession = { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection };
-    const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, ...forSession };
+    const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, unreserved, ...forSession };
     if (work.kind === "write") slot.post({ kind: "write", requests: work.requests, ...message });
     else slot.post({ kind: "transaction", step: work.step, replay: job.replay, ...message });
     if (job.isStopped && slot.runs(jobId)) slot.cancelJob(jobId);

@@ -58,6 +58,8 @@ export class Activities {
       tokenId: each.tokenId,
       waitsFor: idOf(bySubject.get(each.waitsFor)),
       ...each.isReservation && { isReservation: true },
+      ...each.isConcurrent && { isConcurrent: true },
+      ...each.lockReason && { lockReason: each.lockReason },
       ...each.writtenBytes !== undefined && { writtenBytes: each.writtenBytes },
       ...each.replicatedBytes !== undefined && { replicatedBytes: each.replicatedBytes },
       ms: nowMs - each.sinceMs,

@@ -5,6 +5,8 @@ import type { Group } from "../group/group.ts";
 import type { StageTotals } from "../group/writes/commit_queue.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import type { Metric } from "../service/cluster.ts";
+import type { TransactionCounts } from "../service/sql.ts";
+import { LOCK_REASONS, type LockReason } from "../sql/journal/lock_reason.ts";
 
 /** The consecutive stages of a write. `net/server/http/metrics.ts` measures the stages before and after these. */
 const STAGES: readonly (readonly [name: string, total: keyof StageTotals, help: string])[] = [
@@ -100,6 +102,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     ...archiveMetrics(group),
     ...peerMetrics(runtime),
     ...writeMetrics(writes.commits.totals),
+    ...transactionMetrics(writes.concurrent.counts),
   ].flatMap(withFormerName);
 }
 
@@ -362,6 +365,24 @@ function poolMetrics(pool: SqlPool): Metric[] {
       "executors_replaced_total",
       "Executors replaced after they crashed or hung",
       pool.supervisor.replacedCount,
+    ),
+  ];
+}
+
+function transactionMetrics({ concurrentCommits, conflicts, locks }: TransactionCounts): Metric[] {
+  return [
+    counter(
+      "concurrent_commits_total",
+      "Transactions that committed by replaying their journal",
+      concurrentCommits,
+    ),
+    counter("transaction_conflicts_total", "Transactions that conflicted with another write", conflicts),
+    ...Object.entries(LOCK_REASONS).map(([reason, why]) =>
+      counter(
+        `transaction_locks_${reason}_total`,
+        `Transactions that could not stay concurrent, because ${why}`,
+        locks[reason as LockReason],
+      )
     ),
   ];
 }

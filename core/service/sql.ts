@@ -17,6 +17,7 @@ import type {
   SqlParameters,
   Statement,
 } from "../sql/values.ts";
+import type { LockReason } from "../sql/journal/lock_reason.ts";
 import type { Period } from "../sql/statistics/rolling_tally.ts";
 import type { KeptText, StatisticsReport } from "./statistics.ts";
 
@@ -248,6 +249,16 @@ export interface TransactionRunOptions {
    * deferred transaction then takes the write lock.
    */
   readonly needsWriter?: boolean | undefined;
+  /**
+   * With `needsWriter`, lets a deferred transaction rehearse the statement instead, if the database allows concurrent
+   * transactions. A savepoint statement then has an empty result. An older leader ignores this option.
+   */
+  readonly mayRehearse?: boolean | undefined;
+  /**
+   * With `mayRehearse`, marks a no-op that announces a locking read. A concurrent transaction then takes turns for its
+   * next statement, instead of the write lock.
+   */
+  readonly isRowLock?: boolean | undefined;
   /** See `TransactionOptions.noWait`. It applies if the statement has to take the write lock. */
   readonly noWait?: boolean | undefined;
   /**
@@ -271,8 +282,8 @@ export interface TransactionRunOptions {
 }
 
 /**
- * An interactive transaction. It takes its database's write lock either when it begins or at its first write.
- * Other writers then wait for it.
+ * An interactive transaction. Unless it is concurrent, it takes its database's write lock either when it begins or at
+ * its first write. Other writers then wait for it.
  */
 export interface Transaction {
   /**
@@ -297,7 +308,9 @@ export interface Transaction {
   readonly isReadOnly?: boolean | undefined;
   /** Whether a deferred transaction on this node has taken the write lock. */
   readonly hasWriter?: boolean | undefined;
-  /** Whether the transaction took the write lock on a leader that will store its idempotency key. */
+  /** Whether the transaction's statements are being rehearsed, so that it has no lock and its commit can conflict. */
+  readonly isConcurrent?: boolean | undefined;
+  /** Whether the transaction has begun to write on a leader that will store its idempotency key. */
   readonly isKeyed?: boolean | undefined;
   /** Whether a returned result is still unconfirmed. See `TransactionOptions.isPipelined`. */
   readonly isProvisional?: boolean | undefined;
@@ -315,6 +328,14 @@ export interface Transaction {
   rollback(timeoutMs?: Milliseconds): Promise<void>;
 }
 
+/** What happened to the deferred transactions that this node has held as the leader. */
+export interface TransactionCounts {
+  concurrentCommits: number;
+  conflicts: number;
+  /** The transactions that took the write lock although their database allows concurrent transactions. */
+  readonly locks: Record<LockReason, number>;
+}
+
 /** A running or waiting statement or transaction. */
 export interface Activity extends Progress {
   /** The `activityId` that the protocol assigned, or otherwise `MEMBER-NUMBER`. */
@@ -325,6 +346,10 @@ export interface Activity extends Progress {
   readonly waitsFor?: string | undefined;
   /** Set for a reservation (see `TransactionRunOptions.reserveMs`). Canceling it does not end its transaction. */
   readonly isReservation?: true | undefined;
+  /** Set for an idle concurrent transaction, which blocks no writer. */
+  readonly isConcurrent?: true | undefined;
+  /** Set if a transaction needs the write lock although its database allows concurrent transactions. */
+  readonly lockReason?: LockReason | undefined;
   /** The id of the client's token. Undefined for the `--token` admin and when authentication is disabled. */
   readonly tokenId?: string | undefined;
   /** The time since the statement arrived. */

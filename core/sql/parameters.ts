@@ -81,3 +81,12 @@ function bindReal(statement: EngineStatement, index: number, value: number, name
 function mismatch(reason: string): NodeError {
   return new NodeError("parameter_mismatch", `Cannot bind the parameters of the statement: ${reason}`);
 }
+
+/** Copies the blobs, because a blob may be a view of a much larger buffer that its owner reuses. */
+export function copiedParameters(parameters: SqlParameters): SqlParameters {
+  const copy = (value: SqlParameter): SqlParameter =>
+    value instanceof Uint8Array ? new Uint8Array(value) : value;
+  return Array.isArray(parameters)
+    ? parameters.map(copy)
+    : Object.fromEntries(Object.entries(parameters).map(([name, value]) => [name, copy(value)]));
+}

@@ -1,5 +1,6 @@
 /** SQLite's five storage classes as JavaScript values. */
 import type { Caller } from "../base/caller.ts";
+import type { Recorded } from "./journal/journal_entry.ts";
 
 /** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
@@ -18,6 +19,13 @@ export interface Statement {
   readonly parameters: SqlParameters;
   /** The caller of a CALL in a query or transaction. The statements of a write share `WriteRequest.caller`. */
   readonly caller?: Caller | undefined;
+  /**
+   * The rowids that the leader reserved for a plain INSERT. Unless they are exact, the executor raises them above the
+   * table's largest rowid.
+   */
+  readonly rowids?: { readonly first: number; readonly isExact: boolean } | undefined;
+  /** Set by the leader if the writer must replay the statement and compare its result. */
+  readonly recorded?: Recorded | undefined;
 }
 
 /**

@@ -61,7 +61,9 @@ export function listsTablesToAnalyze(sql: string): boolean {
 /** Whether `sql` is a PRAGMA that can change the database file. */
 export function isWritingPragma(sql: string): boolean {
   const { name, value } = parsePragma(sql) ?? {};
-  if (name === "user_version" || name === "application_id") return value !== undefined;
+  if (/^(?:user_version|application_id|concurrent_transactions)$/.test(name ?? "")) {
+    return value !== undefined;
+  }
   return name === "optimize" || name === "incremental_vacuum";
 }
 

@@ -55,6 +55,7 @@ export class WriterFixture {
     clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs, after: () => () => {} },
     endOfTurn: (callback) => callback(),
     slow: new SlowStatements({ clock: { nowMs: () => this.nowMs }, events: { event: () => {} } }),
+    concurrent: { rowidsOf: () => undefined },
     quarantine: { admit: () => false, exonerate: () => {} },
     nextBatchNumber: () => ++this.#batchNumber,
     commits: this.commits,

@@ -77,6 +77,25 @@ export const SQL_LIMITS = {
    */
   transactionResultsBytesMax: 4 * MIB,
   /**
+   * A concurrent transaction takes the write lock when its statements and results exceed this size. Its commit replays
+   * all of them while other writers wait.
+   */
+  journalBytesMax: 256 * KIB,
+  /** Memory for the statements of all concurrent transactions on a node. Further transactions take the write lock. */
+  journalsBytesMax: 64 * MIB,
+  /**
+   * A concurrent transaction takes the write lock after this many writes, because each statement must repeat the earlier
+   * writes to its tables.
+   */
+  rehearsedWritesMax: 64,
+  /** A concurrent transaction takes the write lock for a statement that changes more rows, which would be slow to repeat. */
+  rehearsedRowsMax: 1_000,
+  /**
+   * Maximum time that a locking read in a concurrent transaction waits for another transaction with the same read. It
+   * then continues, and may conflict.
+   */
+  rowTurnMsMax: 2_000,
+  /**
    * Time limit for rerunning a transaction's queries to detect conflicts at its first write. Other writers
    * wait in the meantime, so it is shorter than the idle limit.
    */

@@ -97,6 +97,8 @@ export class DatabaseWriter implements HeldWriter {
   #isPumpDue = false;
   /** The system tables that the database will have after the next proposal, if they may have changed. */
   #systemTables: readonly string[] | undefined;
+  /** See `UnreservedRowids`. It is valid only as long as every change has come from a session. */
+  #unreserved: ToNote["unreserved"];
   /** Set from the start of a spilled commit until its last part is proposed or the lock is released. */
   #sender: PartSender | undefined;
 
@@ -245,6 +247,7 @@ export class DatabaseWriter implements HeldWriter {
       systemTablesRejection: systemTables.rejection(this.database.name),
       moduleRejection: systemTables.moduleRejection(),
       partsRejection: this.deps.versions.partsRejection(),
+      unreserved: this.#unreserved,
       // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
       // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,
@@ -252,7 +255,8 @@ export class DatabaseWriter implements HeldWriter {
   }
 
   noted<R extends ToNote>(results: R, options: () => PartOptions): R | Promise<R> {
-    const { systemTables, lackingCode, parts } = results;
+    const { systemTables, lackingCode, parts, bodies } = results;
+    if (bodies.length > 0 || parts !== undefined) this.#unreserved = results.unreserved;
     if (parts !== undefined) return this.#sendParts(results, new PartSender(this, parts, options()));
     return systemTables === undefined && lackingCode === undefined ? results : this.#note(results);
   }
@@ -296,6 +300,7 @@ export class DatabaseWriter implements HeldWriter {
     assert(holder === this.#lockHolder, "Pages were proposed without the write lock");
     assert(this.database.origin === undefined, "A branch was written before it was copied");
     const systemTables = this.#systemTables;
+    if (!(holder instanceof Batch || holder instanceof OpenTransaction)) this.#unreserved = undefined;
     this.#sender = this.#systemTables = undefined;
     try {
       const at = this.deps.log.proposePages(bodies, this.database.tipPageCount + sparePages);

@@ -1,30 +1,33 @@
-import { Buffer } from "node:buffer";
-import type { ByteBudget } from "../../base/buffer_limits.ts";
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { MaybePromise } from "../../base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../base/maybe_promise.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
-import { hexDigestOf } from "../../codec/page_digest.ts";
+import { AS_ROWS } from "../../base/settings.ts";
+import { type ActiveStatement, cancelledByOthers } from "../../executor/active_statement.ts";
 import type { SqlPool } from "../../executor/pool.ts";
-import type { InlineQuery, PoolQuery } from "../../executor/job.ts";
-import type { QueryTask } from "../../executor/messages.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import type { Database, View } from "../../pages/database.ts";
+import { replayConflict } from "../../sql/journal/journal_entry.ts";
+import type { LockReason } from "../../sql/journal/lock_reason.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
+import type { ConcurrentDatabases, Participant } from "../concurrent/concurrent_databases.ts";
+import { Journal, type JournalBudgets, outcomeOf } from "../concurrent/journal.ts";
+import { noResult, Rehearsals, type Rehearsed } from "../concurrent/rehearsals.ts";
 import { explainingMissingData, type ReadPath } from "../reads/read_path.ts";
+import { stoppedLeading } from "./leader_log.ts";
 import { asNotLogged } from "./pending_write.ts";
 import type { Reservation } from "./reservation.ts";
-import { statementSize } from "../../sql/statement_size.ts";
 import type { WritePath } from "./write_path.ts";
 
 export interface DeferredTransactionDeps {
   readonly reads: ReadPath;
   readonly pool: SqlPool;
   readonly writes: WritePath;
+  readonly concurrent: ConcurrentDatabases;
   readonly clock: Clock;
-  /** See `LIMITS.transactionResultsBytesMax`. */
-  readonly keptResults: ByteBudget;
+  readonly budgets: JournalBudgets;
 }
 
 type DeferredOptions = Omit<TransactionOptions, "timeoutMs" | "signal">;
@@ -43,46 +46,74 @@ interface PointInTime {
   readonly wallMs: Milliseconds;
 }
 
+/** A transaction moves only forward through these phases, and may skip any of them. */
+type State =
+  | { readonly phase: "reading" }
+  | { readonly phase: "concurrent"; readonly rehearsals: Rehearsals }
+  | { readonly phase: "locked"; readonly writer: Transaction }
+  | { readonly phase: "over"; readonly error: NodeError | undefined };
+
 /**
- * A transaction that began with a plain BEGIN and has not written yet. It blocks no writer and can run on any
- * node. Its queries see the database as of the first query, and committing it involves no other node.
+ * A transaction that began with a plain BEGIN.
  *
- * Its first write waits for the write lock. If the database has changed by then, the earlier queries are
- * rerun on the new state. If all results are unchanged, the transaction might as well have started now, so it
- * continues as a write transaction.
+ * While it is `reading`, it blocks no writer and can run on any node. Its queries see the database as of the first
+ * query, and committing it involves no other node. If that query has `reserveMs`, the transaction reserves the write
+ * lock before it opens its view, which does block other writers for a limited time.
  *
- * If its first query has `reserveMs`, it reserves the write lock before it opens its view. That reservation
- * does block other writers, for a limited time.
+ * If the database allows it, the first write makes the transaction `concurrent`. Its statements are then rehearsed on
+ * the view, and its commit replays the journal in the writer (`../concurrent/README.md`).
+ *
+ * Otherwise, a write waits for the write lock, and the journal is run again on the latest state. If all results are
+ * unchanged, the transaction might as well have started now, so it continues as a `locked` write transaction.
  */
-export class DeferredTransaction implements Transaction {
+export class DeferredTransaction implements Transaction, Participant {
   readonly #name: string;
   readonly #options: DeferredOptions;
   readonly #deps: DeferredTransactionDeps;
-  readonly #seen: SeenResults;
+  readonly #journal: Journal;
+  #state: State = { phase: "reading" };
   #pointInTime: PointInTime | undefined;
   /** The view of the state at `#pointInTime`. It stays open as long as it is needed. */
   #view: View | undefined;
   #isViewWanted = true;
   #cancelLimit = (): void => {};
   #reservation: Reservation | undefined;
-  #writer: Transaction | undefined;
+  /** Whether the client expects a conflict, so that the transaction must not become concurrent. */
+  #isRetry = false;
+  /** Whether the next statement is a locking read. */
+  #wantsTurn = false;
   #isBusy = false;
-  #isOver = false;
+  /** The latest rehearsed statement, and the times that `active` reports. */
+  #latest: Pick<ActiveStatement, "sql" | "sinceMs" | "stateSinceMs"> | undefined;
 
   constructor(name: string, options: DeferredOptions, deps: DeferredTransactionDeps) {
     this.#name = name;
     this.#options = options;
     this.#deps = deps;
-    this.#seen = new SeenResults(deps.keptResults);
+    this.#journal = new Journal(deps.budgets);
     if (!this.isReadOnly) deps.writes.gate.admitted.add(this);
   }
 
-  get isOpen(): boolean {
-    return this.#writer?.isOpen ?? !this.#isOver;
+  get #phase(): State["phase"] {
+    return this.#state.phase;
   }
 
+  get #writer(): Transaction | undefined {
+    return this.#state.phase === "locked" ? this.#state.writer : undefined;
+  }
+
+  /** Whether the journal holds writes that exist nowhere else. */
+  get #hasRehearsedWrites(): boolean {
+    return this.#state.phase === "concurrent" && this.#state.rehearsals.hasWritten;
+  }
+
+  get isOpen(): boolean {
+    return this.#writer?.isOpen ?? this.#phase !== "over";
+  }
+
+  /** A follower that receives this index acknowledges the commit by itself. */
   get shownIndex(): LogIndex | undefined {
-    return this.#writer === undefined ? this.#pointInTime?.index : undefined;
+    return this.#phase === "reading" ? this.#pointInTime?.index : undefined;
   }
 
   get isReadOnly(): boolean {
@@ -90,11 +121,19 @@ export class DeferredTransaction implements Transaction {
   }
 
   get hasWriter(): boolean {
-    return this.#writer !== undefined;
+    return this.#phase === "locked";
+  }
+
+  get isConcurrent(): boolean {
+    return this.#phase === "concurrent";
+  }
+
+  get pendingKey(): string | undefined {
+    return this.#hasRehearsedWrites ? this.#options.idempotencyKey : undefined;
   }
 
   get isKeyed(): boolean {
-    return this.#writer?.isKeyed === true;
+    return this.#writer?.isKeyed ?? this.pendingKey !== undefined;
   }
 
   get isProvisional(): boolean {
@@ -105,15 +144,15 @@ export class DeferredTransaction implements Transaction {
     if (this.#writer !== undefined) return this.#writer.run(statement, options);
     try {
       this.#requireIdle();
-      if (options.needsWriter === true) {
-        return this.#takeWriter(options).then((writer) => writer.run(statement, options));
+      this.#isRetry ||= options.reserveMs !== undefined;
+      if (options.needsWriter === true || (this.isConcurrent && options.isDescribed !== true)) {
+        return this.#write(statement, options);
       }
-      const fields = this.#pointInTime === undefined
-        ? this.#readFirst(statement, options)
-        : this.#read(statement, options, this.#pointInTime);
-      if (!(fields instanceof Promise)) return fields;
-      this.#isBusy = true;
-      return fields.finally(() => this.#becomeFree());
+      return this.#whileBusy(
+        this.#pointInTime === undefined
+          ? this.#readFirst(statement, options)
+          : this.#read(statement, options, this.#pointInTime),
+      );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -122,23 +161,50 @@ export class DeferredTransaction implements Transaction {
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     if (this.#writer !== undefined) return await this.#writer.commit(timeoutMs);
     this.#requireIdle();
+    if (this.#hasRehearsedWrites) return await this.#whileBusy(this.#commitJournal(timeoutMs));
     this.#end();
     return { index: this.#pointInTime?.index ?? 0 };
   }
 
   async rollback(timeoutMs?: Milliseconds): Promise<void> {
-    this.#end();
-    await this.#writer?.rollback(timeoutMs);
+    if (this.#writer === undefined) this.#end();
+    else await this.#writer.rollback(timeoutMs);
   }
 
-  #end(): void {
-    this.#isOver = true;
-    this.#seen.close();
+  /** Describes an idle concurrent transaction. A running statement or commit is listed by whatever runs it. */
+  active(): ActiveStatement[] {
+    if (!this.isConcurrent || this.#isBusy || this.#latest === undefined) return [];
+    const { activityId, tokenId } = this.#options;
+    const cancel = (): "cancelled" => {
+      this.#end(cancelledByOthers("Transaction rolled back"));
+      return "cancelled";
+    };
+    const how = { kind: "transaction", state: "idle", isConcurrent: true } as const;
+    return [{ subject: this, activityId, tokenId, ...how, ...this.#latest, cancel }];
+  }
+
+  /** @param error the error for further calls, if the client did not end the transaction */
+  #end(error?: NodeError): void {
+    if (this.#phase !== "over") this.#enter({ phase: "over", error });
+  }
+
+  /** Enters a phase that needs neither the journal nor the view. */
+  #enter(state: State & { phase: "locked" | "over" }): void {
+    assert(
+      this.#phase === "reading" || this.isConcurrent,
+      () => `A ${this.#phase} transaction changed its phase`,
+    );
+    this.#state = state;
+    this.#journal.close();
     this.#letViewGo();
   }
 
+  #requireOpen(): void {
+    if (this.#state.phase === "over") throw this.#state.error ?? notOpen();
+  }
+
   #requireIdle(): void {
-    if (this.#isOver) throw notOpen();
+    this.#requireOpen();
     if (!this.#isBusy) return;
     throw new NodeError(
       "bad_request",
@@ -146,10 +212,22 @@ export class DeferredTransaction implements Transaction {
     );
   }
 
+  /** Another leader may already have reported to the client that this transaction will never commit. */
+  #requireAdmitted(): void {
+    if (this.#deps.writes.gate.admitted.has(this)) return;
+    this.#end(stoppedLeading());
+    this.#requireOpen();
+  }
+
+  #whileBusy<T>(result: MaybePromise<T>): MaybePromise<T> {
+    if (!(result instanceof Promise)) return result;
+    this.#isBusy = true;
+    return result.finally(() => this.#becomeFree());
+  }
+
   async #readFirst(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     const deadlineMs = this.#deps.clock.nowMs() + options.timeoutMs;
-    this.#pointInTime = await this.#pin(deadlineMs, options.reserveMs, options.signal);
-    return await this.#read(statement, options, this.#pointInTime, deadlineMs);
+    return await this.#read(statement, options, await this.#pin(deadlineMs, options), deadlineMs);
   }
 
   /** @param deadlineMs set if the statement has already used some of its time */
@@ -160,42 +238,47 @@ export class DeferredTransaction implements Transaction {
     deadlineMs?: Milliseconds,
   ): MaybePromise<EncodedFields> {
     const { pool, clock } = this.#deps;
-    const view = this.#view;
-    if (view === undefined) throw viewExpired();
-    const query: SeenQuery = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
-    view.requireRetained();
+    const view = this.#requireView();
+    const query = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
+    const record = (outcome: EncodedFields | NodeError): EncodedFields => {
+      // A read-only transaction never revalidates its queries.
+      if (isDescribed !== true && !this.isReadOnly) this.#journal.add(query, query, outcome);
+      if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
+      return outcome;
+    };
     const mayRunInline = isDescribed !== true && signal?.aborted !== true;
     const fields = mayRunInline ? pool.readInline(view.database, query, view.index) : undefined;
-    if (fields !== undefined) return this.#record(query, view, fields);
+    if (fields !== undefined) return record(fields);
     deadlineMs ??= clock.nowMs() + timeoutMs;
-    return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId: this.#options.tokenId, signal }))
-      .then((outcome) => this.#record(query, view, outcome));
+    return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId: this.#options.tokenId, signal })).then(
+      record,
+    );
   }
 
-  /** Records a query's outcome for revalidation, and then returns or throws it. */
-  #record(query: SeenQuery, view: View, outcome: EncodedFields | NodeError): EncodedFields {
-    // A read-only transaction never revalidates its queries.
-    if (query.isDescribed !== true && !this.isReadOnly) this.#seen.add(query, outcome);
-    if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
-    return outcome;
+  #requireView(): View {
+    if (this.#view === undefined) throw viewExpired();
+    this.#view.requireRetained();
+    return this.#view;
   }
 
-  async #pin(
-    deadlineMs: Milliseconds,
-    reserveMs: Milliseconds | undefined,
-    signal: CancelSignal | undefined,
-  ): Promise<PointInTime> {
-    const { reads, clock } = this.#deps;
+  async #pin(deadlineMs: Milliseconds, { reserveMs, signal }: TransactionRunOptions): Promise<PointInTime> {
+    const { reads, clock, concurrent } = this.#deps;
     await reads.reach("linearizable", undefined, undefined, deadlineMs);
     if (reserveMs !== undefined && !this.isReadOnly) await this.#reserve(reserveMs, deadlineMs, signal);
     await reads.copied(this.#name, deadlineMs);
+    const isOn = !this.isReadOnly && !this.#isRetry && concurrent.isOn(this.#name);
+    // From now on, other writers reserve their rowids, so that this transaction's inserts can avoid them.
+    if (isOn !== false && await isOn && this.#isViewWanted) concurrent.join(this.#name, this);
     const { database, index } = this.#view = reads.openView(
       this.#name,
       undefined,
       this.#options.mayBeMissing,
     );
-    this.#cancelLimit = clock.after(LIMITS.transactionAloneMsMax, () => this.#letViewGo());
-    return { database, index, wallMs: clock.wallMs() };
+    this.#cancelLimit = clock.after(LIMITS.transactionAloneMsMax, () => {
+      if (this.isConcurrent) this.#end(expired());
+      else this.#letViewGo();
+    });
+    return this.#pointInTime = { database, index, wallMs: clock.wallMs() };
   }
 
   /** Tries to reserve the write lock, and waits until the previous holder's changes are visible to views. */
@@ -204,7 +287,7 @@ export class DeferredTransaction implements Transaction {
     deadlineMs: Milliseconds,
     signal: CancelSignal | undefined,
   ): Promise<void> {
-    if (this.#isOver || signal?.aborted === true) return;
+    if (this.#phase === "over" || signal?.aborted === true) return;
     const { writes, clock } = this.#deps;
     const { activityId, tokenId } = this.#options;
     const holdMs = Math.min(reserveMs, LIMITS.reservationMsMax);
@@ -237,6 +320,7 @@ export class DeferredTransaction implements Transaction {
   #letViewGo(): void {
     this.#isViewWanted = false;
     this.#deps.writes.gate.admitted.delete(this);
+    this.#deps.concurrent.leave(this.#name, this);
     this.#reservation?.release();
     if (this.#isBusy) return;
     this.#cancelLimit();
@@ -244,32 +328,162 @@ export class DeferredTransaction implements Transaction {
     this.#view = undefined;
   }
 
-  /**
-   * Upgrades to a write transaction. On failure the transaction is unchanged, so the client can retry or roll
-   * back.
-   */
-  async #takeWriter({ timeoutMs, signal, noWait }: TransactionRunOptions): Promise<Transaction> {
+  /** Runs a statement that needs more than a reader: as a rehearsal if possible, and otherwise under the lock. */
+  #write(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
     if (this.isReadOnly) throw mayNotWrite();
-    const { writes, clock } = this.#deps;
+    const isOn = this.isConcurrent || this.#deps.concurrent.isOn(this.#name);
+    const rehearse = (): MaybePromise<Rehearsed | undefined> =>
+      andThen(
+        isOn,
+        (isOn) => isOn ? this.#reasonToLock(options) ?? this.#rehearse(statement, options) : undefined,
+      );
+    return andThen(
+      this.#whileBusy(catching(rehearse, (error) => Promise.reject(this.#afterFailure(error)))),
+      (result) =>
+        typeof result === "object"
+          ? result
+          : this.#takeWriter(options, result).then((writer) => writer.run(statement, options)),
+    );
+  }
+
+  #reasonToLock({ needsWriter, mayRehearse }: TransactionRunOptions): LockReason | undefined {
+    if (this.#isRetry) return "retry";
+    if (needsWriter === true && mayRehearse !== true) return "statement";
+    if (this.#options.client?.guardsForeignKeys === true) return "statement";
+    // Without its view, a transaction that has only read can still continue under the lock.
+    return this.#isViewWanted ? undefined : "size";
+  }
+
+  #rehearse(statement: Statement, options: TransactionRunOptions): MaybePromise<Rehearsed> {
+    const { pool, clock, concurrent } = this.#deps;
+    this.#requireOpen();
+    this.#requireAdmitted();
+    const problem = this.#journal.makeSpace(statement, 0);
+    if (problem !== undefined) return problem;
+    const { rowids, turns } = concurrent.join(this.#name, this);
+    const { client, tokenId } = this.#options;
+    const state = this.#state = this.#state.phase === "concurrent" ? this.#state : {
+      phase: "concurrent",
+      rehearsals: new Rehearsals(
+        { pool, clock, journal: this.#journal, rowids, client, tokenId },
+        this.#view,
+      ),
+    } as const;
+    const nowMs = clock.nowMs();
+    const deadlineMs = nowMs + options.timeoutMs;
+    this.#latest = { sql: statement.sql, sinceMs: this.#latest?.sinceMs ?? nowMs, stateSinceMs: nowMs };
+    const turn = this.#wantsTurn && options.isRowLock !== true
+      ? turns.take(this, statement, Math.min(LIMITS.rowTurnMsMax, options.timeoutMs / 2))
+      : 0;
+    this.#wantsTurn = options.isRowLock === true;
+    const result = andThen(andThen(turn, (index) => this.#reach(index, deadlineMs, options)), () => {
+      this.#requireOpen();
+      if (options.isRowLock === true) return noResult(options.format);
+      return state.rehearsals.run(statement, { ...options, view: this.#requireView(), deadlineMs });
+    });
+    return andThen(result, (rehearsed) => {
+      this.#requireOpen();
+      return rehearsed;
+    });
+  }
+
+  /** Makes sure that the transaction has a view that includes the index. */
+  #reach(index: LogIndex, deadlineMs: Milliseconds, options: TransactionRunOptions): MaybePromise<unknown> {
+    this.#requireOpen();
+    if (this.#pointInTime === undefined) return this.#pin(deadlineMs, options);
+    if (index <= this.#pointInTime.index) return;
+    const view = this.#deps.reads.openView(this.#name);
+    this.#view?.close();
+    this.#view = view;
+    this.#pointInTime = { ...this.#pointInTime, database: view.database, index: view.index };
+  }
+
+  /** Counts a conflict, which ends a concurrent transaction. Returns the error. */
+  #afterFailure(error: unknown): unknown {
+    if (!(error instanceof NodeError) || error.code !== "transaction_conflict") return error;
+    this.#deps.concurrent.counts.conflicts++;
+    if (this.isConcurrent) this.#end();
+    return error;
+  }
+
+  /** Queues the journal like any other write, so that it shares a batch and a log entry with other commits. */
+  async #commitJournal(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
+    const { writes, clock, concurrent } = this.#deps;
+    const { idempotencyKey, client, activityId, tokenId } = this.#options;
+    this.#requireAdmitted();
+    const request = {
+      database: this.#name,
+      kind: "batch",
+      statements: this.#journal.entries,
+      mustExist: true,
+      ...AS_ROWS,
+      ...{ client, activityId, tokenId, timeoutMs },
+      ...idempotencyKey !== undefined && { idempotencyKey },
+    } as const;
+    try {
+      const { index } = await writes.write(request, clock.nowMs() + timeoutMs, false);
+      concurrent.counts.concurrentCommits++;
+      concurrent.leave(this.#name, this, index);
+      this.#end();
+      return { index };
+    } catch (error) {
+      this.#afterFailure(error);
+      // As in SQLite, a deferred foreign key violation leaves the transaction open.
+      if (!(error instanceof NodeError) || error.code !== "constraint_failed") this.#end();
+      throw error;
+    }
+  }
+
+  /**
+   * Upgrades to a write transaction. A conflict ends a concurrent transaction. After any other failure the
+   * transaction is unchanged, so the client can retry or roll back.
+   * @param lockReason set if the database allows concurrent transactions
+   */
+  async #takeWriter(
+    { timeoutMs, signal, noWait }: TransactionRunOptions,
+    lockReason: LockReason | undefined,
+  ): Promise<Transaction> {
+    const { writes, clock, concurrent } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
     this.#requireIdle();
     this.#isBusy = true;
     try {
       const options = { ...this.#options, access: "write", signal, noWait } as const;
-      const upgrade = { replaces: this.#reservation };
+      const upgrade = { replaces: this.#reservation, lockReason };
       const writer = await writes.beginTransaction(this.#name, options, deadlineMs, upgrade);
       try {
-        if (this.#pointInTime !== undefined) await this.#revalidateReads(this.#pointInTime, deadlineMs);
-        if (this.#isOver) throw notOpen();
+        this.#requireOpen();
+        if (this.isConcurrent) await this.#replayIn(writer, deadlineMs, signal);
+        else if (this.#pointInTime !== undefined) await this.#revalidateReads(this.#pointInTime, deadlineMs);
+        this.#requireOpen();
       } catch (error) {
         await writer.rollback();
-        throw error;
+        throw this.#afterFailure(error);
       }
-      this.#seen.close();
-      this.#letViewGo();
-      return this.#writer = writer;
+      if (lockReason !== undefined) concurrent.counts.locks[lockReason]++;
+      this.#enter({ phase: "locked", writer });
+      return writer;
     } finally {
       this.#becomeFree();
+    }
+  }
+
+  /** Repeats a concurrent transaction under the write lock. The writer compares each result. */
+  async #replayIn(
+    writer: Transaction,
+    deadlineMs: Milliseconds,
+    signal: CancelSignal | undefined,
+  ): Promise<void> {
+    this.#requireAdmitted();
+    for (const entry of this.#journal.entries) {
+      const { format, rowShape } = entry.recorded;
+      const timeoutMs = Math.max(1, deadlineMs - this.#deps.clock.nowMs());
+      try {
+        await writer.run(entry, { format, rowShape, timeoutMs, signal });
+      } catch (error) {
+        // The writer's error also has the counters of the failed replay, which are not the client's.
+        throw error instanceof NodeError && error.code === "transaction_conflict" ? replayConflict() : error;
+      }
     }
   }
 
@@ -290,116 +504,17 @@ export class DeferredTransaction implements Transaction {
     try {
       if (now.database === database && now.index === index) return;
       const untilMs = clock.nowMs() + LIMITS.transactionRereadMsMax;
-      const isSame = await this.#seen.areSame(async (query) =>
-        pool.readInline(now.database, { ...query, isRerun: true }, now.index) ??
-          await pool.read(now, { ...query, isRerun: true, deadlineMs: untilMs })
-      );
-      if (!isSame) throw this.#isOver ? notOpen() : conflict();
+      const isSame = await this.#journal.areSame(async ({ sql, parameters, caller, recorded }) => {
+        const { format, rowShape, wallMs } = recorded;
+        const query = { sql, parameters, caller, format, rowShape, wallMs, isRerun: true };
+        return pool.readInline(now.database, query, now.index) ??
+          await pool.read(now, { ...query, deadlineMs: untilMs });
+      });
+      this.#requireOpen();
+      if (!isSame) throw conflict();
     } finally {
       now.close();
     }
-  }
-}
-
-type SeenQuery = InlineQuery & Pick<PoolQuery, "caller"> & QueryTask;
-
-interface SeenResult {
-  readonly query: SeenQuery;
-  readonly size: number;
-  /** The result, or its digest. */
-  readonly expected: Uint8Array | string;
-}
-
-/**
- * Records a transaction's query results, to check later whether the queries still return the same results. Most
- * are never compared, so a result is hashed only if there is no memory to keep it.
- */
-export class SeenResults {
-  readonly #budget: ByteBudget;
-  /** Undefined once the results have been discarded. */
-  #results: SeenResult[] | undefined = [];
-  #queryBytes = 0;
-  #responseBytes = 0;
-  #keptBytes = 0;
-
-  constructor(budget: ByteBudget) {
-    this.#budget = budget;
-  }
-
-  /**
-   * Whether there are too many queries or results to record. The limits restrict both memory use and the time
-   * for which a rerun can block other writes.
-   */
-  get isTooMuch(): boolean {
-    return this.#queryBytes > LIMITS.transactionReadsBytesMax ||
-      this.#responseBytes > LIMITS.transactionAnswersBytesMax;
-  }
-
-  add(query: SeenQuery, outcome: EncodedFields | NodeError): void {
-    const bytes = bytesOf(outcome);
-    if (bytes === undefined || this.#results === undefined) return;
-    this.#queryBytes += QUERY_BYTES + statementSize(query);
-    this.#responseBytes += bytes.length;
-    if (this.isTooMuch) return this.close();
-    this.#results.push({ query, size: bytes.length, expected: this.#keep(bytes) ?? hexDigestOf(bytes) });
-  }
-
-  #keep(bytes: Uint8Array): Uint8Array | undefined {
-    // The result may be part of a larger message, all of which would stay in memory.
-    const size = bytes.buffer.byteLength + BUFFER_BYTES;
-    const budget = this.#budget;
-    if (this.#keptBytes + size > KEPT_BYTES_MAX || budget.bytes + size > budget.bytesMax) return undefined;
-    this.#keptBytes += size;
-    budget.bytes += size;
-    return bytes;
-  }
-
-  /** Reruns the queries in order and stops at the first result that differs. */
-  async areSame(run: (query: SeenQuery) => Promise<EncodedFields>): Promise<boolean> {
-    if (this.#results === undefined) return false;
-    for (const { query, size, expected } of this.#results) {
-      const bytes = bytesOf(await outcomeOf(run(query)));
-      if (bytes?.length !== size) return false;
-      const isSame = typeof expected === "string"
-        ? hexDigestOf(bytes) === expected
-        : Buffer.compare(bytes, expected) === 0;
-      if (!isSame) return false;
-    }
-    return true;
-  }
-
-  /** Discards the results and releases their memory. */
-  close(): void {
-    this.#results = undefined;
-    this.#budget.bytes -= this.#keptBytes;
-    this.#keptBytes = 0;
-  }
-}
-
-/** Limits the results that one transaction keeps, so that a few transactions cannot use the whole budget. */
-const KEPT_BYTES_MAX = 64 * 1024;
-/** Memory overhead of a kept result. */
-const BUFFER_BYTES = 256;
-/** Memory overhead of a recorded query, in addition to its SQL and parameters. */
-const QUERY_BYTES = 128;
-const UTF8 = new TextEncoder();
-
-/**
- * Returns the bytes that represent a query's outcome. Some errors count as outcomes: "no such table" reveals
- * the database's state, and a client may act on it. Returns undefined for an error that reveals nothing about
- * the database.
- */
-function bytesOf(outcome: EncodedFields | NodeError): Uint8Array | undefined {
-  if (!(outcome instanceof NodeError)) return outcome.bytes;
-  return outcome.code === "sql_error" ? UTF8.encode(outcome.message) : undefined;
-}
-
-async function outcomeOf(response: Promise<EncodedFields>): Promise<EncodedFields | NodeError> {
-  try {
-    return await response;
-  } catch (error) {
-    if (error instanceof NodeError) return error;
-    throw error;
   }
 }
 
@@ -419,6 +534,15 @@ function viewExpired(): NodeError {
   return new NodeError(
     "view_expired",
     `Cannot continue reading in the transaction: its view expired after ${limit.value} ms; begin a new transaction`,
+    { limit },
+  );
+}
+
+function expired(): NodeError {
+  const limit = { name: "transactionAloneMsMax", value: LIMITS.transactionAloneMsMax };
+  return new NodeError(
+    "timeout",
+    `Transaction rolled back: it was open for ${limit.value} ms, which is the limit; nothing was logged`,
     { limit },
   );
 }

@@ -131,16 +131,19 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     });
   }
 
-  #run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
+  #run(sent: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
     if (this.#end !== undefined) throw again(this.#end);
     const { format, rowShape, timeoutMs, signal, isDescribed } = options;
     const runMsMax = Math.min(LIMITS.adminRequestMsMax, timeoutMs);
-    const { database: { name: database }, deps: { quarantine } } = this.#writer;
+    const { database: { name: database }, deps: { quarantine, concurrent } } = this.#writer;
+    const rowids = isDescribed === true ? undefined : concurrent.rowidsOf(database);
+    const statement = rowids?.reserve(sent) ?? sent;
     const work = { database, statements: [statement] };
     const isOnProbation = quarantine.admit(work);
     this.#sql = statement.sql;
     const running = this.#runStep({ kind: "run", statement, isDescribed, format, rowShape, runMsMax });
     return andThen(this.#stoppedBy(signal, running), (outcome) => {
+      if (outcome.ok) rowids?.noteResult(statement, outcome.value.outcome);
       const isEarly = this.#pending.isPipelined === true && mayBeProvisional(statement, outcome);
       if (isEarly) {
         this.#hasReturnedEarly = true;

@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/active_statement.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest } from "../../service/sql.ts";
+import type { LockReason } from "../../sql/journal/lock_reason.ts";
 import { ADD_MIGRATION, ADD_POSITION } from "../../sql/procedures/built_in/migration_table.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Committed } from "./commit_queue.ts";
@@ -48,6 +49,7 @@ export interface PendingTransaction extends
   readonly holder?: never;
   /** If this reservation still holds the lock, the transaction takes the lock over without waiting. */
   readonly replaces?: WriteLockHolder | undefined;
+  readonly lockReason?: LockReason | undefined;
 }
 
 /** A reservation that is waiting for the write lock. */
@@ -144,6 +146,7 @@ export function describePending(
     kind,
     sql,
     isReservation: isReservation(pending) || undefined,
+    lockReason: "lockReason" in pending ? pending.lockReason : undefined,
   };
   return { ...what, ...how, sinceMs: pending.queuedMs, stateSinceMs, cancel };
 }

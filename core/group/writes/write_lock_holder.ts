@@ -9,6 +9,7 @@ import type { ViewPages } from "../../executor/view_pages.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import type { Database } from "../../pages/database.ts";
+import type { ConcurrentDatabases } from "../concurrent/concurrent_databases.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -44,6 +45,7 @@ export interface WriterDeps {
       | "writerSpilledBytes"
     >
     & { readonly code: Pick<CodeDelivery, "bring">; readonly pages: Pick<ViewPages, "readPages"> };
+  readonly concurrent: Pick<ConcurrentDatabases, "rowidsOf">;
   readonly slow: SlowStatements;
   readonly quarantine: Pick<Quarantine, "admit" | "exonerate">;
   readonly clock: Clock;
@@ -62,7 +64,10 @@ export interface WriterDeps {
 }
 
 /** The parts of a session's results that the cluster must act on. */
-export type ToNote = Pick<WriteResults, "systemTables" | "lackingCode" | "unfinished" | "bodies" | "parts">;
+export type ToNote = Pick<
+  WriteResults,
+  "systemTables" | "unreserved" | "lackingCode" | "unfinished" | "bodies" | "parts"
+>;
 
 /** The lock holder's conditions for replicating a spilled transaction. */
 export interface PartOptions {
@@ -88,6 +93,7 @@ export interface HeldWriter {
     readonly systemTablesRejection: string | undefined;
     readonly moduleRejection: ReturnType<SystemTableList["moduleRejection"]>;
     readonly partsRejection: string | undefined;
+    readonly unreserved: WriteResults["unreserved"];
     readonly beforeOpen: () => NodeError | undefined;
   };
   /**

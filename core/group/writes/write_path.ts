@@ -19,6 +19,7 @@ import type { Quarantine } from "../../executor/quarantine.ts";
 import { CatalogChanges, isCleanCopy } from "./catalog_changes.ts";
 import { CommitNotices } from "./commit_notices.ts";
 import { CommitQueue } from "./commit_queue.ts";
+import { ConcurrentDatabases } from "../concurrent/concurrent_databases.ts";
 import { requireValidName } from "../database_name.ts";
 import { DatabaseWriters } from "./database_writer.ts";
 import { DeferredTransaction, type DeferredTransactionDeps } from "./deferred_transaction.ts";
@@ -37,6 +38,7 @@ import type { Transaction, TransactionOptions, WriteRequest, WriteResponse } fro
 import {
   idempotencyKeyOf,
   type Pending,
+  type PendingTransaction,
   type PendingWrite,
   type Turn,
   type WriteCommitted,
@@ -75,6 +77,7 @@ export class WritePath {
   readonly catalog: CatalogChanges;
   readonly rollbacks: RollbackEntries;
   readonly gate: TransactionGate;
+  readonly concurrent: ConcurrentDatabases;
   readonly #deps: WritePathDeps;
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
@@ -107,12 +110,16 @@ export class WritePath {
     );
     let batchNumber = 0;
     const largeCommits = new LargeCommits(deps);
-    const shared = { ...deps, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };
+    const concurrent = this.concurrent = new ConcurrentDatabases(deps);
+    const shared = { ...deps, concurrent, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);
     this.catalog = new CatalogChanges({ ...deps, log, writers });
     this.rollbacks = new RollbackEntries({ ...deps, log, writers });
-    const keptResults = byteBudget(bufferLimits(deps.memory), "transactionResultsBytesMax");
-    this.#deferredDeps = { ...deps, writes: this, keptResults };
+    const budgets = {
+      results: byteBudget(bufferLimits(deps.memory), "transactionResultsBytesMax"),
+      statements: byteBudget(bufferLimits(deps.memory), "journalsBytesMax"),
+    };
+    this.#deferredDeps = { ...deps, writes: this, concurrent, budgets };
   }
 
   get waitingCount(): number {
@@ -124,7 +131,8 @@ export class WritePath {
   /** Returns a database's writes and transactions that are queued, running or waiting to commit. */
   active(database: string): ActiveStatement[] {
     const writers = [...this.#writers].filter((writer) => writer.database.name === database);
-    return [...this.commits.active(database), ...writers.flatMap((writer) => writer.active())];
+    const holders = [...writers, ...this.concurrent.participantsOf(database)];
+    return [...this.commits.active(database), ...holders.flatMap((each) => each.active())];
   }
 
   /** See `DatabaseWriter`. */
@@ -160,6 +168,13 @@ export class WritePath {
       await this.catalog.notFound(request.database, deadlineMs);
     try {
       quotas.countWrite(database);
+      const rowids = request.isDry === true ? undefined : this.concurrent.rowidsOf(request.database);
+      if (rowids !== undefined) {
+        request = {
+          ...request,
+          statements: request.statements.map((each) => rowids.reserve(each)),
+        };
+      }
       const { result, index, committedMs } = await new Promise<WriteCommitted>((resolve, reject) => {
         const bytes = statementsSize(request.statements);
         const write: PendingWrite = {
@@ -176,6 +191,7 @@ export class WritePath {
         onQueued();
       });
       assert(index <= store.publishedIndex, "A write succeeded before its state was committed");
+      rowids?.noteResult(request.statements.at(-1), result.fields.outcome);
       if (runsAlone) quarantine.exonerate(request);
       if (request.isDry === true) await this.catalog.dropUnused(database, deadlineMs);
       else this.catalog.keep(database);
@@ -274,7 +290,7 @@ export class WritePath {
     name: string,
     { access, signal, ...own }: Omit<TransactionOptions, "timeoutMs">,
     deadlineMs: Milliseconds,
-    upgrade?: { readonly replaces: Reservation | undefined },
+    upgrade?: Pick<PendingTransaction, "replaces" | "lockReason">,
   ): Promise<Transaction> {
     if (this.#isStopped) throw stopping();
     if (signal?.aborted === true) throw gaveUp();
@@ -376,7 +392,8 @@ export class WritePath {
 
   /** Whether a write or transaction with this idempotency key is queued, running or waiting to commit. */
   hasKey(database: string, key: string): boolean {
-    return this.active(database).some(({ subject }) => idempotencyKeyOf(subject as Pending) === key);
+    return this.concurrent.participantsOf(database).some(({ pendingKey }) => pendingKey === key) ||
+      this.active(database).some(({ subject }) => idempotencyKeyOf(subject as Pending) === key);
   }
 
   onAppended(): void {

@@ -142,6 +142,8 @@ export interface TransactionResponse {
   readonly isProvisional?: true;
   /** See `Transaction.isKeyed`. */
   readonly isKeyed?: true;
+  /** See `Transaction.isConcurrent`. */
+  readonly isConcurrent?: true;
   readonly error?: ErrorRecord;
   readonly fields?: EncodedFields;
   /** After the commit, the commit's log index. Before the commit, `Transaction.shownIndex`. */

@@ -177,9 +177,13 @@ export class HeldTransactions {
   }
 
   #responseFor(id: number, transaction?: Transaction): TransactionResponse {
-    const { isOpen = false, isProvisional, isKeyed, shownIndex: index } = transaction ?? {};
-    const response = { holder: this.#nodeId, id, isOpen, index, ...isKeyed === true && { isKeyed } };
-    return isProvisional === true ? { ...response, isProvisional } : response;
+    const { isOpen = false, isProvisional, isKeyed, isConcurrent, shownIndex: index } = transaction ?? {};
+    return {
+      ...{ holder: this.#nodeId, id, isOpen, index },
+      ...isKeyed === true && { isKeyed },
+      ...isConcurrent === true && { isConcurrent },
+      ...isProvisional === true && { isProvisional },
+    };
   }
 }
 
@@ -231,6 +235,10 @@ export class RemoteTransaction implements Transaction {
 
   get isKeyed(): boolean {
     return this.#last?.isKeyed === true;
+  }
+
+  get isConcurrent(): boolean {
+    return this.#last?.isConcurrent === true;
   }
 
   get isProvisional(): boolean {

@@ -70,10 +70,13 @@ export function canRunInline(session: SqlSession, sql: string): boolean {
   return hasOnlyInlineOperations(session, sql) && !isRecursive(session, sql);
 }
 
+/** Returns the EXPLAIN of a statement. It keeps MySQL's rules and dqlite's settings, which change the program. */
+export function explaining(sql: string, text: string = sql): string {
+  return `${sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : dqliteMarkOf(sql)}EXPLAIN ${text}`;
+}
+
 function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
-  // MySQL's rules and dqlite's settings change the program.
-  const rules = sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : dqliteMarkOf(sql);
-  return session.use(`${rules}EXPLAIN ${sql}`, ({ engine, facts }) => {
+  return session.use(explaining(sql), ({ engine, facts }) => {
     // Only new sessions load edited statistics, so a replay could use different query plans.
     if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
     for (let length = 1; engine.step(); length++) {

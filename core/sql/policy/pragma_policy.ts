@@ -2,6 +2,7 @@
  * The allowlist of PRAGMAs. A denylist would be unsafe, because any SQLite release may add a dangerous
  * PRAGMA. Such a PRAGMA could modify files or change the state of a connection that many clients share.
  */
+import { concurrentPragma, SELECT_CONCURRENT } from "../../sql_text/concurrent_pragma.ts";
 import { foreignKeysSwitch } from "../../sql_text/foreign_keys_switch.ts";
 import { parsePragma } from "../../sql_text/pragma.ts";
 
@@ -79,6 +80,7 @@ const CHANGING: ReadonlySet<string> = new Set([
 
 const REASONS: ReadonlyMap<string, string> = new Map([
   ["auto_vacuum", "a database's auto_vacuum mode is fixed when it is created"],
+  ["concurrent_transactions", "it takes ON or OFF"],
   ["encoding", "every database is created in UTF-8"],
   [
     "foreign_keys",
@@ -148,10 +150,13 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   writable_schema: [OFF, "SELECT 0 AS writable_schema WHERE 0"],
 };
 
-/** Returns the query that replaces a no-op PRAGMA, or undefined for any other SQL. */
+/** Returns the SQL that replaces a no-op PRAGMA or one of walraft's own, or undefined for any other SQL. */
 export function settledPragma(sql: string): string | undefined {
   if (foreignKeysSwitch(sql) === "on") return "SELECT 1 AS foreign_keys WHERE 0";
   const { name = "", value = "" } = parsePragma(sql) ?? {};
+  const concurrent = name === "concurrent_transactions" ? concurrentPragma(sql) : undefined;
+  // The writer changes this setting itself, and never runs the statement that stands in for the change.
+  if (concurrent !== undefined) return concurrent === "read" ? SELECT_CONCURRENT : "PRAGMA user_version = 0";
   if (!Object.hasOwn(SETTLED, name)) return undefined;
   const [values, response] = SETTLED[name]!;
   return values.test(value) ? response.replace("$value", value) : undefined;

@@ -8,8 +8,13 @@ import type { Clock } from "../../base/ports.ts";
 import { type ResultFormats, ResultWriters } from "../results/result_formats.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { EngineLimit, SqliteError } from "../engine.ts";
+import { isJournalEntry, type JournalEntry, replay } from "../journal/journal_entry.ts";
+import { ReservedRowids } from "../journal/reserved_rowids.ts";
+import { SessionTables } from "../procedures/session_tables.ts";
+import { rowsOf } from "../query_rows.ts";
 import { alterColumn } from "./alter_column.ts";
 import { ChangeTotal } from "./change_total.ts";
+import { setConcurrent } from "./concurrent_setting.ts";
 import { DryRun } from "./dry_run.ts";
 import { ForeignKeys } from "./foreign_keys.ts";
 import type { IdempotencyStore } from "./idempotency.ts";
@@ -58,6 +63,7 @@ export class WriteRunner {
   readonly #writers: ResultWriters;
   readonly #temporary: TemporarySchema;
   readonly #legacyAlter: LegacyAlterTable;
+  readonly rowids: ReservedRowids;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
   readonly changeTotal: ChangeTotal;
@@ -91,6 +97,7 @@ export class WriteRunner {
     this.foreignKeys = new ForeignKeys(session);
     this.#temporary = new TemporarySchema(session, this.foreignKeys, temporarySpace, limits.cacheKib);
     this.#legacyAlter = new LegacyAlterTable(session);
+    this.rowids = new ReservedRowids(session, "writer");
     this.procedures = procedures;
     this.changeTotal = new ChangeTotal(session.connection);
     this.systemTables = new SystemTableChanges(session);
@@ -122,8 +129,42 @@ export class WriteRunner {
   }
 
   #runJob(job: WriteJob): Response {
+    if (job.statements.length > 0 && job.statements.every(isJournalEntry)) {
+      return this.#runJournal(job.statements, job);
+    }
     if (job.idempotencyKey !== undefined) return this.#runKeyed(job, job.idempotencyKey);
     return { fields: this.#runOnce(job, this.#target(job)), replayed: false };
+  }
+
+  /** Commits a concurrent transaction. Its key is stored like that of any other interactive transaction. */
+  #runJournal(
+    entries: readonly JournalEntry[],
+    { idempotencyKey: key, keyTable, format }: WriteJob,
+  ): Response {
+    this.#inTransaction(() => {
+      for (const entry of entries) this.#session.policy.inTransaction(() => this.#replay(entry));
+      if (key === undefined) return;
+      this.#keys.commitOnce(key, (hash, response) => this.#quota.addKey(key, hash, response, keyTable));
+    });
+    return { fields: { format, count: 0, bytes: new Uint8Array(0) }, replayed: false };
+  }
+
+  /** Statistics do not count a replayed statement, because they have counted its rehearsal. */
+  #replay(entry: JournalEntry): EncodedFields {
+    const { parameters, recorded } = entry;
+    const run = (compiled: CompiledStatement): EncodedFields => {
+      const target = this.#target(recorded);
+      if (recorded.counters !== undefined) {
+        return this.changeTotal.addTo(this.#inside(compiled, parameters, target));
+      }
+      bindParameters(compiled.engine, parameters);
+      return rowsOf(compiled, target);
+    };
+    this.#session.wallMs = recorded.wallMs;
+    return finishing(
+      () => replay(entry, () => this.#session.use(this.rowids.apply(entry), run)),
+      () => this.#session.wallMs = undefined,
+    );
   }
 
   /**
@@ -150,10 +191,16 @@ export class WriteRunner {
   }
 
   /** Compiles and runs one of the request's statements. */
-  #use<T extends EncodedFields | StatementOutcome>(sql: string, work: (compiled: CompiledStatement) => T): T {
+  #use<T extends EncodedFields | StatementOutcome>(
+    statement: Statement,
+    work: (compiled: CompiledStatement) => T,
+  ): T {
     // A name in a cached statement may now refer to a different table.
-    if (this.#temporary.isInUse) this.#forgetOutdated();
-    return this.#session.meter.measure(sql, () => (this.#dryRun ?? this.#session).use(sql, work));
+    if (this.#temporary.isInUse || statement.rowids !== undefined) this.#forgetOutdated();
+    return this.#session.meter.measure(
+      statement.sql,
+      () => (this.#dryRun ?? this.#session).use(this.rowids.apply(statement), work),
+    );
   }
 
   /**
@@ -230,10 +277,12 @@ export class WriteRunner {
     const target = this.#target(job);
     const change = job.isDescribed ? undefined : schemaChangeOf(sql, parameters);
     const run = () => {
+      if (isJournalEntry(job.statement)) return this.#replay(job.statement);
       if (change !== undefined) return this.#changeSchema(change, target);
       if (job.isDescribed) return describeStatement(this.#session, sql, target);
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(job.statement, target));
-      return this.#use(this.foreignKeys.obeyMode(this.#legacyAlter.obey(sql)), (compiled) => {
+      const obeyed = this.foreignKeys.obeyMode(this.#legacyAlter.obey(sql));
+      return this.#use({ ...job.statement, sql: obeyed }, (compiled) => {
         this.foreignKeys.beforeChange(compiled.facts);
         return this.#inside(compiled, parameters, target);
       });
@@ -264,8 +313,10 @@ export class WriteRunner {
     const run = () => this.#statement(compiled, parameters, target);
     const mayFailLate = !compiled.isReadOnly &&
       (compiled.returnsRows || compiled.facts.altersTable || this.foreignKeys.isGuarded);
-    // A column change runs several statements, so SQLite cannot undo it after an error.
-    if (compiled.columnChange !== undefined) return this.#inSavepoint(undefined, run);
+    // These changes run several statements, so SQLite cannot undo them after an error.
+    if ((compiled.columnChange ?? compiled.concurrentSwitch) !== undefined) {
+      return this.#inSavepoint(undefined, run);
+    }
     return mayFailLate ? this.#inSavepoint(compiled, run) : run();
   }
 
@@ -301,7 +352,7 @@ export class WriteRunner {
       const { sql, parameters } = statement;
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(statement, target));
       return this.#session.policy.inTransaction(() =>
-        this.#use(sql, (compiled) => this.#inside(compiled, parameters, target))
+        this.#use(statement, (compiled) => this.#inside(compiled, parameters, target))
       );
     },
     runBatch: (statements, target) =>
@@ -312,7 +363,7 @@ export class WriteRunner {
       run: (statement, target) => {
         const { sql, parameters } = statement;
         if (isCall(sql)) return this.#call(statement, target, this.#procedureContext.reading);
-        return this.#use(sql, (compiled) => {
+        return this.#use(statement, (compiled) => {
           if (!compiled.isReadOnly) throw declaredToRead();
           return this.#inside(compiled, parameters, target);
         });
@@ -390,7 +441,10 @@ export class WriteRunner {
    * statement access different tables.
    */
   #forgetOutdated(): void {
-    if (this.#changedSchema) this.#session.forgetStatements();
+    if (this.#changedSchema) {
+      this.#session.forgetStatements();
+      this.rowids.forgetSchema();
+    }
     this.#mayUndoSchema ||= this.#changedSchema;
     this.#changedSchema = false;
   }
@@ -413,6 +467,7 @@ export class WriteRunner {
 
   #note(compiled: CompiledStatement): void {
     if (!compiled.isReadOnly) this.procedures.beforeWrite();
+    this.rowids.note(compiled);
     this.#changedSchema ||= compiled.facts.changesSchema;
     this.#isReadOnly &&= compiled.isReadOnly;
     if (compiled.facts.adds) this.#wal.onlyDeletes = false;
@@ -428,7 +483,7 @@ export class WriteRunner {
   #execute(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#inTransaction(() => this.#call(statement, target));
-    return this.#use(sql, (compiled) => {
+    return this.#use(statement, (compiled) => {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
@@ -483,14 +538,19 @@ export class WriteRunner {
   #batchStatement(statement: Statement, target: ResponseTarget): StatementOutcome {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#writeCall(statement, target);
-    return this.#use(this.foreignKeys.obey(this.#legacyAlter.obey(sql)), (compiled) => {
-      this.#note(compiled);
-      this.foreignKeys.beforeChange(compiled.facts);
-      if (compiled.isVacuum) {
-        throw rejected("VACUUM cannot run inside a batch; send it with execute, without an idempotency key");
-      }
-      return this.#writeResult(compiled, parameters, target);
-    });
+    return this.#use(
+      { ...statement, sql: this.foreignKeys.obey(this.#legacyAlter.obey(sql)) },
+      (compiled) => {
+        this.#note(compiled);
+        this.foreignKeys.beforeChange(compiled.facts);
+        if (compiled.isVacuum) {
+          throw rejected(
+            "VACUUM cannot run inside a batch; send it with execute, without an idempotency key",
+          );
+        }
+        return this.#writeResult(compiled, parameters, target);
+      },
+    );
   }
 
   #statement(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
@@ -505,6 +565,9 @@ export class WriteRunner {
   ): StatementOutcome {
     const { connection } = this.#session;
     bindParameters(compiled.engine, parameters);
+    if (compiled.concurrentSwitch !== undefined) {
+      return this.#switchConcurrent(compiled.concurrentSwitch, target);
+    }
     const step = () => this.changeTotal.counting(compiled, () => this.#step(compiled, parameters, target));
     if (!compiled.countsChanges) return step();
     this.#changesOnFailure = 0;
@@ -519,6 +582,17 @@ export class WriteRunner {
       connection.setChanges(this.#changesOnFailure);
       throw error;
     }
+  }
+
+  #switchConcurrent(isOn: boolean, { writer }: ResponseTarget): StatementOutcome {
+    setConcurrent(
+      this.#session,
+      new SessionTables(this.#session, this.#clock, this.#procedureContext.onWrite),
+      isOn,
+    );
+    const lastInsertRowid = this.#session.connection.lastInsertRowid();
+    writer.outcome(0, lastInsertRowid);
+    return { rowCount: 0, changes: 0, lastInsertRowid };
   }
 
   #step(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): StatementOutcome {
@@ -612,7 +686,7 @@ export class WriteRunner {
   #runSingle(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#call(statement, target);
-    return this.#use(sql, (compiled) => {
+    return this.#use(statement, (compiled) => {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) {
         throw rejected(

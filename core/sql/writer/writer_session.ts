@@ -7,6 +7,7 @@ import type { ResultFormats } from "../results/result_formats.ts";
 import { type AddedFunctions, type EngineModule, SqliteError } from "../engine.ts";
 import { IdempotencyStore } from "./idempotency.ts";
 import type { InstancePool } from "../instance_pool.ts";
+import type { UnreservedRowids } from "../journal/reserved_rowids.ts";
 import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
 import { type PageSource, sqliteVersionIn } from "../page_source.ts";
@@ -121,9 +122,10 @@ export interface WriteBatch {
    * changed.
    */
   readonly systemTables?: SystemTableUpdate | undefined;
+  readonly unreserved?: UnreservedRowids | undefined;
 }
 
-export type Changes = Pick<WriteBatch, "pages" | "spilled" | "pageCount" | "systemTables">;
+export type Changes = Pick<WriteBatch, "pages" | "spilled" | "pageCount" | "systemTables" | "unreserved">;
 
 /**
  * The only connection that writes to a database. It reads at the last appended log index (the tip). Calls are
@@ -222,6 +224,11 @@ export class WriterSession {
   limitWal(bytes: number): void {
     this.#walBytesMax = Math.min(bytes, this.#limits.walBytesMax);
     this.#files.wal.keep(this.#walBytesMax);
+  }
+
+  /** See `ReservedRowids.continueFrom`. */
+  continueFrom(unreserved: UnreservedRowids): void {
+    this.#runner.rowids.continueFrom(unreserved);
   }
 
   /** Must be called before requests that run scripts. */
@@ -325,13 +332,18 @@ export class WriterSession {
   }
 
   #takeChanges(batchNumber: BatchNumber): Changes {
-    const { systemTables: changes, procedures } = this.#runner;
+    const { systemTables: changes, procedures, rowids } = this.#runner;
     const deployed = procedures.takeDeployed();
     const systemTables = changes.hasChanged ? this.#session.guard(() => changes.take(deployed)) : undefined;
     const { wal } = this.#files;
     const { pageCount } = wal;
     if (wal.hasSpilledCommit) return { systemTables, pages: [], spilled: wal.spilledPages(), pageCount };
-    return { systemTables, pages: this.#files.takePages(batchNumber), pageCount };
+    return {
+      systemTables,
+      unreserved: rowids.unreserved,
+      pages: this.#files.takePages(batchNumber),
+      pageCount,
+    };
   }
 
   /**

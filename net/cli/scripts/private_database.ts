@@ -7,6 +7,7 @@ import type { ScriptResult } from "../../client/scripts/script_requests.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { parseColumnChange } from "../../../core/sql/column_change.ts";
 import type { SqlParameter, SqlRowArray, SqlStatement } from "../../client/mod.ts";
+import { concurrentSwitch } from "../../../core/sql_text/concurrent_pragma.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { visible } from "../../common/table_format.ts";
 import { NativeConnection } from "./native_connection.ts";
@@ -60,12 +61,15 @@ export class PrivateDatabase implements Disposable {
     this.#db.exec("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF");
   }
 
-  /** Like `run`, but also accepts CALL and libSQL's ALTER COLUMN, which only a node's writer implements. */
+  /** Like `run`, but also accepts CALL, libSQL's ALTER COLUMN and walraft's stored setting, which only a node's writer implements. */
   async runAny(statement: SqlStatement, keyword: string = keywordOf(statement.sql)): Promise<void> {
     if (this.#foreignKeys.needsRules(statement.sql, keyword)) {
       this.#foreignKeys.followsSqlite = await this.#isUpgradedCluster?.() ?? false;
     }
-    if (keyword !== "CALL" && parseColumnChange(statement.sql) === undefined) {
+    if (
+      keyword !== "CALL" &&
+      (parseColumnChange(statement.sql) ?? concurrentSwitch(statement.sql)) === undefined
+    ) {
       return this.run(statement, keyword);
     }
     const { runAsNode } = await import("./node_statement.ts");

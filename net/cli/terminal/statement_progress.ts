@@ -67,7 +67,12 @@ export function describeProgress(entries: readonly ActivityEntry[], elapsedMs: n
   return [`${Math.floor(elapsedMs / 1_000)} s`, ...parts].join(", ");
 }
 
-export function describeState({ state, waitsFor, writtenBytes, replicatedBytes }: ActivityEntry): string {
+export function describeState(entry: ActivityEntry): string {
+  if (entry.concurrent === true) return "idle, concurrent";
+  return describeWork(entry) + (entry.lockReason === undefined ? "" : ` (lock reason: ${entry.lockReason})`);
+}
+
+function describeWork({ state, waitsFor, writtenBytes, replicatedBytes }: ActivityEntry): string {
   if (waitsFor !== undefined) return `waits for ${waitsFor}`;
   if (writtenBytes === undefined) return state.replaceAll("_", " ");
   return replicatedBytes === undefined

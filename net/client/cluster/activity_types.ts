@@ -5,7 +5,7 @@ export interface ActivityEntry {
   /** The ID to pass to `Database.cancel()`. */
   readonly id: string;
   readonly kind: "query" | "write" | "transaction";
-  /** `idle` means that a transaction holds the write lock and is waiting for its client. */
+  /** `idle` means that a transaction is waiting for its client. It holds the write lock unless it is `concurrent`. */
   readonly state: "running" | "idle" | "waits_for_executor" | "waits_for_writer" | "waits_for_majority";
   /** The ID of the entry that holds the write lock. It is set only while this entry is waiting for that lock. */
   readonly waitsFor: string | undefined;
@@ -19,6 +19,10 @@ export interface ActivityEntry {
   readonly writtenBytes?: number;
   /** During such a commit, the part of `writtenBytes` that was sent to the other nodes. */
   readonly replicatedBytes?: number;
+  /** Set for an idle concurrent transaction, which blocks no writer. */
+  readonly concurrent?: boolean;
+  /** Why a transaction needs the write lock although its database allows concurrent transactions, such as `random`. */
+  readonly lockReason?: string;
   /**
    * The first part of the statement's text, with values replaced by `?`. For an idle transaction, this is its
    * last statement.
@@ -47,12 +51,13 @@ type EntryJson = Omit<ActivityEntry, "waitsFor" | "tokenId" | "stateMs"> & {
   readonly state_ms: number;
   readonly written_bytes?: number;
   readonly replicated_bytes?: number;
+  readonly lock_reason?: string;
 };
 
 export function toActivity({ activity, silent_members }: Json): Activity {
   return {
     entries: (activity as EntryJson[]).map((
-      { waits_for, token_id, state_ms, written_bytes, replicated_bytes, ...rest },
+      { waits_for, token_id, state_ms, written_bytes, replicated_bytes, lock_reason, ...rest },
     ) => ({
       ...rest,
       waitsFor: waits_for ?? undefined,
@@ -60,6 +65,7 @@ export function toActivity({ activity, silent_members }: Json): Activity {
       stateMs: state_ms,
       ...written_bytes !== undefined && { writtenBytes: written_bytes },
       ...replicated_bytes !== undefined && { replicatedBytes: replicated_bytes },
+      ...lock_reason !== undefined && { lockReason: lock_reason },
     })),
     silentMembers: silent_members as number[],
   };

@@ -113,8 +113,11 @@ function RunningRow({ running: { database, entry }, isWide, onEnd }: RunningRowP
   );
 }
 
-function describeState({ state, waitsFor, tokenId, writtenBytes, replicatedBytes }: ActivityEntry): string {
-  const by = tokenId === undefined ? "" : `, token ${tokenId}`;
+function describeState(entry: ActivityEntry): string {
+  const { state, waitsFor, tokenId, writtenBytes, replicatedBytes, lockReason } = entry;
+  const by = (lockReason === undefined ? "" : ` (lock reason: ${lockReason})`) +
+    (tokenId === undefined ? "" : `, token ${tokenId}`);
+  if (entry.concurrent === true) return `idle, concurrent${by}`;
   if (waitsFor !== undefined) return `waiting for ${waitsFor}${by}`;
   if (writtenBytes !== undefined) {
     return replicatedBytes === undefined

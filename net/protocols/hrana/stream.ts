@@ -117,7 +117,8 @@ export class Stream {
     }
     const { isBegun, isOpen, isProvisional, mayHaveChanges } = transaction;
     // If a lost transaction committed, the database's last change may be that commit.
-    const index = mayHaveChanges ? isOpen ? changeIndex() : 0 : undefined;
+    // A concurrent transaction has no lock that would keep the index from changing before its commit is queued.
+    const index = mayHaveChanges ? isOpen && !transaction.isConcurrent ? changeIndex() : 0 : undefined;
     return encodeState({
       ...this.#session.save(),
       storedSql: entries.length === 0 ? undefined : entries,

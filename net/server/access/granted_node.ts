@@ -25,6 +25,7 @@ import {
   requireTimeout,
   type Right,
 } from "../../common/principal.ts";
+import { concurrentSwitch } from "../../../core/sql_text/concurrent_pragma.ts";
 import { hasDqliteSetting } from "../../../core/sql_text/dqlite_mark.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 
@@ -469,7 +470,9 @@ class Client {
     requirePermission(this.principal, "write", database);
     const { sql } = statement;
     const isWrite = CHANGES_ROWS.test(keywordOf(sql)) || changesOnlyTemporary(sql);
-    if (isWrite && !hasDqliteSetting(sql, "ignore_check_constraints")) return;
+    const changesRules = hasDqliteSetting(sql, "ignore_check_constraints") ||
+      concurrentSwitch(sql) !== undefined;
+    if (isWrite && !changesRules) return;
     requirePermission(this.principal, "schema", database);
   }
 

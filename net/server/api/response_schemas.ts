@@ -137,7 +137,7 @@ export const Activity = z.strictObject({
     /** The ID to pass to `DELETE /v1/databases/{database}/activity/{id}`. */
     id: z.string(),
     kind: z.enum(["query", "write", "transaction"]),
-    /** `idle` means that a transaction holds the write lock and is waiting for its client. */
+    /** `idle` means that a transaction is waiting for its client. It holds the write lock unless it is `concurrent`. */
     state: z.enum(["running", "idle", "waits_for_executor", "waits_for_writer", "waits_for_majority"]),
     /** The ID of the blocking activity, which holds the write lock. */
     waits_for: z.string().nullable(),
@@ -152,6 +152,12 @@ export const Activity = z.strictObject({
     ),
     replicated_bytes: z.int().optional().describe(
       "During such a commit, the part of written_bytes that was sent",
+    ),
+    concurrent: z.boolean().optional().describe(
+      "Set for an idle concurrent transaction, which blocks no writer",
+    ),
+    lock_reason: z.string().optional().describe(
+      "Why a transaction needs the write lock although its database allows concurrent transactions",
     ),
     /** The start of the SQL, with values replaced by `?`. For an idle transaction, this is its last statement. */
     sql: z.string(),

@@ -21,6 +21,8 @@ export class ConflictHistory {
   #runLength = 0;
   /** The number of transactions left in the current run. */
   #left = 0;
+  /** Whether the latest transaction had a conflict that does not count. */
+  #hasForgiven = false;
 
   /** See `TransactionRunOptions.reserveMs`. It doubles with each failed retry, so that slow clients progress too. */
   get reserveMs(): Milliseconds | undefined {
@@ -37,11 +39,18 @@ export class ConflictHistory {
   /** Treats the next transaction as the retry of one that conflicted this many times in another session. */
   resume(conflicts: number): void {
     this.#conflicts = Math.max(this.#conflicts, conflicts);
-    this.#left ||= 1;
+    if (conflicts === 0) this.#hasForgiven = true;
+    else this.#left ||= 1;
   }
 
-  /** Records how a transaction that began with a plain BEGIN turned out. */
-  record(outcome: "conflicted" | "wrote" | "only_read"): void {
+  /**
+   * Records how a transaction that began with a plain BEGIN turned out. An isolated conflict of a concurrent transaction
+   * does not count, because a retry under the lock would delay every other commit.
+   */
+  record(outcome: "conflicted" | "wrote" | "only_read", isConcurrent = false): void {
+    this.#hasForgiven = outcome === "conflicted" && isConcurrent && !this.#hasForgiven &&
+      this.#runLength === 0;
+    if (this.#hasForgiven) return;
     this.#conflicts = outcome === "conflicted" ? this.#conflicts + 1 : 0;
     if (outcome === "only_read") this.#left = this.#runLength = 0;
     else if (outcome === "conflicted") {

@@ -24,6 +24,7 @@ import { type StatementDescription, toDescription } from "./statement_descriptio
 import type { TransactionPhase } from "./transaction_phase.ts";
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
+import { concurrentSwitch } from "../../../core/sql_text/concurrent_pragma.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
 import { isOptimize, listingOptimize, parsePragma } from "../../../core/sql_text/pragma.ts";
 import { legacyAlterPragma } from "../../../core/sql_text/legacy_alter_table.ts";
@@ -39,6 +40,8 @@ export type SessionNode = Pick<Sql, "query" | "write" | "beginTransaction" | "ca
 export interface LockWait {
   readonly timeoutMs: Milliseconds;
   readonly noWait: boolean;
+  /** Set for a locking read, for which a concurrent transaction needs no lock. See `TransactionRunOptions`. */
+  readonly isRowLock?: boolean;
   readonly signal: CancelSignal;
 }
 
@@ -298,6 +301,9 @@ export class Session {
       case "read":
         if (isBegun) return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
         if (this.#asksForState(text)) return this.#write(text, parameters);
+        if (keyword === "PRAGMA" && concurrentSwitch(text) !== undefined) {
+          return this.#write(text, parameters);
+        }
         if (keyword === "PRAGMA" && isOptimize(text)) return this.#optimize(text, signal);
         return andThen(this.#query(text, parameters, signal), this.#withSpace);
       case "call":
@@ -362,7 +368,7 @@ export class Session {
    * method only waits until all earlier holders of the lock have committed or rolled back.
    */
   async lock(wait: LockWait): Promise<void> {
-    const options = { ...AS_ROWS, ...wait, needsWriter: true };
+    const options = { ...AS_ROWS, ...wait, needsWriter: true, mayRehearse: wait.isRowLock };
     if (this.transaction.isBegun) {
       if (!this.holdsLock) await this.transaction.run(NO_OP, [], options);
       return;
@@ -437,7 +443,7 @@ export class Session {
       // A read-only transaction has nothing to roll back.
       const fields = this.onlyReads ? undefined : await this.#runInTransaction(statement, parameters, signal);
       transaction.note(control);
-      return fields;
+      return transaction.isConcurrent ? undefined : fields;
     } catch (error) {
       if (!isBegun && transaction.isBegun) await transaction.rollback();
       throw error;
@@ -593,10 +599,12 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
+    const mayRehearse = needsWriter && (kind === "savepoint" || REHEARSED.test(keyword));
     const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;
     const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.#format, needsWriter, signal };
     const { recordTotal, rethrowWithTotal } = this.counters;
-    const run = (): MaybePromise<EncodedFields> => this.transaction.run(text, parameters, options);
+    const run = (): MaybePromise<EncodedFields> =>
+      this.transaction.run(text, parameters, mayRehearse ? { ...options, mayRehearse } : options);
     const runCounted = mayWrite ? () => andThen(catching(run, rethrowWithTotal), recordTotal) : run;
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
       return runCounted();
@@ -609,3 +617,5 @@ export class Session {
 const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
 const NO_OPTIONS: RunOptions = {};
 const NO_OP = "SELECT 1";
+/** The first words of the statements that a concurrent transaction can rehearse. */
+const REHEARSED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;

@@ -20,7 +20,7 @@ interface OpenState {
   readonly transaction: Transaction;
   /** Whether the transaction began with an idempotency key. */
   readonly hasKey: boolean;
-  /** Whether the transaction is known to hold the write lock. */
+  /** Whether the transaction is known to hold the write lock, unless it is concurrent. */
   hasWriter: boolean;
 }
 
@@ -50,7 +50,7 @@ export class SessionTransaction {
    * The latest transaction, if it began with a plain BEGIN and can still conflict. Undefined once `#conflicts`
    * has its outcome.
    */
-  #optimistic: { firstStatement?: Statement } | undefined;
+  #optimistic: { firstStatement?: Statement; isConcurrent?: true } | undefined;
   #state: TransactionState = IDLE;
 
   constructor(deps: SessionTransactionDeps) {
@@ -76,13 +76,18 @@ export class SessionTransaction {
 
   /** Whether a transaction is open and has taken the write lock. */
   get holdsLock(): boolean {
-    return this.#state.phase === "open" && this.#state.hasWriter;
+    return this.#state.phase === "open" && this.#state.hasWriter && !this.isConcurrent;
+  }
+
+  /** See `Transaction.isConcurrent`. */
+  get isConcurrent(): boolean {
+    return this.#state.phase === "open" && this.#state.transaction.isConcurrent === true;
   }
 
   /** Unlike `holdsLock`, this is true after a failed first write, and false as soon as the lock times out. */
   get blocksWriters(): boolean {
     if (this.#state.phase !== "open") return false;
-    const { isOpen, hasWriter = this.#state.hasWriter } = this.#state.transaction;
+    const { isOpen, hasWriter = this.holdsLock } = this.#state.transaction;
     return isOpen && hasWriter;
   }
 
@@ -130,7 +135,7 @@ export class SessionTransaction {
     if (this.#state.phase === "closed") throw sessionClosed();
     this.#enter({ phase: "beginning" });
     this.savepoints.note({ kind: "rollback" });
-    if (this.#optimistic?.firstStatement !== undefined) this.#conflicts.record("only_read");
+    this.#recordOutcome(this.#optimistic?.isConcurrent === true ? "wrote" : "only_read");
     this.#optimistic = access === "deferred" && isolation === "serializable" ? {} : undefined;
     try {
       const transaction = access === "write" || isolation === "serializable"
@@ -165,15 +170,14 @@ export class SessionTransaction {
     const reserveMs = this.#reserveMsFor(statement);
     const own = reserveMs === undefined ? options : { ...options, reserveMs };
     const response = catching(() => transaction.run(statement, own), (error) => {
-      if (error instanceof NodeError && error.code === "transaction_conflict") {
-        this.#recordOutcome("conflicted");
-      }
+      this.#recordFailure(error);
       if (!transaction.isOpen && this.#state === state) this.#end("aborted", "rollback");
       return this.#deps.timeout.rethrow(error);
     });
     return andThen(response, (fields) => {
       state.hasWriter ||= options.needsWriter === true;
-      if (state.hasWriter) this.#recordOutcome("wrote");
+      if (this.holdsLock) this.#recordOutcome("wrote");
+      else if (this.isConcurrent && this.#optimistic !== undefined) this.#optimistic.isConcurrent = true;
       return fields;
     });
   }
@@ -187,11 +191,17 @@ export class SessionTransaction {
     return this.#conflicts.reserveMs;
   }
 
-  #recordOutcome(outcome: "wrote" | "conflicted"): void {
-    const first = this.#optimistic?.firstStatement;
+  #recordFailure(error: unknown): void {
+    if (error instanceof NodeError && error.code === "transaction_conflict") {
+      this.#recordOutcome("conflicted");
+    }
+  }
+
+  #recordOutcome(outcome: "wrote" | "conflicted" | "only_read"): void {
+    const { firstStatement: first, isConcurrent } = this.#optimistic ?? {};
     if (first === undefined) return;
     this.#optimistic = undefined;
-    this.#conflicts.record(outcome);
+    this.#conflicts.record(outcome, isConcurrent);
     if (outcome === "conflicted") this.#deps.retries?.add(first, this.#conflicts.conflicts);
   }
 
@@ -208,6 +218,7 @@ export class SessionTransaction {
       return (await state.transaction.commit(timeout.commitMs)).index;
     } catch (error) {
       if (error instanceof NodeError) mayHaveCommitted = error.mayHaveCommitted;
+      this.#recordFailure(error);
       return timeout.rethrow(error);
     } finally {
       // As in SQLite, a deferred foreign key violation leaves the transaction open. Any other outcome ends it.

@@ -315,7 +315,7 @@ export class ClientTransactions {
   /** Takes the write lock for a locking read. A client that cannot write never blocks other writers. */
   async #lockRows(
     statement: ClientStatement,
-    { isExclusive, waitSeconds }: Locking & { kind: "rows" },
+    { isExclusive, waitSeconds, skipsLocked }: Locking & { kind: "rows" },
     signal: CancelSignal,
   ): Promise<void> {
     const { database = this.#database, kind, command } = statement;
@@ -331,8 +331,10 @@ export class ClientTransactions {
     }
     if (!this.#isAutocommit && !this.session.transaction.isBegun) await this.#begin();
     const session = this.sessionFor(database);
+    // These options promise that no other transaction has the rows, which only the real lock can ensure.
+    const isRowLock = waitSeconds === undefined && skipsLocked !== true;
     try {
-      await this.#waitFor((wait) => session.lock(wait), database, waitSeconds, signal);
+      await this.#waitFor((wait) => session.lock({ ...wait, isRowLock }), database, waitSeconds, signal);
       this.#wantsLock = true;
     } catch (error) {
       const isTimeout = error instanceof NodeError ? error.code === "timeout" : error instanceof MysqlFailure;

@@ -17,7 +17,7 @@ export interface LockedTable {
 export type Locking =
   & (
     /** FOR UPDATE is exclusive. FOR SHARE and LOCK IN SHARE MODE are not. */
-    | { readonly kind: "rows"; readonly isExclusive: boolean }
+    | { readonly kind: "rows"; readonly isExclusive: boolean; readonly skipsLocked?: true }
     | { readonly kind: "tables"; readonly tables: readonly LockedTable[] }
     | { readonly kind: "unlock" }
   )
@@ -59,6 +59,7 @@ function rowLocks(tokens: Tokens, found: (Locking & { kind: "rows" }) | undefine
       kind: "rows",
       isExclusive: next === "UPDATE" || found?.isExclusive === true,
       waitSeconds: wait === Infinity ? undefined : wait,
+      ...(found?.skipsLocked || isNext(tokens, end, "SKIP", "LOCKED")) && { skipsLocked: true },
     };
   }
   return found;

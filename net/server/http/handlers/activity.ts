@@ -5,7 +5,7 @@ import type { HttpResponse } from "../http_message.ts";
 /** `GET /v1/databases/{database}/activity` */
 export async function activity(exchange: Exchange): Promise<HttpResponse> {
   const { activities, unreachable } = await exchange.node.activity(exchange.database);
-  const body = activities.map(({ id, kind, state, waitsFor, tokenId, ms, stateMs, sql, ...progress }) => ({
+  const body = activities.map(({ id, kind, state, waitsFor, tokenId, ms, stateMs, sql, ...optional }) => ({
     id,
     kind,
     state,
@@ -14,8 +14,10 @@ export async function activity(exchange: Exchange): Promise<HttpResponse> {
     ms: Math.round(ms),
     state_ms: Math.round(stateMs),
     sql,
-    ...progress.writtenBytes !== undefined && { written_bytes: progress.writtenBytes },
-    ...progress.replicatedBytes !== undefined && { replicated_bytes: progress.replicatedBytes },
+    ...optional.writtenBytes !== undefined && { written_bytes: optional.writtenBytes },
+    ...optional.replicatedBytes !== undefined && { replicated_bytes: optional.replicatedBytes },
+    ...optional.isConcurrent && { concurrent: true },
+    ...optional.lockReason && { lock_reason: optional.lockReason },
   }));
   return exchange.respond(
     200,

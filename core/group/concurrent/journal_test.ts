@@ -1,0 +1,99 @@
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { NodeError } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { EncodedFields } from "../../sql/values.ts";
+import { Journal } from "./journal.ts";
+
+const OPTIONS = { format: "json", rowShape: "arrays" } as const;
+
+const query = (sql: string, parameters: readonly string[] = []) => ({ sql, parameters, ...OPTIONS });
+
+function rows(text: string): EncodedFields {
+  return { format: "json", count: 1, bytes: new TextEncoder().encode(text) };
+}
+
+const budget = (bytesMax = 1_000_000) => ({ bytes: 0, bytesMax });
+const newJournal = (results = budget(), statements = budget()) => new Journal({ results, statements });
+const add = (journal: Journal, asked: ReturnType<typeof query>, outcome: EncodedFields | NodeError) =>
+  journal.add(asked, { ...asked, wallMs: 0 }, outcome);
+const noTable = () => new NodeError("sql_error", "no such table: t");
+
+/** Reruns the queries and returns whether the results matched and which queries ran. */
+async function compare(
+  seen: Journal,
+  responses: Record<string, EncodedFields | NodeError>,
+): Promise<{ isSame: boolean; ran: string[] }> {
+  const ran: string[] = [];
+  const isSame = await seen.areSame(({ sql }) => {
+    ran.push(sql);
+    const response = responses[sql] as EncodedFields | NodeError;
+    return response instanceof NodeError ? Promise.reject(response) : Promise.resolve(response);
+  });
+  return { isSame, ran };
+}
+
+Deno.test("Journal compares all results, including SQL errors, and stops at the first difference", async () => {
+  const seen = newJournal();
+  add(seen, query("a"), rows("1"));
+  add(seen, query("b"), noTable());
+  add(seen, query("c"), rows("3"));
+  const same = { a: rows("1"), b: noTable(), c: rows("3") };
+  deepStrictEqual(await compare(seen, same), { isSame: true, ran: ["a", "b", "c"] });
+  for (
+    const b of [rows("1"), new NodeError("sql_error", "no such column: x"), new NodeError("timeout", "late")]
+  ) {
+    deepStrictEqual(await compare(seen, { ...same, b }), { isSame: false, ran: ["a", "b"] });
+  }
+});
+
+Deno.test("Journal keeps results within a shared budget, and compares the rest by digest", async () => {
+  const shared = budget(1_500);
+  const [same, changed] = [rows("x".repeat(1_000)), rows("y".repeat(1_000))];
+  const both = [newJournal(shared), newJournal(shared)];
+  for (const seen of both) {
+    add(seen, query("a"), same);
+    ok(shared.bytes >= 1_000 && shared.bytes <= shared.bytesMax, String(shared.bytes));
+    strictEqual((await compare(seen, { a: same })).isSame, true);
+    strictEqual((await compare(seen, { a: changed })).isSame, false);
+  }
+  for (const seen of both) {
+    seen.close();
+    // A query can finish after its transaction was rolled back.
+    add(seen, query("a"), same);
+  }
+  strictEqual(shared.bytes, 0);
+});
+
+Deno.test("Journal ignores errors that reveal nothing about the database", async () => {
+  const seen = newJournal();
+  add(seen, query("a"), new NodeError("timeout", "late"));
+  deepStrictEqual(await compare(seen, {}), { isSame: true, ran: [] });
+});
+
+Deno.test("Journal discards oversized reads and treats them as changed", async () => {
+  const many = newJournal();
+  for (let i = 0; i < LIMITS.transactionReadsBytesMax / 128; i++) add(many, query("a"), rows("1"));
+  const texts = newJournal();
+  add(texts, query("a", ["x".repeat(LIMITS.transactionReadsBytesMax)]), rows("1"));
+  const responses = newJournal();
+  add(responses, query("a"), rows("x".repeat(LIMITS.transactionAnswersBytesMax + 1)));
+  for (const seen of [many, texts, responses]) {
+    strictEqual(seen.isTooMuch, true);
+    deepStrictEqual(await compare(seen, { a: rows("1") }), { isSame: false, ran: [] });
+  }
+});
+
+Deno.test("Journal charges concurrent transactions to a shared budget, and says why one needs the lock", () => {
+  const shared = budget(1_500);
+  const [first, second] = [newJournal(budget(), shared), newJournal(budget(), shared)];
+  const large = query("a", ["x".repeat(1_000)]);
+  strictEqual(first.makeSpace(large, 0), undefined);
+  strictEqual(second.makeSpace(large, 0), "memory");
+  strictEqual(first.makeSpace(large, LIMITS.journalBytesMax), "size");
+  first.close();
+  strictEqual(second.makeSpace(large, 0), undefined);
+  add(second, query("b"), noTable());
+  strictEqual(second.makeSpace(query("c"), 0), "error");
+  second.close();
+  strictEqual(shared.bytes, 0);
+});

@@ -1,0 +1,90 @@
+/** The recorded statements of a deferred transaction, and the comparison of their results. */
+import { Buffer } from "node:buffer";
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import { hexDigestOf } from "../../codec/page_digest.ts";
+import { ResultCode, SqliteError } from "../engine.ts";
+import type { EncodedFields, ResultFormat, RowShape, Statement, StatementOutcome } from "../values.ts";
+
+/** The values of `changes()`, `last_insert_rowid()` and `total_changes()`. */
+export interface Counters extends Pick<StatementOutcome, "changes" | "lastInsertRowid"> {
+  readonly totalChanges?: number | undefined;
+}
+
+/** The inputs of a statement, apart from its text and parameters, and the result that the client received. */
+export interface Recorded {
+  readonly format: ResultFormat;
+  readonly rowShape: RowShape;
+  readonly wallMs: Milliseconds | undefined;
+  /** The counters before the statement. Undefined for a query that preceded all rehearsals, which returns only rows. */
+  readonly counters?: Counters | undefined;
+  /** Undefined for a savepoint statement, which has no result. */
+  readonly expected?: Expected | undefined;
+}
+
+export interface Expected {
+  readonly size: number;
+  /** The encoded result, or its digest. */
+  readonly bytes: Uint8Array | string;
+  /** The counters after the statement, if `Recorded.counters` is set. */
+  readonly counters?: Counters | undefined;
+}
+
+export interface JournalEntry extends Statement {
+  readonly recorded: Recorded;
+}
+
+export function isJournalEntry(statement: Statement | undefined): statement is JournalEntry {
+  return statement?.recorded !== undefined;
+}
+
+export function isExpected(
+  expected: Expected,
+  { bytes, outcome }: Pick<EncodedFields, "bytes" | "outcome">,
+): boolean {
+  if (bytes.length !== expected.size) return false;
+  if (expected.counters !== undefined && !areSameCounters(expected.counters, outcome)) return false;
+  return typeof expected.bytes === "string"
+    ? hexDigestOf(bytes) === expected.bytes
+    : Buffer.compare(bytes, expected.bytes) === 0;
+}
+
+function areSameCounters(a: Counters, b: Counters | undefined): boolean {
+  return String(a.changes) === String(b?.changes) &&
+    String(a.lastInsertRowid) === String(b?.lastInsertRowid) &&
+    a.totalChanges === b?.totalChanges;
+}
+
+/**
+ * Repeats a statement that succeeded before. The caller must roll back after an error.
+ * @throws NodeError transaction_conflict unless `run` returns the result that the client received
+ */
+export function replay({ recorded: { expected } }: JournalEntry, run: () => EncodedFields): EncodedFields {
+  let fields: EncodedFields;
+  try {
+    fields = run();
+  } catch (error) {
+    throw dependsOnData(error) ? replayConflict() : error;
+  }
+  if (expected !== undefined && !isExpected(expected, fields)) throw replayConflict();
+  return fields;
+}
+
+const SQLITE_MISMATCH = 20;
+const SQLITE_BUSY_SNAPSHOT = 517;
+
+/** Whether the rows or the schema caused the error, as opposed to a limit or a fault. */
+export function dependsOnData(error: unknown): boolean {
+  if (!(error instanceof SqliteError)) return false;
+  const code = error.primaryCode;
+  return code === ResultCode.error || code === ResultCode.constraint || code === SQLITE_MISMATCH;
+}
+
+export function replayConflict(): NodeError {
+  return new NodeError(
+    "transaction_conflict",
+    "Transaction rolled back: another write changed the result of one of its statements; " +
+      "retry the whole transaction, or use BEGIN IMMEDIATE to take the write lock first",
+    { sqlite_code: SQLITE_BUSY_SNAPSHOT },
+  );
+}

@@ -1,0 +1,281 @@
+/** Tests concurrent transactions through sessions, at the leader and at a follower. */
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { AS_ROWS } from "../../../core/base/settings.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+
+import { ClientMemory } from "./client_memory.ts";
+import { grantedNode } from "../access/granted_node.ts";
+import { Session } from "./session.ts";
+
+const CONFLICT = { code: "transaction_conflict" };
+const SCHEMA = `
+  PRAGMA concurrent_transactions = ON;
+  CREATE TABLE stock (id INTEGER PRIMARY KEY, n INTEGER CHECK (n >= 0));
+  INSERT INTO stock VALUES (1, 10), (2, 10), (3, 1);
+  CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE, at DEFAULT CURRENT_TIMESTAMP);
+  CREATE TABLE lines (order_id REFERENCES orders ON DELETE CASCADE, item)`;
+
+class Client {
+  readonly session: Session;
+
+  constructor(readonly cluster: NodeCluster, id: number) {
+    this.session = new Session(cluster.node(id), "main", { ...new ClientMemory(), format: "json" });
+  }
+
+  /** Returns the rows of the last statement, without advancing the clock. */
+  async send(sql: string) {
+    let rows: unknown[][] | undefined;
+    for (const statement of statementsOf(sql)) {
+      const fields = await this.session.run(statement, []);
+      rows = fields && JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).rows;
+    }
+    return rows;
+  }
+
+  run(sql: string) {
+    return this.cluster.finish(this.send(sql));
+  }
+
+  async lockingRead(sql: string) {
+    const signal = new AbortController().signal;
+    await this.session.lock({ timeoutMs: 10_000, noWait: false, isRowLock: true, signal });
+    return await this.send(sql);
+  }
+}
+
+function test(name: string, body: (clients: Client[], cluster: NodeCluster, id: number) => Promise<void>) {
+  Deno.test(`concurrent transactions: ${name}`, async () => {
+    const cluster = await NodeCluster.start(3);
+    for (const id of [1, 2]) {
+      const clients = Array.from({ length: 3 }, () => new Client(cluster, id));
+      await new Client(cluster, id).run(SCHEMA);
+      await body(clients, cluster, id);
+      for (const { session } of clients) await cluster.finish(session.close());
+      if (id === 1) await cluster.finish(cluster.node(id).dropDatabase("main", 10_000));
+    }
+    await cluster.close();
+  });
+}
+
+const countsOf = (cluster: NodeCluster) => cluster.leader!.node.member.group.writes.concurrent.counts;
+
+test("the setting is stored, and without it the first write takes the lock", async ([a, b], cluster) => {
+  deepStrictEqual(await a.run("PRAGMA concurrent_transactions"), [[1]]);
+  await cluster.finish(cluster.node(1).branch("main", { name: "copy", timeoutMs: 10_000 }));
+  deepStrictEqual(await cluster.rows(1, "PRAGMA concurrent_transactions", { database: "copy" }), [[1]]);
+  await cluster.finish(cluster.node(1).dropDatabase("copy", 10_000));
+  await rejects(a.run("PRAGMA concurrent_transactions = maybe"), /ON or OFF/);
+  await b.run("PRAGMA concurrent_transactions = OFF");
+  deepStrictEqual(await b.run("SELECT changes(), total_changes(), last_insert_rowid()"), [[0, 0, 0]]);
+  deepStrictEqual(await a.run("PRAGMA concurrent_transactions"), [[0]]);
+  await a.run("BEGIN CONCURRENT; UPDATE stock SET n = 0");
+  strictEqual(a.session.holdsLock, true);
+});
+
+test(
+  "each sees its snapshot and its own writes, and an idle one blocks nothing",
+  async ([a, b, c], cluster) => {
+    await a.run("BEGIN; UPDATE stock SET n = n - 1 WHERE id = 1; INSERT INTO orders (name) VALUES ('a')");
+    await b.run("BEGIN; UPDATE stock SET n = n - 2 WHERE id = 1; INSERT INTO orders (name) VALUES ('b')");
+    await c.run("INSERT INTO orders (name) VALUES ('c')");
+    await a.run("INSERT INTO lines VALUES (last_insert_rowid(), 1)");
+    deepStrictEqual(await a.run("SELECT id, item FROM lines JOIN orders ON id = order_id"), [[1, 1]]);
+    deepStrictEqual(await a.run("SELECT changes(), total_changes()"), [[1, 3]]);
+    const { activities } = await cluster.finish(cluster.node(2).activity("main"));
+    deepStrictEqual(activities.map(({ isConcurrent, state }) => [isConcurrent, state]), [[true, "idle"], [
+      true,
+      "idle",
+    ]]);
+    await b.run("COMMIT");
+    await a.run("COMMIT");
+    deepStrictEqual(await c.run("SELECT n FROM stock WHERE id = 1"), [[7]]);
+    deepStrictEqual(await c.run("SELECT id, name FROM orders ORDER BY id"), [[1, "a"], [2, "b"], [3, "c"]]);
+  },
+);
+
+test("a changed result fails the commit, and the second retry takes the lock", async ([a, b], cluster) => {
+  const before = structuredClone(countsOf(cluster));
+  for (let round = 0; round < 2; round++) {
+    await a.run("BEGIN; INSERT INTO lines VALUES (NULL, 1); SELECT sum(n) FROM stock");
+    await b.run("UPDATE stock SET n = n + 1 WHERE id = 2");
+    await rejects(a.run("COMMIT"), CONFLICT);
+    strictEqual(a.session.transaction.phase, "idle");
+  }
+  deepStrictEqual(await b.run("SELECT count(*) FROM lines"), [[0]]);
+  await a.run("BEGIN; INSERT INTO lines VALUES (NULL, 1)");
+  const { activities } = await cluster.finish(cluster.node(2).activity("main"));
+  deepStrictEqual(activities.map(({ lockReason }) => lockReason), ["retry"]);
+  await a.run("COMMIT");
+  const { conflicts, locks } = countsOf(cluster);
+  deepStrictEqual([conflicts - before.conflicts, locks.retry - before.locks.retry], [2, 1]);
+});
+
+test("only one of two buyers gets the last item", async ([a, b, c]) => {
+  for (const buyer of [a, b]) await buyer.run("BEGIN; UPDATE stock SET n = n - 1 WHERE id = 3");
+  await a.run("COMMIT");
+  await rejects(b.run("COMMIT"), CONFLICT);
+  deepStrictEqual(await c.run("SELECT n FROM stock WHERE id = 3"), [[0]]);
+});
+
+test("savepoints stay concurrent, and undone results must still be true", async ([a, b]) => {
+  await a.run(
+    `BEGIN; INSERT INTO orders (name) VALUES ('kept'); SAVEPOINT s; DELETE FROM orders; DELETE FROM stock;
+    ROLLBACK TO s; RELEASE s`,
+  );
+  deepStrictEqual(await a.run("SELECT name, (SELECT count(*) FROM stock) FROM orders"), [["kept", 3]]);
+  strictEqual(a.session.transaction.isConcurrent, true);
+  await a.run("COMMIT; SAVEPOINT outer_one; SAVEPOINT s; DELETE FROM stock; ROLLBACK TO s");
+  await b.run("DELETE FROM stock WHERE id = 1");
+  await rejects(a.run("RELEASE outer_one"), CONFLICT);
+  deepStrictEqual(await b.run("SELECT name, (SELECT count(*) FROM stock) FROM orders"), [["kept", 2]]);
+});
+
+test("what cannot be replayed takes the lock, and keeps the earlier writes", async ([a, b], cluster) => {
+  await b.run(`CREATE VIRTUAL TABLE texts USING fts5(body);
+    CREATE TABLE tokens (token DEFAULT (randomblob(8)), body)`);
+  const series = (count: number) =>
+    `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${count})`;
+  const cases = [
+    ["statement", "CREATE TABLE more (x)"],
+    ["statement", "PRAGMA user_version = 2"],
+    ["random", "SELECT random()"],
+    ["random", "INSERT INTO tokens (body) VALUES (1)"],
+    ["virtual_table", "INSERT INTO texts VALUES ('x')"],
+    ["size", `${series(LIMITS.rehearsedRowsMax + 1)} INSERT INTO lines SELECT NULL, i FROM s`],
+    ["size", "SELECT hex(zeroblob(200000))"],
+    ["size", "UPDATE stock SET n = 5;".repeat(LIMITS.rehearsedWritesMax)],
+    ["error", "UPDATE stock SET n = -1"],
+    ["error", "RELEASE missing"],
+  ];
+  for (const [at, [reason, sql]] of cases.entries()) {
+    await a.run(`BEGIN; INSERT INTO orders (name) VALUES ('${at}')`);
+    strictEqual(a.session.transaction.isConcurrent, true);
+    if (reason === "error") await rejects(a.run(sql), /CHECK constraint|no such savepoint/);
+    else await a.run(sql);
+    const { activities } = await cluster.finish(cluster.node(1).activity("main"));
+    deepStrictEqual(activities.map(({ lockReason }) => lockReason), [reason], sql);
+    await a.run("COMMIT");
+    deepStrictEqual(await b.run("SELECT count(*) FROM orders"), [[at + 1]]);
+  }
+  await a.run("BEGIN; DELETE FROM orders");
+  await b.run("INSERT INTO orders (name) VALUES ('late')");
+  await rejects(a.run("DROP TABLE more"), CONFLICT);
+  await rejects(a.run("COMMIT"), /rolled back/);
+});
+
+test("foreign keys act in rehearsals, and a deferred violation leaves the transaction open", async ([a, b]) => {
+  await b.run(`CREATE TABLE notes (order_id REFERENCES orders DEFERRABLE INITIALLY DEFERRED);
+    INSERT INTO orders (name) VALUES ('a'); INSERT INTO lines VALUES (1, 1)`);
+  deepStrictEqual(await a.run("BEGIN; DELETE FROM orders; SELECT count(*) FROM lines"), [[0]]);
+  await a.run("INSERT INTO notes VALUES (7)");
+  await rejects(a.run("COMMIT"), { code: "constraint_failed" });
+  await a.run("INSERT INTO orders (id) VALUES (7); COMMIT; PRAGMA foreign_keys = OFF");
+  deepStrictEqual(await a.run("BEGIN; INSERT INTO lines VALUES (99, 1); COMMIT; SELECT * FROM lines"), [[
+    99,
+    1,
+  ]]);
+});
+
+test("a reserved ID never overwrites a row, and AUTOINCREMENT never reuses one", async ([a, b]) => {
+  const unreserved = "INSERT INTO orders (name) SELECT 'other'";
+  await a.run("BEGIN; INSERT OR REPLACE INTO stock (n) VALUES (5)");
+  await b.run("INSERT INTO stock (n) SELECT 6");
+  await rejects(a.run("COMMIT"), CONFLICT);
+  deepStrictEqual(await b.run("SELECT n FROM stock WHERE id > 3"), [[6]]);
+  deepStrictEqual(await a.run("BEGIN; INSERT INTO orders (name) VALUES ('a') RETURNING id"), [[1]]);
+  await b.run(`${unreserved}; DELETE FROM orders`);
+  await rejects(a.run("COMMIT"), CONFLICT);
+});
+
+test("upserts and rows without an ID column do not conflict", async (clients) => {
+  for (const [at, client] of clients.entries()) {
+    await client.run(
+      `BEGIN; INSERT INTO orders (id, name) VALUES (NULL, '${at}') ON CONFLICT (name) DO NOTHING;
+      INSERT INTO lines VALUES (NULL, 1), (NULL, 2); INSERT INTO main.stock DEFAULT VALUES`,
+    );
+  }
+  for (const client of clients.toReversed()) await client.run("COMMIT");
+  deepStrictEqual(await clients[0].run("SELECT id, name FROM orders ORDER BY id"), [[1, "0"], [2, "1"], [
+    3,
+    "2",
+  ]]);
+  deepStrictEqual(await clients[0].run("SELECT max(id), (SELECT count(*) FROM lines) FROM stock"), [[6, 6]]);
+});
+
+test("identical locking reads take turns, and give way at a deadlock", async (clients, cluster) => {
+  const read = (id: number) => `SELECT n FROM stock WHERE id = ${id}`;
+  await cluster.finish(Promise.all(clients.map(async (client) => {
+    await client.send("BEGIN; INSERT INTO lines VALUES (NULL, 1)");
+    const [[n]] = (await client.lockingRead(read(1)))!;
+    await client.send(`UPDATE stock SET n = ${n as number - 1} WHERE id = 1; COMMIT`);
+  })));
+  const [a, b] = clients;
+  deepStrictEqual(await a.run(read(1)), [[7]]);
+  const { clock } = cluster.network;
+  for (const [at, client] of [a, b].entries()) {
+    await client.run("BEGIN");
+    await cluster.finish(client.lockingRead(read(at + 1)));
+  }
+  const startMs = clock.nowMs();
+  await cluster.finish(Promise.all([a, b].map(async (client, at) => {
+    await client.lockingRead(read(2 - at));
+    await client.send("COMMIT");
+  })));
+  ok(clock.nowMs() - startMs < LIMITS.rowTurnMsMax);
+});
+
+test(
+  "a key is waiting from the first write, and cancellation or age ends the transaction",
+  async ([a], cluster, id) => {
+    const node = cluster.node(id);
+    const stateOf = async (idempotencyKey: string) =>
+      (await cluster.finish(
+        node.writeOutcome({ database: "main", idempotencyKey, timeoutMs: 10_000, ...AS_ROWS }),
+      )).state;
+    const begin = (key: string) => {
+      a.session.transaction.useKey(key);
+      return a.run("BEGIN; INSERT INTO lines VALUES (NULL, 1)");
+    };
+    await begin("one");
+    deepStrictEqual([a.session.transaction.commitKind, await stateOf("one")], ["keyed", "waiting"]);
+    await a.run("COMMIT");
+    strictEqual(await stateOf("one"), "committed");
+    await begin("one");
+    await rejects(a.run("COMMIT"), { code: "idempotency_mismatch" });
+    await begin("two");
+    const { activities: [{ id: activityId }] } = await cluster.finish(node.activity("main"));
+    await cluster.finish(node.cancel("main", activityId));
+    strictEqual(await stateOf("two"), "not_done");
+    await rejects(a.run("COMMIT"), { code: "cancelled" });
+    await begin("three");
+    await cluster.advance(LIMITS.transactionAloneMsMax + 1_000, 500);
+    await rejects(a.run("COMMIT"), NodeError);
+    deepStrictEqual(await a.run("SELECT count(*) FROM lines"), [[1]]);
+  },
+);
+
+Deno.test("concurrent transactions: none commits after its leader was replaced, even if it leads again", async () => {
+  const cluster = await NodeCluster.start(3);
+  const a = new Client(cluster, 1);
+  await a.run(`${SCHEMA}; BEGIN; DELETE FROM stock`);
+  await cluster.finish(cluster.node(1).transferLeadership(2, 30_000));
+  await cluster.finish(cluster.node(2).transferLeadership(1, 30_000));
+  await rejects(a.run("COMMIT"), { code: "not_leader", mayHaveCommitted: false });
+  deepStrictEqual(await a.run("SELECT count(*) FROM stock"), [[3]]);
+  await cluster.close();
+});
+
+Deno.test("concurrent transactions: changing the setting needs schema permission", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (x)");
+  const principal = { role: "client", grants: [{ database: "main", right: "write" }] } as const;
+  const node = grantedNode(cluster.node(1), principal, () => {});
+  const session = new Session(node, "main", { ...new ClientMemory(), format: "json" });
+  const [set, read] = statementsOf("PRAGMA concurrent_transactions = ON; PRAGMA concurrent_transactions");
+  await rejects(cluster.finish(session.run(set, [])), { code: "forbidden" });
+  await cluster.finish(session.run(read, []));
+  await cluster.close();
+});

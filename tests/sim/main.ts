@@ -6,6 +6,7 @@
  *   deno task sim --minutes 5           run consecutive seeds, starting at a random one
  *   deno task sim --from 1 --count 200  run seeds 1 to 200
  *   deno task sim --clone --minutes 5   simulate a cluster and its copy sharing one archive
+ *   deno task sim --serial --count 2000 run only the transactions that are compared with a serial run
  *   deno task sim --canary "name"       find a run that detects the canary and store it in canaries.jsonl
  */
 import { parseArgs } from "node:util";
@@ -13,7 +14,7 @@ import { CANARIES } from "./canaries.ts";
 import { recordCanaryRun } from "./canary_runs.ts";
 import { simulateClone } from "./clone_simulation.ts";
 import { searchCanary, SEEDS_MAX } from "./plant_canary.ts";
-import { type OnNote, simulate } from "./simulation.ts";
+import { type OnNote, planOf, simulate } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 
 const { values } = parseArgs({
@@ -24,6 +25,7 @@ const { values } = parseArgs({
     count: { type: "string" },
     trace: { type: "boolean", default: false },
     clone: { type: "boolean", default: false },
+    serial: { type: "boolean", default: false },
     canary: { type: "string" },
     plan: { type: "string" },
   },
@@ -69,14 +71,19 @@ let steps = 0;
 for (let seed = from; runs < count; seed++) {
   if (count === Infinity && performance.now() - startMs > minutes * 60_000) break;
   try {
-    const report = await (values.clone ? simulateClone(seed, onNote) : simulate(seed, onNote, plan));
-    if (only !== undefined) console.log(JSON.stringify(report, undefined, 2));
+    const report = await (values.clone
+      ? simulateClone(seed, onNote)
+      : simulate(seed, onNote, plan ?? planOf(seed, values.serial)));
+    if (only !== undefined) {
+      console.log(JSON.stringify(report, undefined, 2));
+    }
     steps += report.steps;
   } catch (error) {
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
     console.error(`Seed ${seed} failed after ${runs} passing seeds in ${seconds} s:`);
     console.error(error);
-    console.error(`Replay it with: deno task sim ${values.clone ? "--clone " : ""}--seed ${seed}`);
+    const scenario = values.clone ? "--clone " : values.serial ? "--serial " : "";
+    console.error(`Replay it with: deno task sim ${scenario}--seed ${seed}`);
     Deno.exit(1);
   }
   runs++;

@@ -43,6 +43,19 @@ const FEATURES = [
   "archive file of a deposed leader",
 ];
 
+/** How often these events must occur with the `--serial` seeds. */
+const SERIAL_COUNTS_MIN = {
+  "concurrent commit on a leader": 300,
+  "concurrent commit on a follower": 300,
+  "concurrent conflict": 200,
+  "lock after rehearsals": 80,
+  "commit after a deferred violation": 2,
+  "rowids committed out of order": 10,
+  "leader killed during a commit": 8,
+  "keyed commit committed": 100,
+  "keyed commit not_done": 50,
+};
+
 Deno.test("simulate(): a seed is reproducible", async () => {
   // The first seed generates a plan with an archive.
   for (const seed of [45, 5030]) {
@@ -58,6 +71,15 @@ Deno.test("simulate(): the seeds pass, and a full run reaches every feature (pro
   if (isRotating) return;
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
+});
+
+Deno.test("simulate(): transactions equal a serial run, and a full run has many concurrent ones", async () => {
+  const counts = await simulateAll(rotatingSeeds("serial", SEEDS.slice(0, 100), 20), { isSerial: true });
+  if (isRotating) return;
+  deepStrictEqual(
+    Object.entries(SERIAL_COUNTS_MIN).filter(([name, min]) => (counts.get(name) ?? 0) < min),
+    [],
+  );
 });
 
 Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome", async () => {

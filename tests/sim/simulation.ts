@@ -16,8 +16,10 @@ import { Faults, isExpected, wasRemoved } from "./faults.ts";
 import { History } from "./history.ts";
 import { LiveClients } from "./live_client.ts";
 import { LogModel, sumsOfFile } from "./log_model.ts";
+import { SERIAL_DATABASE } from "./serial_client.ts";
+import { SerialWorkload } from "./serial_workload.ts";
 import { type Machine, SimCluster, STEP_MS } from "./sim_cluster.ts";
-import { drawPlan, hasPast, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
+import { drawPlan, drawSerialPlan, hasPast, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
 import { DATABASES, SHORT_DATABASE, Workload } from "./workload.ts";
 
 /** The summary of a run. The same seed always produces the same report. */
@@ -68,24 +70,31 @@ export function simulate(seed: number, onNote: OnNote = () => {}, plan = planOf(
  * @returns how often each event occurred
  * @throws Error that names the failing seed
  */
-export async function simulateAll(seeds: Iterable<number>): Promise<ReadonlyMap<string, number>> {
+export async function simulateAll(
+  seeds: Iterable<number>,
+  { isSerial = false } = {},
+): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const seed of seeds) {
     try {
-      const { responses, faults, events } = await simulate(seed);
+      const { responses, faults, events } = await simulate(seed, undefined, planOf(seed, isSerial));
       for (const [name, count] of Object.entries({ ...responses, ...faults, ...events })) {
         counts.set(name, (counts.get(name) ?? 0) + count);
       }
     } catch (error) {
-      throw new Error(`Seed ${seed}; replay it with: deno task sim --seed ${seed}`, { cause: error });
+      const command = `deno task sim ${isSerial ? "--serial " : ""}--seed ${seed}`;
+      throw new Error(`Seed ${seed}; replay it with: ${command}`, { cause: error });
     }
   }
   return counts;
 }
 
-/** Generates the seed's plan. */
-export function planOf(seed: number): Plan {
-  return drawPlan(new SeededRandom(seed).fork());
+/**
+ * Generates the seed's plan.
+ * @param isSerial whether the run concentrates on the serializability check
+ */
+export function planOf(seed: number, isSerial = false): Plan {
+  return (isSerial ? drawSerialPlan : drawPlan)(new SeededRandom(seed).fork());
 }
 
 class Simulation {
@@ -109,6 +118,7 @@ class Simulation {
   readonly #model = new LogModel();
   readonly #archive: ArchiveChecker | undefined;
   #live: LiveClients | undefined;
+  #serial: SerialWorkload | undefined;
   readonly #onNote: OnNote;
 
   constructor(seed: number, plan: Plan, onNote: OnNote) {
@@ -168,6 +178,7 @@ class Simulation {
       await this.#start();
       await this.#serveWhileSick();
       this.#cluster.isHealthy = false;
+      this.#serial?.start();
       for (let i = 0; i < this.#plan.steps; i++) {
         this.#faults.step();
         this.#workload.step();
@@ -196,6 +207,11 @@ class Simulation {
     }
     await this.#until("be ready", () => this.#allReady());
     await this.#until("create tables", this.#workload.prepare());
+    if (this.#plan.serial !== undefined) {
+      const random = new SeededRandom(this.#seed + 2);
+      this.#serial = new SerialWorkload(this.#cluster, this.#history, random, this.#plan);
+      await this.#until("create the serial database", this.#serial.prepare());
+    }
     if (this.#plan.hasLiveQueries !== true) return;
     // Use a separate generator, so that the subscribers do not change the other random choices.
     const random = new SeededRandom(this.#seed + 1);
@@ -245,6 +261,7 @@ class Simulation {
     await this.#cluster.step();
     if (hasPast(this.#plan) || this.#plan.hasLiveQueries) this.#model.follow(machines);
     this.#live?.step();
+    this.#serial?.step();
   }
 
   async #pass(ms: Milliseconds): Promise<void> {
@@ -271,12 +288,13 @@ class Simulation {
     this.#faults.healAll();
     this.#workload.end();
     this.#live?.end();
+    this.#serial?.end();
     // An older version cannot join while the Raft log contains a branch or a rollback.
     if (hasPast(this.#plan)) this.#cluster.network.upgradeAll();
     await this.#until("respond to all clients", () => {
       this.#faults.healAll();
       this.#workload.step();
-      return this.#workload.openCount === 0;
+      return this.#workload.openCount === 0 && this.#serial?.isRunning !== true;
     });
     await this.#until("be ready again", () => this.#allReady());
     await this.#until("update its live queries", () => (this.#live?.outdated.length ?? 0) === 0);
@@ -423,6 +441,7 @@ class Simulation {
       await this.#checkOnce(first as Machine, database);
       await this.#checkGroups(first as Machine, database);
     }
+    await this.#serial?.check(async (sql) => (await this.#rows(first as Machine, SERIAL_DATABASE, sql)).rows);
     const all = await this.#again(
       "list databases",
       () => this.#workload.clients.ask(first as Machine, (node) => node.listDatabases()),

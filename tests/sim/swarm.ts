@@ -160,6 +160,25 @@ export interface Plan {
   readonly sicknesses?: readonly Sickness[];
   /** If omitted, the run has no archive. */
   readonly archive?: ArchivePlan;
+  /** If omitted, the run has no clients for the serializability check. */
+  readonly serial?: SerialPlan;
+}
+
+export interface SerialPlan {
+  /** The value of `PRAGMA concurrent_transactions`. With "switching", it changes during the run. */
+  readonly setting: "on" | "off" | "switching";
+  readonly clients: number;
+  /** Fewer accounts cause more conflicts. */
+  readonly accounts: number;
+  readonly hasAutoincrementTags: boolean;
+  /** Whether the run begins with a trigger that inserts orders without reserving their rowids. */
+  readonly hasFees: boolean;
+  /** The longest pause between two statements. */
+  readonly pauseMsMax: Milliseconds;
+  /** The probability that a statement is one that needs the write lock. */
+  readonly lockChance: number;
+  /** The probability that the leader loses power around the time of a commit. */
+  readonly killChance: number;
 }
 
 /** Picks a random weight for each name. About half of the names get weight 0 and never occur in the run. */
@@ -232,6 +251,44 @@ export function drawPlan(random: SeededRandom): Plan {
     sicknesses: Array.from({ length: sickCount }, () => random.pick(SICKNESSES)),
     hasKeyedCommits: random.chance(0.6),
     tuning: { ...plan.tuning, ...budget, pagePatches: random.pick(["on", "on", "auto"] as const) },
+    // An older node would prevent the setting.
+    ...random.chance(0.25) && !plan.hasOlderMembers && { serial: drawSerial(random, 2) },
+  };
+}
+
+function drawSerial(random: SeededRandom, clients: number): SerialPlan {
+  return {
+    setting: random.pick(["on", "on", "on", "on", "switching", "off"] as const),
+    clients,
+    accounts: random.pick([3, 10, 40]),
+    hasAutoincrementTags: random.chance(0.5),
+    hasFees: random.chance(0.3),
+    pauseMsMax: random.pick([10, 20, 60]),
+    lockChance: random.pick([0, 0.02, 0.1]),
+    killChance: random.pick([0, 0.005, 0.02]),
+  };
+}
+
+/** Generates a short plan in which the serializability check has more clients, and the other clients are idle. */
+export function drawSerialPlan(random: SeededRandom): Plan {
+  const { archive: _, spillAfterBytes, ...plan } = drawPlan(random);
+  return {
+    ...plan,
+    // A commit that spills is slow, which leaves time for fewer transactions.
+    ...random.chance(0.2) ? { spillAfterBytes: spillAfterBytes! } : { entryBytesMax: 1_024 * KIB },
+    machines: Math.min(plan.machines, 3),
+    steps: random.integer(300, 600),
+    faultChance: random.pick([0, 0.005, 0.01]),
+    faults: { ...plan.faults, overload: 0 },
+    downMsMax: random.pick([50, 500]),
+    crashAfterVoteChance: 0,
+    sicknesses: [],
+    operationChance: 0,
+    operations: drawWeights(random, OPERATIONS, 0),
+    tuning: { ...plan.tuning, logBytesMax: 64 * 1_024 * KIB },
+    hasOlderMembers: false,
+    hasLiveQueries: false,
+    serial: drawSerial(random, random.pick([3, 6, 10])),
   };
 }
 

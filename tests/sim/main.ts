@@ -48,7 +48,7 @@ if (values.canary !== undefined) {
     console.error(`Unknown canary "${values.canary}"; use a name from tests/sim/canaries.ts`);
     Deno.exit(2);
   }
-  const run = await searchCanary(canary, numberOf("from"));
+  const run = await searchCanary(canary, numberOf("from"), values.serial);
   if (run === undefined) {
     console.error(`None of ${SEEDS_MAX} seeds detected the canary; search other seeds with --from`);
     Deno.exit(1);

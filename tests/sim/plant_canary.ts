@@ -21,15 +21,21 @@ export async function replayCanary(canary: Canary, { seed, plan }: RecordedRun):
  * Searches for a run that fails with the canary (a deliberate bug) planted. Returns undefined if no run
  * fails. The search first tries the canary's recorded plan with other seeds, because that plan is the most
  * likely to expose the bug.
+ * @param isSerial see `planOf`
  */
-export async function searchCanary(canary: Canary, from = 1): Promise<RecordedRun | undefined> {
+export async function searchCanary(
+  canary: Canary,
+  from = 1,
+  isSerial = false,
+): Promise<RecordedRun | undefined> {
   const plan = canaryRuns().get(canary.name)?.plan;
   if (plan !== undefined) {
     const seed = await failingSeed(canary, [`--from=${from}`, `--count=${SAME_PLAN_SEEDS_MAX}`], plan);
     if (seed !== undefined) return { seed, found: canary.name, plan };
   }
-  const seed = await failingSeed(canary, [`--from=${from}`, `--count=${SEEDS_MAX}`]);
-  return seed === undefined ? undefined : { seed, found: canary.name, plan: planOf(seed) };
+  const scenario = isSerial ? ["--serial"] : [];
+  const seed = await failingSeed(canary, [...scenario, `--from=${from}`, `--count=${SEEDS_MAX}`]);
+  return seed === undefined ? undefined : { seed, found: canary.name, plan: planOf(seed, isSerial) };
 }
 
 /** @throws Error if the canary's edits no longer apply, or if the simulator does not start */

@@ -2,8 +2,8 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { EncodedFields } from "../../core/sql/values.ts";
 import { statementsOf } from "../../core/sql_text/statements.ts";
-import { ClientMemory } from "../../net/server/service/client_memory.ts";
-import { Session } from "../../net/server/service/session.ts";
+import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
+import { Session } from "../../net/server/sessions/session.ts";
 import type { Attempt, Result, Step } from "./check_serial.ts";
 import { Lost } from "./clients.ts";
 import { commitKeyed, type Settle } from "./keyed_commit.ts";
@@ -87,7 +87,7 @@ export class SerialClient {
     const attempt = this.#attempt(label);
     const { transaction } = this.#session;
     const idempotencyKey = hasKeyedCommits && random.chance(0.6) ? `serial-${label}` : undefined;
-    transaction.nextKey = idempotencyKey;
+    transaction.useKey(idempotencyKey);
     await this.#inTransaction(attempt, begin, statements, async () => {
       const send = (record: Settle): Promise<void> => this.#commit(attempt, record);
       attempt.fate = "unknown";

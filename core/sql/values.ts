@@ -21,9 +21,11 @@ export interface Statement {
   readonly caller?: Caller | undefined;
   /**
    * The rowids that the leader reserved for a plain INSERT. Unless they are exact, the executor raises them above the
-   * table's largest rowid.
+   * table's largest rowid. Two reservations can overlap only if they belong to different series.
    */
-  readonly rowids?: { readonly first: number; readonly isExact: boolean } | undefined;
+  readonly rowids?:
+    | { readonly first: number; readonly isExact: boolean; readonly series: number }
+    | undefined;
   /** Set by the leader if the writer must replay the statement and compare its result. */
   readonly recorded?: Recorded | undefined;
 }

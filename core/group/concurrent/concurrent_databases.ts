@@ -54,6 +54,7 @@ export class ConcurrentDatabases {
   readonly #settings = new WeakMap<Database, Setting>();
   /** Only databases that have participants, by name. */
   readonly #shared = new Map<string, SharedState>();
+  #lastSeries = 0;
 
   constructor(deps: ConcurrentDatabasesDeps) {
     this.#deps = deps;
@@ -86,7 +87,11 @@ export class ConcurrentDatabases {
 
   join(name: string, participant: Participant): SharedState {
     const shared = this.#shared.get(name) ??
-      { participants: new Set(), rowids: new RowidReservations(), turns: new RowTurns(this.#deps.clock) };
+      {
+        participants: new Set(),
+        rowids: new RowidReservations(++this.#lastSeries),
+        turns: new RowTurns(this.#deps.clock),
+      };
     this.#shared.set(name, shared);
     shared.participants.add(participant);
     return shared;

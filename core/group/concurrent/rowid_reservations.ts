@@ -12,6 +12,12 @@ const TABLES_MAX = 1_000;
 export class RowidReservations {
   /** The next free rowid of each table. */
   readonly #next = new Map<string, number>();
+  readonly #series: number;
+
+  /** @param series a new number, because statements with earlier reservations may still be queued */
+  constructor(series: number) {
+    this.#series = series;
+  }
 
   /** Returns the statement with `rowids` if it is a plain INSERT, and otherwise unchanged. */
   reserve(statement: Statement): Statement {
@@ -20,7 +26,7 @@ export class RowidReservations {
     const first = this.#next.get(insert.table) ?? 1;
     if (first === 1 && this.#next.size >= TABLES_MAX) return statement;
     this.#next.set(insert.table, first + insert.rowCount);
-    return { ...statement, rowids: { first, isExact: false } };
+    return { ...statement, rowids: { first, isExact: false, series: this.#series } };
   }
 
   /**
@@ -42,6 +48,6 @@ export class RowidReservations {
     if (!hasInserted || last >= RESERVED_ROWID_MAX) return rowids;
     const [first, next] = [last + 1 - insert.rowCount, this.#next.get(insert.table) ?? 1];
     this.#next.set(insert.table, Math.max(next, last + 1));
-    return first > rowids.first && first < next ? "taken" : { first, isExact: true };
+    return first > rowids.first && first < next ? "taken" : { ...rowids, first, isExact: true };
   }
 }

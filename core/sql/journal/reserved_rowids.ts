@@ -26,10 +26,12 @@ interface Table {
 }
 
 /**
- * For some AUTOINCREMENT tables, the largest rowid that a row may have had without a reservation. That row may have been
- * deleted since, so its rowid must not be used again. For any other table, every rowid up to its sequence counts as such.
+ * For some AUTOINCREMENT tables, the largest rowid that a row may have had without a reservation from `series`. That row
+ * may have been deleted since, so its rowid must not be used again. For any other table or series, every rowid up to the
+ * table's sequence counts as such.
  */
-export type UnreservedRowids = readonly (Pick<Table, "name" | "key"> & { readonly largest: number })[];
+export type UnreservedRowids =
+  readonly (Pick<Table, "name" | "key"> & { readonly series: number; readonly largest: number })[];
 
 interface Rewritten {
   readonly sql: string;
@@ -83,10 +85,11 @@ export class ReservedRowids {
     const first = rowids.isExact ? rowids.first : Math.max(rowids.first, this.#largest(table) + 1);
     if (first > RESERVED_ROWID_MAX) return sql;
     if (this.#isWriter) {
-      if (table.isAutoincrement && !this.#unreserved.has(table.name)) {
+      if (table.isAutoincrement && this.#unreserved.get(table.name)?.series !== rowids.series) {
         this.#unreserved.set(table.name, {
           name: table.name,
           key: table.key,
+          series: rowids.series,
           largest: this.#sequence(table),
         });
       }

@@ -190,6 +190,25 @@ test("a reserved ID never overwrites a row, and AUTOINCREMENT never reuses one",
   await rejects(a.run("COMMIT"), CONFLICT);
 });
 
+test("an ID that a queued write reserved earlier is not reused", async ([a, b, c], cluster) => {
+  await c.run("BEGIN IMMEDIATE");
+  await a.run("BEGIN; SELECT 1 FROM stock");
+  const queued = cluster.node(1).write({
+    database: "main",
+    kind: "batch",
+    statements: ["INSERT INTO orders (name) VALUES ('gone')", "DELETE FROM orders"]
+      .map((sql) => ({ sql, parameters: [] })),
+    timeoutMs: 10_000,
+    ...AS_ROWS,
+  });
+  // The leader forgets its reservations when the last transaction ends.
+  await a.run("SELECT 1 FROM stock; ROLLBACK");
+  deepStrictEqual(await b.run("BEGIN; INSERT INTO orders (name) VALUES ('b') RETURNING id"), [[1]]);
+  await c.run("ROLLBACK");
+  await cluster.finish(queued);
+  await rejects(b.run("COMMIT"), CONFLICT);
+});
+
 test("upserts and rows without an ID column do not conflict", async (clients) => {
   for (const [at, client] of clients.entries()) {
     await client.run(

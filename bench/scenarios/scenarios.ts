@@ -1,4 +1,5 @@
 /** The scenarios that `deno task bench` runs after its other measurements. */
+import { run as checkout } from "./checkout_bench.ts";
 import { run as csvImport } from "./import_bench.ts";
 import { run as link } from "./link_bench.ts";
 import { run as live } from "./live_bench.ts";
@@ -30,6 +31,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "schema", title: "Tenants with a realistic schema", run: schema },
   { name: "bytes", title: "Bytes in procedures", run: bytes },
   { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
+  { name: "checkout", title: "Concurrent transactions", run: checkout },
   { name: "scans", title: "Full-text queries and table scans", run: scans },
   { name: "vectors", title: "Vector search", run: vectors },
   { name: "live", title: "Live queries", run: live },

@@ -9,7 +9,7 @@
 import { parseArgs } from "node:util";
 import { PacketClient } from "../../tests/mysql/packet_client.ts";
 import { freePorts } from "../../tests/support/free_ports.ts";
-import { BenchCluster } from "../support/bench_cluster.ts";
+import { startMysqlNodes } from "../support/mysql_nodes.ts";
 import { isGaleraInstalled, startGalera } from "../baselines/galera_cluster.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 import { isOnPath, ServerProcesses } from "../baselines/server_processes.ts";
@@ -119,18 +119,9 @@ function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement)
 }
 
 async function measureWalraft(loads: readonly Load[], options: SysbenchOptions): Promise<Measurement[]> {
-  // On a busy machine, the default timeout can cause an election that leaves sysbench connected to a follower.
-  await using cluster = await BenchCluster.empty(["--exit-with-parent", "--election-timeout", "5s"]);
-  for (let i = 0; i < 3; i++) {
-    const node = cluster.addNode();
-    node.httpPort = options.takePorts(3);
-    node.raftPort = node.httpPort + 1;
-    node.extra.push("--listen", `mysql=127.0.0.1:${node.httpPort + 2}`);
-    node.start();
-  }
-  await cluster.ready();
-  const { httpPort } = await cluster.leader();
-  return await measure(httpPort + 2, cluster.nodes.map((node) => node.processId), loads, options);
+  const nodes = await startMysqlNodes(options.takePorts);
+  await using cluster = nodes.cluster;
+  return await measure(nodes.port, cluster.nodes.map((node) => node.processId), loads, options);
 }
 
 async function measureGalera(options: SysbenchOptions): Promise<Measurement[]> {

@@ -48,6 +48,7 @@ export type Parameter = string | bigint | number | null;
 export class PacketClient {
   readonly #socket: Deno.TcpConn;
   readonly #reader = new PacketReader(1 << 24);
+  readonly #prepared = new Map<string, { readonly id: number }>();
   readonly #chunk = new Uint8Array(4_096);
   /** Packets that the server sent between the login request and its result. */
   readonly loginSteps: string[] = [];
@@ -146,6 +147,14 @@ export class PacketClient {
     close.writeUInt32LE(prepared.id, 1);
     await this.send(packet(close, 0));
     return result;
+  }
+
+  /** Like `execute`, but prepares each statement only once, as drivers do. */
+  async executeCached(sql: string, values: readonly Parameter[]): Promise<Result> {
+    const prepared = this.#prepared.get(sql) ?? await this.#prepare(sql);
+    if ("error" in prepared) return prepared;
+    this.#prepared.set(sql, prepared);
+    return await this.#execute(prepared.id, values);
   }
 
   async #prepare(sql: string): Promise<{ id: number; columnCount: number } | Failure> {

@@ -5,10 +5,10 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { undoneName } from "../../../core/service/undone_name.ts";
 import { isWalraftError } from "../../client/mod.ts";
+import { lacksTables } from "../../common/lacks_tables.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { saveDatabase } from "./save_database.ts";
 import { rereadable, type Source } from "./source.ts";
-import { lacksTables } from "./sqlite_file.ts";
 import { findContent } from "./upload.ts";
 
 /** The errors of a token, a database or an older node that permits no rollback. */

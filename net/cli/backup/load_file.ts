@@ -9,7 +9,8 @@ import { buildNativeFile, type ScriptOutcome, sendScript } from "./load_script.t
 import { otherFormat } from "./other_formats.ts";
 import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
-import { isSqliteFile, lacksTables } from "./sqlite_file.ts";
+import { lacksTables } from "../../common/lacks_tables.ts";
+import { isSqliteFile } from "./sqlite_file.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { checkSource, checkStillEmpty, findContent, upload, type Uploaded } from "./upload.ts";
 import { warnOfUnusableObjects } from "./unusable_objects.ts";

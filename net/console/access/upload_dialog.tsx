@@ -6,6 +6,7 @@ import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
 import { clientFor, storedToken, type ViewProps } from "../session.ts";
+import { keepCopy } from "./upload_copy.ts";
 import { uploadFetch } from "./upload_fetch.ts";
 import { nameOfFile } from "./upload_name.ts";
 
@@ -24,6 +25,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
   useEffect(() => () => end.current.abort(), []);
   const upload = async () => {
     if (file === undefined) return;
+    const copy = exists ? await keepCopy(client, name, file) : undefined;
     setShare(0);
     try {
       const uploader = clientFor(storedToken(), watch, uploadFetch(setShare));
@@ -34,6 +36,9 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
       setShare(undefined);
     }
     report(`${exists ? "Replaced" : "Created"} database ${name} from ${file.name}`);
+    if (copy !== undefined) {
+      report(`${file.name} has no tables, so the previous contents were kept as ${copy}`);
+    }
     onDatabasesChanged();
     go({ view: "data", database: name, rest: [] });
   };

@@ -4,7 +4,7 @@
  */
 import { type Control, parseControl } from "./control.ts";
 import { copySourcesOf } from "./copy_sources.ts";
-import { throughViews, wasCopiedByRow } from "./hidden_copies.ts";
+import { namesakesReadBy, throughViews, wasCopiedByRow } from "./hidden_copies.ts";
 import { SavepointStack } from "./savepoint_stack.ts";
 import { startOfStatement } from "./sql_tokens.ts";
 import { keywordOf } from "./statements.ts";
@@ -36,6 +36,7 @@ type Step =
   | { readonly kind: "failure" };
 
 const MAY_COPY = /^(?:INSERT|REPLACE|WITH|CREATE)$/;
+const MAY_FILL = /^(?:INSERT|REPLACE|WITH|UPDATE)$/;
 const CONTROL = /^(?:BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)$/;
 
 /** Returns the name of the permanent table that a DROP TABLE statement may drop. */
@@ -75,7 +76,8 @@ export class CopiedTables {
    */
   note(sql: string, keyword: string = keywordOf(sql), mayUseViews = true): boolean {
     if (CONTROL.test(keyword)) this.#noteControl(parseControl(sql));
-    const sources = copiedBy(sql, keyword);
+    const mayFill = this.#steps.length > 0 && MAY_FILL.test(keyword);
+    const sources = [...copiedBy(sql, keyword), ...mayFill ? namesakesReadBy(sql) : []];
     for (const table of this.#query && mayUseViews ? throughViews(this.#query, sources) : sources) {
       if (!this.#hasCopy(table)) this.#steps.push({ kind: "copy", table });
     }

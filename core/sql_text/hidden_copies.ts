@@ -1,6 +1,7 @@
 /** Finds the copies of a table that the text of the statements does not show. */
 import { copySourcesOf } from "./copy_sources.ts";
 import { columnsOf, findReferringTable, quotedName, type TextQuery } from "./table_references.ts";
+import { tableUsesOf } from "./table_uses.ts";
 
 const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
 const ANY_VIEW = `${VIEW} UNION ALL ${VIEW.replace("sqlite_", "sqlite_temp_")}`;
@@ -36,8 +37,18 @@ export function wasCopiedByRow(query: TextQuery, table: string, newTables: Reado
   });
 }
 
+/** Returns the tables that a write reads anywhere, such as in a subquery, if its target is named after them. */
+export function namesakesReadBy(sql: string): string[] {
+  if (!/\bFROM\b/i.test(sql)) return [];
+  const uses = [...tableUsesOf(sql)];
+  const target = uses.find(({ action }) => action === "insert" || action === "update")?.name;
+  if (target === undefined) return [];
+  return uses.map(({ name }) => name).filter((name) => name !== target && isNamedAfter(target, name));
+}
+
 /** Whether the name is the table's, with only digits, underscores and words such as `new` added. */
 function isNamedAfter(name: string, table: string): boolean {
+  if (table === "") return false;
   for (let at = name.indexOf(table); at >= 0; at = name.indexOf(table, at + 1)) {
     if (AFFIX.test(name.slice(0, at)) && AFFIX.test(name.slice(at + table.length))) return true;
   }

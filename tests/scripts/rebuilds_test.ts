@@ -10,6 +10,12 @@ const COPY = "INSERT INTO rebuilt SELECT * FROM p;";
 const REPLACE = ["DROP TABLE p;", "ALTER TABLE rebuilt RENAME TO p;"];
 const RECREATE = CREATE.replace("rebuilt", "p");
 const THROUGH_COPY = [CREATE, COPY, "DROP TABLE p;", RECREATE, "INSERT INTO p SELECT * FROM rebuilt;"];
+const THROUGH_UPDATE = [
+  CREATE,
+  "INSERT INTO rebuilt (id) VALUES (1), (2);",
+  "UPDATE rebuilt SET v = (SELECT v FROM p WHERE p.id = rebuilt.id);",
+  ...REPLACE,
+].map((sql) => sql.replaceAll("rebuilt", "p_new"));
 const RENAME_FIRST = [
   "ALTER TABLE p RENAME TO old;",
   RECREATE,
@@ -52,6 +58,7 @@ Deno.test("every entry point keeps the rows that refer to a rebuilt table", asyn
           [CREATE, COPY, "UPDATE rebuilt SET v = 1;", "DELETE FROM p WHERE id < 0;", ...REPLACE],
           [CREATE, COPY, "SAVEPOINT s;", REPLACE[0]!, "ROLLBACK TO s;", ...REPLACE, "RELEASE s;"],
           [CREATE, COPY, "DROP /* the old */ TABLE p;", REPLACE[1]!],
+          THROUGH_UPDATE,
           THROUGH_COPY,
           RENAME_FIRST,
           atomic(entry, RENAME_FIRST),

@@ -1,3 +1,4 @@
+import { assertDefined } from "../../base/assert.ts";
 import type { ByteBudget } from "../../base/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -19,6 +20,8 @@ export interface JournalBudgets {
   /** See `LIMITS.journalsBytesMax`. */
   readonly statements: ByteBudget;
 }
+
+type Result = Pick<EncodedFields, "bytes" | "outcome">;
 
 /** Limits the results that one transaction keeps, so that a few transactions cannot use the whole budget. */
 const KEPT_BYTES_MAX = 64 * 1024;
@@ -46,44 +49,44 @@ export class Journal {
     this.#budgets = budgets;
   }
 
-  /** @throws Error if the entries were discarded, which `makeSpace` rules out */
+  /** The entries of a concurrent transaction, which are never discarded while it is open. */
   get entries(): readonly JournalEntry[] {
-    if (this.#entries === undefined) throw new Error("The journal was discarded");
-    return this.#entries;
-  }
-
-  /**
-   * Whether there are too many queries or results to record. The limits restrict both memory use and the time
-   * for which a rerun can block other writes.
-   */
-  get isTooMuch(): boolean {
-    return this.#statementBytes > LIMITS.transactionReadsBytesMax ||
-      this.#responseBytes > LIMITS.transactionAnswersBytesMax;
+    return assertDefined(this.#entries, "the journal's entries");
   }
 
   /** Makes space for a statement of a concurrent transaction, or returns the reason why it needs the write lock. */
   makeSpace(statement: Statement, resultBytes: number): LockReason | undefined {
+    if (this.#entries === undefined) return "size";
     if (this.#hasFailure) return "error";
-    const statementBytes = this.#statementBytes + ENTRY_BYTES + statementSize(statement);
+    const statementBytes = this.#statementBytes + sizeOf(statement);
     if (statementBytes + this.#responseBytes + resultBytes > LIMITS.journalBytesMax) return "size";
     return this.#charge("statements", statementBytes - this.#charged.statements) ? undefined : "memory";
   }
 
   /**
-   * @param outcome undefined for a savepoint statement
-   * @returns undefined if the outcome reveals nothing about the database, or if the journal is too large
+   * Records a query of a transaction that has not written. If there is too much to record, the journal is discarded. The
+   * limits restrict both memory use and the time for which a rerun can block other writes.
+   */
+  addQuery(query: Statement, recorded: Recorded, outcome: EncodedFields | NodeError): void {
+    const result = resultOf(outcome);
+    if (result === undefined || this.#entries === undefined) return;
+    this.#hasFailure ||= outcome instanceof NodeError;
+    const isTooMuch = this.#statementBytes + sizeOf(query) > LIMITS.transactionReadsBytesMax ||
+      this.#responseBytes + result.bytes.length > LIMITS.transactionAnswersBytesMax;
+    if (isTooMuch) this.close();
+    else this.add(query, recorded, result);
+  }
+
+  /**
+   * Records a statement for which `makeSpace` has succeeded.
+   * @param result undefined for a savepoint statement
    */
   add(
     { sql, parameters, caller, rowids }: Statement,
     { format, rowShape, wallMs, counters }: Recorded,
-    outcome: EncodedFields | NodeError | undefined,
-  ): JournalEntry | undefined {
-    const result = outcome && resultOf(outcome);
-    if ((outcome !== undefined && result === undefined) || this.#entries === undefined) return undefined;
-    this.#hasFailure ||= outcome instanceof NodeError;
-    this.#statementBytes += ENTRY_BYTES + statementSize({ sql, parameters, caller });
-    this.#responseBytes += result?.bytes.length ?? 0;
-    if (this.isTooMuch) return void this.close();
+    result: Result | undefined,
+  ): JournalEntry {
+    const entries = assertDefined(this.#entries, "the journal's entries");
     const expected: Expected | undefined = result && {
       size: result.bytes.length,
       bytes: this.#keep(result.bytes) ?? hexDigestOf(result.bytes),
@@ -91,7 +94,9 @@ export class Journal {
     };
     const recorded = { format, rowShape, wallMs, counters, expected };
     const entry = { sql, parameters: copiedParameters(parameters), caller, rowids, recorded };
-    this.#entries.push(entry);
+    entries.push(entry);
+    this.#statementBytes += sizeOf(entry);
+    this.#responseBytes += expected?.size ?? 0;
     return entry;
   }
 
@@ -131,11 +136,15 @@ export class Journal {
   }
 }
 
+function sizeOf(statement: Statement): number {
+  return ENTRY_BYTES + statementSize(statement);
+}
+
 /**
  * Returns the result that represents an outcome. Some errors count as results: "no such table" reveals the database's
  * state, and a client may act on it. Returns undefined for an error that reveals nothing about the database.
  */
-function resultOf(outcome: EncodedFields | NodeError): Pick<EncodedFields, "bytes" | "outcome"> | undefined {
+function resultOf(outcome: EncodedFields | NodeError): Result | undefined {
   if (!(outcome instanceof NodeError)) return outcome;
   return outcome.code === "sql_error" ? { bytes: UTF8.encode(outcome.message) } : undefined;
 }

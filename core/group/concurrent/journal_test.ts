@@ -15,7 +15,7 @@ function rows(text: string): EncodedFields {
 const budget = (bytesMax = 1_000_000) => ({ bytes: 0, bytesMax });
 const newJournal = (results = budget(), statements = budget()) => new Journal({ results, statements });
 const add = (journal: Journal, asked: ReturnType<typeof query>, outcome: EncodedFields | NodeError) =>
-  journal.add(asked, { ...asked, wallMs: 0 }, outcome);
+  journal.addQuery(asked, { ...asked, wallMs: 0 }, outcome);
 const noTable = () => new NodeError("sql_error", "no such table: t");
 
 /** Reruns the queries and returns whether the results matched and which queries ran. */
@@ -78,7 +78,7 @@ Deno.test("Journal discards oversized reads and treats them as changed", async (
   const responses = newJournal();
   add(responses, query("a"), rows("x".repeat(LIMITS.transactionAnswersBytesMax + 1)));
   for (const seen of [many, texts, responses]) {
-    strictEqual(seen.isTooMuch, true);
+    strictEqual(seen.makeSpace(query("b"), 0), "size");
     deepStrictEqual(await compare(seen, { a: rows("1") }), { isSame: false, ran: [] });
   }
 });

@@ -91,6 +91,7 @@ export class Rehearsals {
     const rehearsal = {
       earlier: isNewView ? journal.entries : this.#writes,
       isNewView,
+      isWrite,
       counters,
       rowids: statement.rowids,
       foreignKeys: client?.foreignKeys !== false,
@@ -110,7 +111,7 @@ export class Rehearsals {
       if (problem !== undefined) return problem;
       const recorded = { format, rowShape, wallMs, counters };
       const entry = journal.add({ ...statement, ...used !== "taken" && { rowids: used } }, recorded, fields);
-      if (isWrite && entry !== undefined) this.#addWrite(entry, outcome!);
+      if (isWrite) this.#addWrite(entry, outcome!);
       return fields;
     });
   }

@@ -129,11 +129,12 @@ export class DeferredTransaction implements Transaction, Participant {
   }
 
   get pendingKey(): string | undefined {
-    return this.#hasRehearsedWrites ? this.#options.idempotencyKey : undefined;
+    const mayCommit = this.#hasRehearsedWrites && this.#deps.writes.gate.admitted.has(this);
+    return mayCommit ? this.#options.idempotencyKey : undefined;
   }
 
   get isKeyed(): boolean {
-    return this.#writer?.isKeyed ?? this.pendingKey !== undefined;
+    return this.#writer?.isKeyed ?? (this.#hasRehearsedWrites && this.#options.idempotencyKey !== undefined);
   }
 
   get isProvisional(): boolean {
@@ -242,7 +243,7 @@ export class DeferredTransaction implements Transaction, Participant {
     const query = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
     const record = (outcome: EncodedFields | NodeError): EncodedFields => {
       // A read-only transaction never revalidates its queries.
-      if (isDescribed !== true && !this.isReadOnly) this.#journal.add(query, query, outcome);
+      if (isDescribed !== true && !this.isReadOnly) this.#journal.addQuery(query, query, outcome);
       if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
       return outcome;
     };
@@ -350,8 +351,8 @@ export class DeferredTransaction implements Transaction, Participant {
     if (this.#isRetry) return "retry";
     if (needsWriter === true && mayRehearse !== true) return "statement";
     if (this.#options.client?.guardsForeignKeys === true) return "statement";
-    // Without its view, a transaction that has only read can still continue under the lock.
-    return this.#isViewWanted ? undefined : "size";
+    // A transaction whose view has expired can still continue under the lock.
+    return this.#isViewWanted && !hasExpired(this.#view) ? undefined : "size";
   }
 
   #rehearse(statement: Statement, options: TransactionRunOptions): MaybePromise<Rehearsed> {
@@ -515,6 +516,15 @@ export class DeferredTransaction implements Transaction, Participant {
     } finally {
       now.close();
     }
+  }
+}
+
+function hasExpired(view: View | undefined): boolean {
+  try {
+    view?.requireRetained();
+    return false;
+  } catch {
+    return true;
   }
 }
 

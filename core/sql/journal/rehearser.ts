@@ -12,6 +12,8 @@ import { TouchedTables } from "./touched_tables.ts";
 
 /** Makes a query job run on top of a transaction's earlier writes, and lets it write. */
 export interface Rehearsal extends Pick<Statement, "rowids"> {
+  /** Whether the transaction will record the statement as a write. */
+  readonly isWrite: boolean;
   readonly counters: Counters;
   readonly foreignKeys: boolean;
   /** The writes that are in effect, or the whole journal if `isNewView` is set. */
@@ -57,7 +59,7 @@ export class Rehearser {
    * @throws NodeError transaction_conflict if an earlier result has changed, or `needsLock`
    * @throws SqliteError
    */
-  run(entry: JournalEntry, { earlier, foreignKeys, isNewView }: Rehearsal): EncodedFields {
+  run(entry: JournalEntry, { earlier, foreignKeys, isNewView, isWrite }: Rehearsal): EncodedFields {
     const session = this.#session;
     const { connection } = session;
     this.#setUp(foreignKeys);
@@ -66,7 +68,7 @@ export class Rehearser {
     const run = (each: JournalEntry): EncodedFields =>
       this.#run(each, (compiled) => {
         hasWritten ||= !compiled.isReadOnly || compiled.facts.savepoint !== undefined;
-        if (each === entry) this.#requireReplayable(compiled);
+        if (each === entry) this.#requireReplayable(compiled, isWrite);
       });
     const rehearse = (): EncodedFields => {
       const needed = isNewView ? earlier : this.#orLock(() => this.#tables.neededFor(entry.sql, earlier));
@@ -107,9 +109,11 @@ export class Rehearser {
     }
   }
 
-  #requireReplayable(compiled: CompiledStatement): void {
+  #requireReplayable(compiled: CompiledStatement, isWrite: boolean): void {
     const { isReadOnly, countsChanges, changesStatistics, facts } = compiled;
-    if (facts.isPragma || changesStatistics || !(isReadOnly || countsChanges)) throw needsLock("statement");
+    if (facts.isPragma || changesStatistics || !(isWrite ? countsChanges : isReadOnly)) {
+      throw needsLock("statement");
+    }
     if (facts.volatileFunction !== undefined) throw needsLock("random");
     if (!isReadOnly && this.#tables.writesVirtualTable(compiled)) throw needsLock("virtual_table");
   }

@@ -196,10 +196,15 @@ export class WriteRunner {
     work: (compiled: CompiledStatement) => T,
   ): T {
     // A name in a cached statement may now refer to a different table.
-    if (this.#temporary.isInUse || statement.rowids !== undefined) this.#forgetOutdated();
+    if (this.#temporary.isInUse) this.#forgetOutdated();
     return this.#session.meter.measure(
       statement.sql,
-      () => (this.#dryRun ?? this.#session).use(this.rowids.apply(statement), work),
+      // The rest of a request that changes the schema gets no reserved rowids, because the change may be undone.
+      () =>
+        (this.#dryRun ?? this.#session).use(
+          this.#changedSchema ? statement.sql : this.rowids.apply(statement),
+          work,
+        ),
     );
   }
 

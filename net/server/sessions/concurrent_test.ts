@@ -166,6 +166,24 @@ test("what cannot be replayed takes the lock, and keeps the earlier writes", asy
   await rejects(a.run("COMMIT"), /rolled back/);
 });
 
+test("a journal that is too large to revalidate as reads still commits every write", async ([a, b]) => {
+  const long = "x".repeat(LIMITS.transactionReadsBytesMax);
+  await a.run(`BEGIN; INSERT INTO lines VALUES (NULL, '${long}'); INSERT INTO lines VALUES (NULL, 'short')`);
+  strictEqual(a.session.transaction.isConcurrent, true);
+  await a.run(
+    `COMMIT; BEGIN; SELECT '${long}'; INSERT INTO lines VALUES (NULL, 'after a long query'); COMMIT`,
+  );
+  deepStrictEqual(await b.run("SELECT length(item) FROM lines"), [[long.length], [5], [18]]);
+});
+
+test("a failed batch leaves no trace of its schema in later inserts", async ([a, b], cluster, id) => {
+  await a.run("BEGIN; UPDATE stock SET n = 1");
+  const statements = ["ALTER TABLE lines ADD more", "INSERT INTO lines VALUES (NULL, 1, 1)", "SELECT missing"]
+    .map((sql) => ({ sql, parameters: [] }));
+  await rejects(cluster.finish(cluster.write(id, "", { kind: "batch", statements })), /no such column/);
+  await b.run("INSERT INTO lines VALUES (NULL, 2)");
+});
+
 test("foreign keys act in rehearsals, and a deferred violation leaves the transaction open", async ([a, b]) => {
   await b.run(`CREATE TABLE notes (order_id REFERENCES orders DEFERRABLE INITIALLY DEFERRED);
     INSERT INTO orders (name) VALUES ('a'); INSERT INTO lines VALUES (1, 1)`);

@@ -116,8 +116,9 @@ export class SessionTransaction {
    */
   get commitKind(): "keyed" | "empty" | undefined {
     if (this.#state.phase !== "open" || !this.#state.hasKey) return undefined;
-    const { isKeyed, isReadOnly, hasWriter } = this.#state.transaction;
+    const { isOpen, isKeyed, isReadOnly, hasWriter } = this.#state.transaction;
     if (isKeyed === true) return "keyed";
+    if (!isOpen) return undefined;
     return isReadOnly === true || hasWriter === false ? "empty" : undefined;
   }
 

@@ -317,9 +317,9 @@ export class Workload {
   }
 
   async liftQuotas(machine: Machine): Promise<void> {
-    if (hasProcedures(this.#plan)) {
+    if (hasProcedures(this.#plan) || this.#plan.serial !== undefined) {
       // Delete the quotas instead of dropping the settings database, because that database also lists which
-      // databases have timers.
+      // databases have timers or concurrent transactions.
       await this.clients.write(machine, SETTINGS_DATABASE, [CREATE_QUOTAS, "DELETE FROM quotas"]);
       return;
     }

@@ -375,7 +375,7 @@ function beingRenamed(name: string): NodeError {
 function settingsNeeded(): NodeError {
   return new NodeError(
     "bad_request",
-    `Cannot drop database ${SETTINGS_DATABASE}: it lists the databases that have procedures, timers, jobs or cached values; ` +
-      "remove those first",
+    `Cannot drop database ${SETTINGS_DATABASE}: it lists the databases that have procedures, timers, jobs, ` +
+      "cached values or PRAGMA concurrent_transactions; remove those first",
   );
 }

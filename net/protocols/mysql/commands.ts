@@ -169,9 +169,12 @@ export class Commands {
 
   #query(text: string, reply: Reply, signal: CancelSignal): MaybePromise<void> {
     const session = this.#session;
-    return andThen(session.knownTables.withTables(() => session.pointReads.translate(text)), (read) => {
-      if (read === undefined) return this.#queryScript(text, reply, signal);
-      const response = this.#run(read.statement, read.values, "mysql", signal);
+    const translated = session.knownTables.withTables(() =>
+      session.pointReads.translate(text) ?? session.literalStatements.translate(text)
+    );
+    return andThen(translated, (reused) => {
+      if (reused === undefined) return this.#queryScript(text, reply, signal);
+      const response = this.#run(reused.statement, reused.values, "mysql", signal);
       return andThen(response, (result) => this.#send(result, reply, true));
     });
   }

@@ -30,6 +30,7 @@ import { ClientTransactions, type ClientTransactionsDeps } from "./client_transa
 import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
 import { analyzeTables } from "./analyze_tables.ts";
+import { LiteralStatements } from "./literal_statements.ts";
 import { PointReads } from "./point_reads.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
@@ -96,6 +97,7 @@ export class ClientSession implements ServerFacts {
   isReleased = false;
   readonly temporary: TemporaryTables;
   readonly pointReads: PointReads = new PointReads(this);
+  readonly literalStatements: LiteralStatements = new LiteralStatements(this);
 
   constructor(deps: ClientSessionDeps) {
     this.#deps = deps;

@@ -30,13 +30,13 @@ export class PreparedStatement {
 
   /**
    * @param values the parameters, or an empty list when the client prepares the statement
+   * @param types the types of the parameters, if their values do not determine them
    * @throws MysqlFailure, or TableNeeded
    */
-  translate(values: readonly SqlParameter[]): ClientStatement {
-    // NULL is valid for every type, so it does not force a new translation.
-    const types = values.map((value, at) =>
-      value === null && this.#types[at] ? this.#types[at] : typeOfValue(value)
-    );
+  translate(
+    values: readonly SqlParameter[],
+    types: readonly MysqlType[] = this.#typesOf(values),
+  ): ClientStatement {
     const isSame = types.every((type, at) => type === this.#types[at]) &&
       this.#last?.checks.every((check) => check(values));
     if (isSame) return this.#last!.statement;
@@ -53,6 +53,13 @@ export class PreparedStatement {
     const statement = toStatement({ ...translated, database: translated.database ?? this.#database });
     [this.#last, this.#types] = [{ statement, checks }, types];
     return statement;
+  }
+
+  /** NULL is valid for every type, so it does not force a new translation. */
+  #typesOf(values: readonly SqlParameter[]): readonly MysqlType[] {
+    return values.map((value, at) =>
+      value === null && this.#types[at] ? this.#types[at] : typeOfValue(value)
+    );
   }
 
   /** Wraps the server facts so that each read during translation adds a check to `checks`. */

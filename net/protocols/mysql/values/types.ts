@@ -21,6 +21,8 @@ export interface IntegerType {
   /** The magnitude is at most 2^bits. Arithmetic that cannot overflow needs no range check. */
   readonly bits: number;
   readonly isUnsigned: boolean;
+  /** Whether the value is a parameter that stands for a literal without a minus sign. */
+  readonly isNatural?: boolean;
   /** Whether the value is the result of a condition. JSON functions store such a value as `true` or `false`. */
   readonly isBoolean?: boolean;
 }

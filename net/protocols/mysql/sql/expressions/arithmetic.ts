@@ -105,7 +105,8 @@ function inSqlite(type: MysqlType, a: Value, sign: string, b: Value): Value {
 
 /** Whether a value is known not to be negative. */
 function isNatural({ type, constant }: Value): boolean {
-  const isCounted = type.kind === "integer" && (type.isUnsigned || type.isBoolean === true);
+  const isCounted = type.kind === "integer" &&
+    (type.isUnsigned || type.isBoolean === true || type.isNatural === true);
   return isCounted || ((typeof constant === "number" || typeof constant === "bigint") && constant >= 0);
 }
 

@@ -1,6 +1,6 @@
 /** SQLite's five storage classes as JavaScript values. */
 import type { Caller } from "../base/caller.ts";
-import type { Recorded } from "./journal/journal_entry.ts";
+import type { Recorded } from "./journal/recorded.ts";
 
 /** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
 export type SqlValue = null | number | bigint | string | Uint8Array;

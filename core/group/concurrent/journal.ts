@@ -3,12 +3,8 @@ import type { ByteBudget } from "../../base/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
-import {
-  type Expected,
-  isExpected,
-  type JournalEntry,
-  type Recorded,
-} from "../../sql/journal/journal_entry.ts";
+import { isExpected, type JournalEntry } from "../../sql/journal/journal_entry.ts";
+import type { Expected, Recorded } from "../../sql/journal/recorded.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
 import { copiedParameters } from "../../sql/parameters.ts";
 import { statementSize } from "../../sql/statement_size.ts";

@@ -1,34 +1,10 @@
-/** The recorded statements of a deferred transaction, and the comparison of their results. */
+/** Replays the recorded statements of a deferred transaction, and compares their results. */
 import { Buffer } from "node:buffer";
 import { NodeError } from "../../base/errors.ts";
-import type { Milliseconds } from "../../base/ids.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
-import type { EncodedFields, ResultFormat, RowShape, Statement, StatementOutcome } from "../values.ts";
-
-/** The values of `changes()`, `last_insert_rowid()` and `total_changes()`. */
-export interface Counters extends Pick<StatementOutcome, "changes" | "lastInsertRowid"> {
-  readonly totalChanges?: number | undefined;
-}
-
-/** The inputs of a statement, apart from its text and parameters, and the result that the client received. */
-export interface Recorded {
-  readonly format: ResultFormat;
-  readonly rowShape: RowShape;
-  readonly wallMs: Milliseconds | undefined;
-  /** The counters before the statement. Undefined for a query that preceded all rehearsals, which returns only rows. */
-  readonly counters?: Counters | undefined;
-  /** Undefined for a savepoint statement, which has no result. */
-  readonly expected?: Expected | undefined;
-}
-
-export interface Expected {
-  readonly size: number;
-  /** The encoded result, or its digest. */
-  readonly bytes: Uint8Array | string;
-  /** The counters after the statement, if `Recorded.counters` is set. */
-  readonly counters?: Counters | undefined;
-}
+import type { EncodedFields, Statement } from "../values.ts";
+import type { Counters, Expected, Recorded } from "./recorded.ts";
 
 export interface JournalEntry extends Statement {
   readonly recorded: Recorded;

@@ -8,7 +8,7 @@ import type { NodeService } from "../../../core/service/node_service.ts";
 import type { EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { WITH_ACTIONS } from "../../server/sessions/foreign_key_setting.ts";
-import { Session, type SessionOptions } from "../../server/sessions/session.ts";
+import { type RunOptions, Session, type SessionOptions } from "../../server/sessions/session.ts";
 import type { ForeignKeySwitches, SwitchOwner } from "./foreign_key_switches.ts";
 
 /** The first peer protocol version whose nodes know native clients and the mode `guarded`. */
@@ -52,9 +52,11 @@ export class GuardedSession extends Session {
     statement: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,
+    options?: RunOptions,
   ): MaybePromise<EncodedFields | undefined> {
     const { keyword, text } = statement;
-    const run = (): MaybePromise<EncodedFields | undefined> => super.run(statement, parameters, signal);
+    const run = (): MaybePromise<EncodedFields | undefined> =>
+      super.run(statement, parameters, signal, options);
     if (keyword === "PRAGMA") {
       const setting = this.hasTransaction ? undefined : foreignKeysSwitch(text);
       const endsSwitch = setting === "on" && !this.#hasChosen && this.#guard.records;

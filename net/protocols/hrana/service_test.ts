@@ -48,6 +48,23 @@ Deno.test("HranaService rejects a new stream before running anything if too many
   await cluster.close();
 });
 
+Deno.test("HranaService encodes a stream's results in the format of each request", async () => {
+  const cluster = await NodeCluster.start(1);
+  const [node, { clock }] = [cluster.node(1), cluster.network];
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const request = StatementsRequest.parse({ statements: ["SELECT 7 AS n"] });
+  const result = service.handle(
+    { database: "main", kind: "statements", request },
+    new AbortController().signal,
+  );
+  match(
+    new TextDecoder().decode(joinJson(await cluster.finish(result))),
+    /"columns":\["n"\].*"rows":\[\[7\]\]/,
+  );
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
 Deno.test("HranaService serves a read-only transaction on any node, even after the leader is lost", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));

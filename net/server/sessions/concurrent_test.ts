@@ -46,11 +46,14 @@ class Client {
   }
 }
 
-function test(name: string, body: (clients: Client[], cluster: NodeCluster, id: number) => Promise<void>) {
+function test(
+  name: string,
+  body: (clients: [Client, Client, Client], cluster: NodeCluster, id: number) => Promise<void>,
+) {
   Deno.test(`concurrent transactions: ${name}`, async () => {
     const cluster = await NodeCluster.start(3);
     for (const id of [1, 2]) {
-      const clients = Array.from({ length: 3 }, () => new Client(cluster, id));
+      const clients = Array.from({ length: 3 }, () => new Client(cluster, id)) as [Client, Client, Client];
       await new Client(cluster, id).run(SCHEMA);
       await body(clients, cluster, id);
       for (const { session } of clients) await cluster.finish(session.close());
@@ -149,7 +152,7 @@ test("what cannot be replayed takes the lock, and keeps the earlier writes", asy
     ["size", "UPDATE stock SET n = 5;".repeat(LIMITS.rehearsedWritesMax)],
     ["error", "UPDATE stock SET n = -1"],
     ["error", "RELEASE missing"],
-  ];
+  ] as const;
   for (const [at, [reason, sql]] of cases.entries()) {
     await a.run(`BEGIN; INSERT INTO orders (name) VALUES ('${at}')`);
     strictEqual(a.session.transaction.isConcurrent, true);
@@ -246,7 +249,7 @@ test("identical locking reads take turns, and give way at a deadlock", async (cl
   const read = (id: number) => `SELECT n FROM stock WHERE id = ${id}`;
   await cluster.finish(Promise.all(clients.map(async (client) => {
     await client.send("BEGIN; INSERT INTO lines VALUES (NULL, 1)");
-    const [[n]] = (await client.lockingRead(read(1)))!;
+    const n = (await client.lockingRead(read(1)))![0]![0];
     await client.send(`UPDATE stock SET n = ${n as number - 1} WHERE id = 1; COMMIT`);
   })));
   const [a, b] = clients;
@@ -283,8 +286,8 @@ test(
     await begin("one");
     await rejects(a.run("COMMIT"), { code: "idempotency_mismatch" });
     await begin("two");
-    const { activities: [{ id: activityId }] } = await cluster.finish(node.activity("main"));
-    await cluster.finish(node.cancel("main", activityId));
+    const { activities } = await cluster.finish(node.activity("main"));
+    await cluster.finish(node.cancel("main", activities[0]!.id));
     strictEqual(await stateOf("two"), "not_done");
     await rejects(a.run("COMMIT"), { code: "cancelled" });
     await begin("three");
@@ -308,11 +311,11 @@ Deno.test("concurrent transactions: none commits after its leader was replaced, 
 Deno.test("concurrent transactions: changing the setting needs schema permission", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.execute("CREATE TABLE t (x)");
-  const principal = { role: "client", grants: [{ database: "main", right: "write" }] } as const;
+  const principal = { id: "writer", role: "client", grants: [{ database: "main", right: "write" }] } as const;
   const node = grantedNode(cluster.node(1), principal, () => {});
   const session = new Session(node, "main", { ...new ClientMemory(), format: "json" });
   const [set, read] = statementsOf("PRAGMA concurrent_transactions = ON; PRAGMA concurrent_transactions");
-  await rejects(cluster.finish(session.run(set, [])), { code: "forbidden" });
-  await cluster.finish(session.run(read, []));
+  await rejects(cluster.finish(session.run(set!, [])), { code: "forbidden" });
+  await cluster.finish(session.run(read!, []));
   await cluster.close();
 });

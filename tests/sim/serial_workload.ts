@@ -172,8 +172,14 @@ export class SerialWorkload {
     return [...statements, ...new Array(LIMITS.rehearsedWritesMax).fill(increment)];
   }
 
-  #switch(machine: Machine, isOn: boolean): Promise<unknown> {
-    return this.#site.clients.write(machine, SERIAL_DATABASE, [`PRAGMA concurrent_transactions = ${isOn}`]);
+  async #switch(machine: Machine, isOn: boolean): Promise<void> {
+    try {
+      await this.#site.clients.write(machine, SERIAL_DATABASE, [`PRAGMA concurrent_transactions = ${isOn}`]);
+    } catch (error) {
+      // The cluster's first system table needs every node to have reported its version.
+      const isGated = error instanceof NodeError && /an older version of walraft/.test(error.message);
+      if (!isGated) throw error;
+    }
   }
 
   /** Randomly timed faults rarely hit a commit. */

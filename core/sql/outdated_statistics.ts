@@ -15,8 +15,8 @@ const NO_STATISTICS = "(SELECT NULL AS tbl, NULL AS idx, NULL AS stat WHERE 0)";
 const UTF8 = new TextDecoder();
 
 /**
- * Selects each table's name, root page, recorded row count, and whether an index lacks statistics. Those of a WITHOUT
- * ROWID table's primary key are stored under the table's name. A partial index counts fewer rows than its table.
+ * Selects each table's name, root page, recorded row count, and whether an index lacks statistics. A WITHOUT ROWID
+ * table stores its primary key's statistics under its own name. A partial index counts fewer rows than its table.
  */
 function tablesQuery(statistics: string): string {
   return `SELECT t.name, t.rootpage,

@@ -8,7 +8,7 @@ const LEAF_HEADER_BYTES = 8;
 const VARINT_BYTES_MAX = 9;
 
 /**
- * Whether a database has no tables other than those of SQLite and walraft. A schema that exceeds the first page is
+ * Whether a database has only SQLite's and walraft's internal tables. A schema that exceeds the first page is
  * assumed to have tables. See https://www.sqlite.org/fileformat2.html#b_tree_pages.
  * @param start the file's first page, or more
  */

@@ -77,7 +77,7 @@ const SAME: Calls = {
   "a failed transaction": (db) => db.transaction((tx) => tx.execute(ADD).then(() => tx.execute("nonsense"))),
   "another table during a transaction": (db) =>
     db.transaction((tx) => tx.execute(ADD).then(() => db.first("SELECT count(*) AS n FROM other"))),
-  "a query beside a transaction that rolls back": async (db) => {
+  "a query during a transaction that rolls back": async (db) => {
     const tx = await db.begin();
     await tx.execute(ADD);
     return (await Promise.all([db.first("SELECT count(*) AS n FROM every"), tx.rollback()]))[0];

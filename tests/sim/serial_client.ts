@@ -99,7 +99,7 @@ export class SerialClient {
     });
   }
 
-  /** Runs the statements and rolls back. Their results must still be those of one snapshot plus their own writes. */
+  /** Runs the statements and rolls back. Their results must still reflect one snapshot plus their own writes. */
   async runAndRollBack(label: number, statements: readonly SerialStatement[]): Promise<void> {
     const attempt = this.#attempt(label);
     await this.#inTransaction(attempt, "BEGIN", [POSITION, ...statements], async () => {

@@ -32,7 +32,7 @@ export class RowidReservations {
   /**
    * Records the result of a statement from `reserve`.
    * @param previousRowid the value of `last_insert_rowid()` before the statement, if it is known
-   * @returns the rowids that the statement used, or "taken" if it skipped ahead to those of another statement
+   * @returns the rowids that the statement used, or "taken" if it skipped ahead to another statement's rowids
    */
   noteResult(
     statement: Statement | undefined,

@@ -27,7 +27,7 @@ export function isForeignName(disk: Disk, name: string): boolean {
   return (disk.exists(`${stem}.db`) || disk.exists(`${stem}.sum`)) && !isOwn(disk, stem);
 }
 
-/** Removes those of the paths that are database files which the node created. */
+/** Removes each path that is a database file created by this node. */
 export async function removeOwnFiles(disk: Disk, paths: readonly string[]): Promise<void> {
   const own = ENDINGS.flatMap((ending) =>
     paths.filter((path) => path.endsWith(ending) && isOwn(disk, path.slice(0, -ending.length)))

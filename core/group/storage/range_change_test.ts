@@ -52,7 +52,7 @@ Deno.test("a database restored after beginIndexRange() rejects the original clus
   await cluster.close();
 });
 
-Deno.test("a recovered cluster rejects the former indexes, including those of lost entries", async () => {
+Deno.test("a recovered cluster rejects the former indexes, even for lost entries", async () => {
   const cluster = await NodeCluster.start(3, RETAINING);
   await cluster.execute(CREATE);
   const { index: kept } = await cluster.execute(INSERT);

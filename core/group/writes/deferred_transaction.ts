@@ -111,7 +111,7 @@ export class DeferredTransaction implements Transaction, Participant {
     return this.#writer?.isOpen ?? this.#phase !== "over";
   }
 
-  /** A follower that receives this index acknowledges the commit by itself. */
+  /** A follower that receives this index acknowledges the commit without asking the leader. */
   get shownIndex(): LogIndex | undefined {
     return this.#phase === "reading" ? this.#pointInTime?.index : undefined;
   }

@@ -5,7 +5,7 @@ import type { SqlSession } from "../sql_session.ts";
 import { normalizedText } from "../statistics/normalized_text.ts";
 import type { JournalEntry } from "./journal_entry.ts";
 
-/** The tables that a statement's program opens, including those of its triggers and foreign keys. */
+/** The tables that a statement opens, directly or through triggers and foreign keys. */
 interface Touched {
   readonly used: readonly string[];
   readonly written: readonly string[];

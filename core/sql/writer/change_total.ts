@@ -5,7 +5,7 @@ import type { ClientState, EncodedFields } from "../values.ts";
 
 /**
  * Keeps one client's value of `total_changes()`. SQLite's own count includes the changes of all clients that share the
- * connection, and those of walraft's internal statements.
+ * connection, and the changes that walraft's internal statements make.
  */
 export class ChangeTotal {
   readonly #connection: EngineConnection;

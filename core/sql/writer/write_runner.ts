@@ -136,7 +136,7 @@ export class WriteRunner {
     return { fields: this.#runOnce(job, this.#target(job)), replayed: false };
   }
 
-  /** Commits a concurrent transaction. Its key is stored like that of any other interactive transaction. */
+  /** Commits a concurrent transaction. It stores its key as any other interactive transaction does. */
   #runJournal(
     entries: readonly JournalEntry[],
     { idempotencyKey: key, keyTable, format }: WriteJob,

@@ -447,7 +447,7 @@ Deno.test("Session: failed writes and outermost savepoints leave the same counte
     }
   }));
 
-Deno.test("Session: total_changes() counts the client's own changes and those of its triggers, or fails", () =>
+Deno.test("Session: total_changes() counts the changes by the client and its triggers, or fails", () =>
   withClients(async (one, other) => {
     await other.run(`CREATE TABLE t (a); CREATE TABLE audit (n); INSERT INTO t VALUES (1), (2), (3);
       CREATE TRIGGER g AFTER DELETE ON t BEGIN INSERT INTO audit VALUES (total_changes()); END`);

@@ -74,6 +74,18 @@ test("reports settled outcomes, and reruns a callback only on request", 3, async
   assert.deepEqual(await ids(orm), [1, 4]);
 });
 
+test("stays concurrent through a nested transaction", 1, async (orm, { db }) => {
+  await db.execute("PRAGMA concurrent_transactions = ON");
+  let runs = 0;
+  await orm.transaction(async (tx) => {
+    runs++;
+    await tx.transaction((inner) => inner.insert(t).values({}));
+    // Under the write lock, this write would wait for the transaction.
+    await orm.insert(t).values({});
+  }, { rerun: true });
+  assert.deepEqual([runs, await ids(orm)], [1, [1, 2]]);
+});
+
 test("does not rerun a callback that awaits a write outside its transaction", 1, async (orm) => {
   const work = orm.transaction(async (tx) => {
     await tx.insert(t).values({ id: 9 });

@@ -51,6 +51,17 @@ test("reports settled outcomes, and reruns a callback only on request", 3, async
   assert.deepEqual(await values(orm), [1, 4]);
 });
 
+test("runs concurrently with reruns, and hides a conflict", 1, async (orm, { db }) => {
+  await db.execute("PRAGMA concurrent_transactions = ON");
+  let runs = 0;
+  await transactionWithReruns(orm, async (trx) => {
+    await insert(trx, `saw ${(await values(trx)).length}`);
+    // Under the write lock, this write would wait for the transaction.
+    if (++runs === 1) await insert(orm, "outside");
+  });
+  assert.deepEqual([runs, await values(orm)], [2, ["outside", "saw 1"]]);
+});
+
 test("rejects a statement that arrives after the rollback", 1, async (orm, { db }) => {
   const driver = new WalraftDialect(db).createDriver();
   const connection = await driver.acquireConnection();

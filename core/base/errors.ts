@@ -90,6 +90,10 @@ export const ERROR_CODES = {
   database_exists: never("A database with this name already exists."),
   /** Another client has mounted the database for writing; the write had no effect. Retry after that client unmounts it. */
   database_mounted: safe("Another client has mounted the database for writing; the write had no effect."),
+  /** The database is being moved to another cluster; the request had no effect. Retry shortly. */
+  database_moving: safe("The database is being moved to another cluster; the request had no effect."),
+  /** Another cluster of the fleet has the database; the request had no effect. Send it to a URL in `location`. */
+  database_moved: safe("Another cluster of the fleet has the database; the request had no effect."),
   /** The write would exceed the database's size quota and was rolled back. Delete data or raise the quota. */
   database_full: never("The write would exceed the database's size quota and was rolled back."),
   /** The uploaded file is not a valid SQLite database. Check it with `PRAGMA integrity_check` and upload it again. */
@@ -145,6 +149,20 @@ export const ERROR_CODES = {
   membership_change_refused: never("The membership change is not possible in the cluster's current state."),
   /** The cluster has no member with this ID. Look up the ID with `walraft status`. */
   member_not_found: never("The cluster has no member with this ID."),
+  /**
+   * The fleet's store is unreachable, or this cluster may not serve databases now; the request had no effect. Resolve the cause
+   * that the message gives, and retry.
+   */
+  fleet_unavailable: safe(
+    "The fleet's store is unreachable, or this cluster may not serve databases now; the request had no effect.",
+  ),
+  /**
+   * The request is not possible in the fleet's current state, or would cover only one of its clusters. Resolve the cause that
+   * the message gives.
+   */
+  fleet_refused: never(
+    "The request is not possible in the fleet's current state, or would cover only one of its clusters.",
+  ),
   /** The leader's disk is full; the write had no effect. Free disk space and retry. */
   disk_full: safe("The leader's disk is full; the write had no effect."),
   /** The node is shutting down; the request had no effect. Retry on another node. */
@@ -209,6 +227,12 @@ export interface ErrorDetails {
   readonly created_index?: number;
   /** HTTP address of the last leader known to this node. */
   readonly leader?: string;
+  /** The database that another cluster has. It differs from the request's if that names a second one. */
+  readonly database?: string;
+  /** The name of the cluster that has the database. */
+  readonly cluster?: string;
+  /** That cluster's URLs, separated by commas. */
+  readonly location?: string;
 }
 
 /** An error with one of the `ERROR_CODES`. A message states the failure, the values involved and a fix. */

@@ -21,3 +21,24 @@ export function nextRangeStart(lastIndex: LogIndex, wallMs: Milliseconds): LogIn
   const isPlausible = byClock > Math.max(lastIndex, FALLBACK_GAP) && byClock <= START_MAX;
   return isPlausible ? byClock : lastIndex + FALLBACK_GAP;
 }
+
+/** The ranges of a fleet's clusters begin here, which the clock reaches in the year 2151. */
+const FLEET_START = 4e14;
+/** This is not a multiple of `FALLBACK_GAP`, so repeated recoveries do not land on the start of the next range. */
+const FLEET_RANGE = 4e12;
+const INDEX_LIMIT = 1e15;
+
+/**
+ * Returns the start of a range for a cluster that joins a fleet, or undefined if none is left. The clusters run at
+ * the same time, so the clock cannot keep them apart.
+ * @param highest the highest index at which any of the fleet's clusters began
+ */
+export function nextFleetRange(highest: LogIndex): LogIndex | undefined {
+  const start = Math.max(FLEET_START, (Math.floor(highest / FLEET_RANGE) + 1) * FLEET_RANGE);
+  return start < INDEX_LIMIT ? start : undefined;
+}
+
+/** Whether an index is so far from the current one that another cluster must have issued it. */
+export function isFromOtherLog(index: LogIndex, current: LogIndex): boolean {
+  return index > 0 && Math.abs(index - current) > FALLBACK_GAP / 4;
+}

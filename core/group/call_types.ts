@@ -7,6 +7,7 @@ import type { Epoch } from "../archive/history/own_history.ts";
 import type { Site } from "../archive/history/site.ts";
 import type { DatabaseId, LogIndex, NodeId, PageNumber } from "../base/ids.ts";
 import type { CatalogDatabase } from "../pages/catalog.ts";
+import type { FleetChange } from "../pages/placements.ts";
 import type { SnapshotMetadata } from "../raft/message.ts";
 import type { ArchiveStatus } from "../service/cluster.ts";
 import type { FirstUseLimits } from "../base/first_use.ts";
@@ -91,6 +92,7 @@ export interface SnapshotOffer {
   readonly sessionId: number;
   readonly metadata: SnapshotMetadata;
   readonly databases: readonly SnapshotDatabase[];
+  readonly fleet?: FleetChange | undefined;
 }
 
 /** Requests `count` consecutive pages starting at `first`. */

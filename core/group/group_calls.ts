@@ -9,6 +9,7 @@ import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
 import type { DatabaseDescription, RestoreAsOfResponse } from "../service/databases.ts";
+import type { FleetStep, FleetSteps, FleetView, Location } from "../service/fleet.ts";
 import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../service/sql.ts";
 import type {
   ArchiveReport,
@@ -22,6 +23,7 @@ import type {
   SnapshotPagesRequest,
   SnapshotRequest,
 } from "./call_types.ts";
+import type { FleetReport } from "./fleet/startup_check.ts";
 import type { Fitness } from "./health/fitness.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
 
@@ -132,6 +134,16 @@ export interface GroupMethods extends WriteMethods {
    * to use.
    */
   archive: { request: ArchiveReport; response: ArchiveResponse };
+  /** Nodes older than version 0.7 lack this method and the other fleet methods. */
+  fleet_report: { request: Record<string, never>; response: FleetReport };
+  fleet_step: {
+    request: { step: FleetStep; request: FleetSteps[FleetStep]["request"] };
+    response: FleetSteps[FleetStep]["response"];
+  };
+  fleet_view: { request: Record<string, never>; response: FleetView | null };
+  /** Returns null if the owner changed during the call. */
+  fleet_locate: { request: { name: string }; response: Location | null };
+  fleet_moved: { request: NameRange; response: string[] };
   snapshot_begin: { request: SnapshotRequest; response: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; response: SnapshotPages };
   snapshot_end: { request: { sessionId: number }; response: null };

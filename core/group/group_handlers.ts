@@ -6,6 +6,7 @@ import { decodeMembership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
 import { isRevocation } from "../base/revoked_tokens.ts";
 import type { Driver } from "./driver.ts";
+import { fleetHandlers } from "./fleet/fleet_handlers.ts";
 import type { Group } from "./group.ts";
 import { type GroupHandlers, WRITE_METHODS, type WriteMethod } from "./group_calls.ts";
 import { readEntry, readPage } from "./health/repair.ts";
@@ -79,6 +80,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     page: (request) => readPage(store, pool, request),
     archive: (report) => Promise.resolve(group.archive.accept(report)),
     ...snapshotHandlers(group),
+    ...fleetHandlers(group),
   };
 }
 
@@ -106,7 +108,7 @@ function readHandlers(
       }),
     list_databases: async (range, timeoutMs) => {
       await reach(timeoutMs);
-      return store.list(range).map((database) => describeWithHistory(database, store));
+      return store.listServed(range).map((database) => describeWithHistory(database, store));
     },
     describe_database: async ({ name }, timeoutMs) => {
       await reach(timeoutMs);
@@ -122,12 +124,13 @@ function requireLeaderForRead(driver: Driver): void {
 }
 
 function snapshotHandlers(
-  { driver, gate, versions, storage: { snapshots }, options: { clock, store } }: Group,
+  { driver, featureGate, gate, versions, storage: { snapshots }, options: { clock, store } }: Group,
 ): Pick<GroupHandlers, "snapshot_begin" | "snapshot_pages" | "snapshot_end"> {
   return {
-    snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs, { version }) => {
+    snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs, from) => {
+      featureGate.requireFence(from);
       const begin = (index: LogIndex) =>
-        snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
+        snapshots.begin(member, index, versions.lacksGatedEntries(member, from.version));
       if (hasForgotten) requireMember(driver, member);
       if (hasForgotten && driver.leader === 0) {
         // Without a leader, any node may send the snapshot, because an election may need the caller's vote.

@@ -8,6 +8,7 @@ import type { StatementStatistics } from "../executor/statement_statistics.ts";
 import type { Quarantine } from "../executor/quarantine.ts";
 import type { Membership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
+import type { FleetOptions } from "./fleet/fleet_deps.ts";
 import type { GroupCalls } from "./group_calls.ts";
 import type { GroupFiles } from "./group_files.ts";
 import type { PatchMode } from "./patches/patch_sender.ts";
@@ -69,6 +70,8 @@ export interface GroupOptions extends GroupFiles {
   readonly memory?: MemoryShares | undefined;
   /** Omitted if there is no archive. */
   readonly archive?: ArchiveOptions;
+  /** Omitted without `--fleet`. */
+  readonly fleet?: FleetOptions;
   /** Called when a request is about to wait. The node must then call `Group.expireWaiting` to enforce timeouts. */
   readonly watch: () => void;
   /** Called when the membership or a peer's address changes, so that the node can update its connections. */
@@ -79,6 +82,8 @@ export interface GroupOptions extends GroupFiles {
   readonly onSystemTables: (areInUse: boolean) => Promise<void>;
   /** Reports whether the group's files contain rollback or branch data that older versions cannot read. */
   readonly onGatedEntries: (areInUse: boolean) => void;
+  /** Reports that the cluster belongs to a fleet, whose fence older versions would ignore. */
+  readonly onFleet: () => void;
   /** Called when the process must exit. Nothing may be acknowledged afterward. */
   readonly onFatal: (error: Error) => void;
 }

@@ -47,6 +47,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   archive_checked: "info",
   archive_credentials_refreshed: "info",
   branch_copied: "info",
+  database_moved: "info",
   engine_kept: "info",
   log_readable_by_older_versions: "info",
   log_restarted: "info",

@@ -8,10 +8,10 @@ import { CLUSTER_ID_BYTES } from "./segment_header.ts";
 
 export const NODE_IDENTITY_PATH = "node.json";
 /**
- * File format versions. Version 2 implies `hasOwnTables`, and version 3 implies `hasNewEntries`. Releases
- * that lack these features reject such a directory.
+ * File format versions. Version 2 implies `hasOwnTables`, version 3 implies `hasNewEntries`, and version 4
+ * implies `isInFleet`. Releases that lack these features reject such a directory.
  */
-const FORMAT_VERSIONS = { plain: 1, systemTables: 2, featureGate: 3 } as const;
+const FORMAT_VERSIONS = { plain: 1, systemTables: 2, featureGate: 3, fleet: 4 } as const;
 
 export interface NodeIdentity {
   /** 32 hexadecimal digits, chosen when the cluster was bootstrapped. Empty while `state` is `joining`. */
@@ -50,6 +50,8 @@ export interface NodeIdentity {
    * to false.
    */
   readonly hasNewEntries?: boolean;
+  /** Whether the cluster belongs to a fleet. Defaults to false. */
+  readonly isInFleet?: boolean;
 }
 
 /**
@@ -109,8 +111,10 @@ export function readNodeIdentity(disk: Disk): NodeIdentity | undefined {
 
 /** Writes the identity, and resolves when it is durable. */
 export function writeNodeIdentity(disk: Disk, identity: NodeIdentity): Promise<void> {
-  const { birthId: joinToken, first, hasOwnTables, hasNewEntries, ...others } = identity;
-  const format = hasNewEntries === true
+  const { birthId: joinToken, first, hasOwnTables, hasNewEntries, isInFleet, ...others } = identity;
+  const format = isInFleet === true
+    ? { formatVersion: FORMAT_VERSIONS.fleet, hasOwnTables }
+    : hasNewEntries === true
     ? { formatVersion: FORMAT_VERSIONS.featureGate, hasOwnTables }
     : { formatVersion: hasOwnTables === true ? FORMAT_VERSIONS.systemTables : FORMAT_VERSIONS.plain };
   const text = `${JSON.stringify({ ...format, ...others, joinToken, first }, undefined, 2)}\n`;
@@ -120,16 +124,17 @@ export function writeNodeIdentity(disk: Disk, identity: NodeIdentity): Promise<v
 function checkIdentity(value: unknown): NodeIdentity {
   const fields = (typeof value === "object" && value !== null ? value : {}) as Record<string, unknown>;
   const { formatVersion, clusterId, nodeId, state, peers, raftAddress, joinToken, first } = fields;
-  if (typeof formatVersion === "number" && formatVersion > FORMAT_VERSIONS.featureGate) {
+  if (typeof formatVersion === "number" && formatVersion > FORMAT_VERSIONS.fleet) {
     throw new UnknownFormatError(
       `Cannot read ${NODE_IDENTITY_PATH}: it has version ${formatVersion}; start this node with the newer walraft that wrote it`,
     );
   }
   const hasNewEntries = formatVersion === FORMAT_VERSIONS.featureGate;
-  const hasOwnTables = hasNewEntries
+  const isInFleet = formatVersion === FORMAT_VERSIONS.fleet;
+  const hasOwnTables = hasNewEntries || isInFleet
     ? fields.hasOwnTables === true
     : formatVersion === FORMAT_VERSIONS.systemTables;
-  const isIntact = (hasNewEntries || hasOwnTables || formatVersion === FORMAT_VERSIONS.plain) &&
+  const isIntact = (isInFleet || hasNewEntries || hasOwnTables || formatVersion === FORMAT_VERSIONS.plain) &&
     typeof clusterId === "string" &&
     typeof nodeId === "number" && Number.isSafeInteger(nodeId) && nodeId >= 0 &&
     (state === "joining" || ((state === "member" || state === "recovering") && nodeId > 0)) &&
@@ -147,6 +152,7 @@ function checkIdentity(value: unknown): NodeIdentity {
     ...(first === undefined ? {} : { first }),
     ...(hasOwnTables ? { hasOwnTables } : {}),
     ...(hasNewEntries ? { hasNewEntries } : {}),
+    ...(isInFleet ? { isInFleet } : {}),
   };
 }
 

@@ -50,7 +50,7 @@ Deno.test("readNodeIdentity() rejects corrupt files and newer formats", () => {
     put(disk, text);
     assert.throws(() => readNodeIdentity(disk), DamageError);
   }
-  put(disk, JSON.stringify({ ...intact, formatVersion: 4 }));
+  put(disk, JSON.stringify({ ...intact, formatVersion: 5 }));
   assert.throws(() => readNodeIdentity(disk), UnknownFormatError);
 });
 

@@ -235,6 +235,12 @@ export class KeyedChanges {
   }
 
   async #holder(name: string): Promise<Holder | undefined> {
+    const { store } = this.#deps;
+    // A lost database cannot be described, but a restore can replace it.
+    if (store.placements.at(name, store.publishedIndex)?.state === "lost") {
+      const old = store.find(name);
+      return old && { id: old.id, since: old.visibleFrom ?? old.id };
+    }
     try {
       const { id, uploadedIndex } = await this.#deps.node.describeDatabase(name);
       return { id, since: uploadedIndex ?? id };

@@ -26,6 +26,7 @@ import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
 import { FeedConsumers } from "./changes/feed_consumers.ts";
 import { readHeldChanges } from "./changes/held_feed.ts";
+import { FleetCalls } from "./fleet/fleet_calls.ts";
 import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { scrapeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
@@ -60,6 +61,7 @@ import type {
   WatchedDatabases,
   WatchListener,
 } from "../service/databases.ts";
+import type { Fleet } from "../service/fleet.ts";
 import type { LiveListener, LiveRequest } from "../service/live.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
@@ -140,12 +142,14 @@ export class Node implements NodeService {
   readonly #branches: Branches;
   readonly #consumers: FeedConsumers;
   readonly #replicas: EmbeddedReplicas;
+  readonly #fleet: FleetCalls;
   #stopping: Promise<void> | undefined;
 
   constructor(member: NodeRuntime) {
     this.member = member;
     this.#group = member.group;
     const { calls, past, options: { clock, random, events } } = member;
+    this.#fleet = new FleetCalls(member);
     this.admission = new Admission(clock);
     const deps = { calls, clock, random, store: member.group.options.store };
     const keys = new RequestKeys(this, clock, events);
@@ -336,7 +340,7 @@ export class Node implements NodeService {
     return await listInChunks(
       clock,
       range,
-      (part) => store.list(part).map((database) => describeWithHistory(database, store)),
+      (part) => store.listServed(part).map((database) => describeWithHistory(database, store)),
     );
   }
 
@@ -465,6 +469,12 @@ export class Node implements NodeService {
   startReplica: Replicas["startReplica"] = (...given) => this.#replicas.start(...given);
   exportReplica: Replicas["exportReplica"] = (...given) => this.#replicas.export(...given);
   readFrames: Replicas["readFrames"] = (request) => this.#replicas.read(request);
+
+  hasFleetStore: Fleet["hasFleetStore"] = () => this.#fleet.hasFleetStore();
+  fleetView: Fleet["fleetView"] = (level) => this.#fleet.fleetView(level);
+  locate: Fleet["locate"] = (...given) => this.#fleet.locate(...given);
+  listMoved: Fleet["listMoved"] = (range) => this.#fleet.listMoved(range);
+  fleetStep: Fleet["fleetStep"] = (...given) => this.#fleet.fleetStep(...given);
 
   statistics(database: string, period: Period = "all"): Promise<StatisticsReport> {
     return this.member.reports.everywhere({ database, period });

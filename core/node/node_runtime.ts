@@ -104,6 +104,7 @@ export class NodeRuntime implements TransportHandler {
       onLeader: (leader) => this.#onLeader(leader),
       onSystemTables: (areInUse) => recorded.setSystemTables(areInUse),
       onGatedEntries: (areInUse) => recorded.setGatedEntries(areInUse),
+      onFleet: () => recorded.setInFleet(),
       onFatal,
     });
     const { driver, known, quorum, quotas, reads, versions, writes, options: { store, log } } = group;
@@ -166,8 +167,9 @@ export class NodeRuntime implements TransportHandler {
 
   /** A node is ready if it knows the leader, can serve, and has published all but the most recent commits. */
   get isReady(): boolean {
-    const { known, health } = this.group;
-    return !this.#hasResigned && !this.#isStopped && this.#isInContact && (known.isSpare || health.canServe);
+    const { known, health, fleet } = this.group;
+    const canServe = known.isSpare || (health.canServe && fleet?.isChecked !== false);
+    return !this.#hasResigned && !this.#isStopped && this.#isInContact && canServe;
   }
 
   /** Whether the node has been out of contact with a leader for longer than an election explains. */

@@ -22,6 +22,7 @@ type OfGroup =
   | "onMembers"
   | "onSystemTables"
   | "onGatedEntries"
+  | "onFleet"
   | "onLeader";
 
 /** The dependencies of a running node, which `open_node.ts` prepares. */

@@ -45,6 +45,14 @@ export class RecordedPeers {
     });
   }
 
+  /** Records `NodeIdentity.isInFleet`. A failed write is harmless, as for `setGatedEntries`. */
+  setInFleet(): void {
+    if (this.#identity.isInFleet === true) return;
+    this.#write({ isInFleet: true }).catch((error) => {
+      this.#options.events.event("format_not_recorded", { reason: String(error) });
+    });
+  }
+
   async #write(change: Partial<NodeIdentity>): Promise<void> {
     const identity = this.#identity = { ...this.#identity, ...change };
     const writing = this.#writing.then(() => writeNodeIdentity(this.#options.disk, identity));

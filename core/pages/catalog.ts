@@ -3,6 +3,7 @@ import type { Disk } from "../base/ports.ts";
 import { messageOf } from "../base/thrown.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
+import type { FleetChange } from "./placements.ts";
 
 /**
  * The databases that exist at a log index. The catalog preserves this information after compaction removes
@@ -11,6 +12,8 @@ import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 export interface Catalog {
   readonly index: LogIndex;
   readonly databases: readonly CatalogDatabase[];
+  /** Set if the cluster belongs to a fleet. */
+  readonly fleet?: FleetChange | undefined;
 }
 
 export interface CatalogDatabase {
@@ -41,23 +44,22 @@ export function toCatalog({ id, name, pageSize, visibleFrom, names }: CatalogDat
 
 /** The file format version. See core/pages/README.md. */
 const CATALOG_VERSION = 1;
+/** The version of a catalog with `fleet`. An older release would ignore that field, and serve moved databases. */
+const FLEET_CATALOG_VERSION = 2;
 export const CATALOG_PATH = "db/catalog";
 
-export function encodeCatalog({ index, databases }: Catalog): Uint8Array {
-  return encodeCheckedJson({ version: CATALOG_VERSION, index, databases });
+export function encodeCatalog({ index, databases, fleet }: Catalog): Uint8Array {
+  const version = fleet === undefined ? CATALOG_VERSION : FLEET_CATALOG_VERSION;
+  return encodeCheckedJson({ version, index, databases, fleet });
 }
 
 /** @throws Error if the catalog is corrupt or from a newer version */
 export function decodeCatalog(bytes: Uint8Array): Catalog {
-  const { version, index, databases } = decodeCheckedJson(bytes) as {
-    version: number;
-    index: LogIndex;
-    databases: CatalogDatabase[];
-  };
-  if (version !== CATALOG_VERSION) {
-    throw new Error(`version ${version} is not known to this program, which knows ${CATALOG_VERSION}`);
+  const { version, index, databases, fleet } = decodeCheckedJson(bytes) as Catalog & { version: number };
+  if (version !== CATALOG_VERSION && version !== FLEET_CATALOG_VERSION) {
+    throw new Error(`version ${version} is not known to this program, which knows ${FLEET_CATALOG_VERSION}`);
   }
-  return { index, databases: databases.map(toCatalog) };
+  return { index, databases: databases.map(toCatalog), ...fleet && { fleet } };
 }
 
 /** Reads the catalog, which does not exist until the log is first compacted. */

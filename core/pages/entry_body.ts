@@ -5,11 +5,12 @@
 import { assert } from "../base/assert.ts";
 import type { DatabaseId, LogPosition, Milliseconds, PageNumber } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
+import type { FleetChange } from "./placements.ts";
 
 /** The format version. Readers reject newer versions. */
 const ENTRY_BODY_VERSION = 1;
 
-const Kind = { create: 1, drop: 2, pages: 3, activate: 4, rollback: 5, branch: 6 } as const;
+const Kind = { create: 1, drop: 2, pages: 3, activate: 4, rollback: 5, branch: 6, fleet: 7 } as const;
 
 const COMMON_BYTES = 16;
 export const PAGES_HEADER_BYTES = 40;
@@ -97,7 +98,21 @@ export interface PagesBody {
   readonly checksums: Uint32Array;
 }
 
-export type EntryBody = CreateBody | DropBody | ActivateBody | RollbackBody | PagesBody | BranchBody;
+/** Changes the cluster's membership in its fleet, or the placements of databases. */
+interface FleetBody {
+  readonly kind: "fleet";
+  readonly wallMs: Milliseconds;
+  readonly change: FleetChange;
+}
+
+export type EntryBody =
+  | FleetBody
+  | CreateBody
+  | DropBody
+  | ActivateBody
+  | RollbackBody
+  | PagesBody
+  | BranchBody;
 
 /** A page version to be encoded in an entry. */
 export interface Frame {
@@ -110,9 +125,9 @@ export class EntryBodyError extends Error {
   override name = "EntryBodyError";
 }
 
-/** Whether the body is of a kind that releases up to 0.2 cannot read. */
+/** Whether the body is a rollback or a branch, which releases up to 0.2 cannot read. */
 export function isNewKind(bytes: Uint8Array): boolean {
-  return (bytes[0] ?? 0) > Kind.activate;
+  return bytes[0] === Kind.rollback || bytes[0] === Kind.branch;
 }
 
 export function encodeCreate(body: Omit<CreateBody, "kind">): Uint8Array {
@@ -158,6 +173,14 @@ export function encodeBranch(body: Omit<BranchBody, "kind">): Uint8Array {
   view.setUint32(36, key.length, true);
   bytes.set(name, BRANCH_HEADER_BYTES);
   bytes.set(key, BRANCH_HEADER_BYTES + name.length);
+  return bytes;
+}
+
+export function encodeFleet({ change, wallMs }: Omit<FleetBody, "kind">): Uint8Array {
+  const json = new TextEncoder().encode(JSON.stringify(change));
+  const bytes = new Uint8Array(COMMON_BYTES + json.length);
+  writeCommon(bytes, Kind.fleet, 0, wallMs);
+  bytes.set(json, COMMON_BYTES);
   return bytes;
 }
 
@@ -275,8 +298,18 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
       return decodePages(bytes, view, flags, wallMs);
     case Kind.branch:
       return decodeBranch(bytes, view, wallMs);
+    case Kind.fleet:
+      return { kind: "fleet", wallMs, change: decodeFleet(bytes.subarray(COMMON_BYTES)) };
     default:
       throw new EntryBodyError(`Cannot read entry body: unknown kind ${kind}`);
+  }
+}
+
+function decodeFleet(json: Uint8Array): FleetChange {
+  try {
+    return JSON.parse(new TextDecoder().decode(json));
+  } catch {
+    throw new EntryBodyError("Cannot read entry body: its fleet change is not JSON");
   }
 }
 

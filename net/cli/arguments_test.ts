@@ -59,6 +59,8 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     archiveKeepMs: 2_592_000_000,
     archiveRequests: 20,
     archiveInstanceRole: false,
+    fleet: undefined,
+    fleetSkipCheck: false,
     engine: undefined,
     slowMs: 1_000,
     logLevel: "info",

@@ -11,10 +11,12 @@ import { programVersion } from "../../core/host/program_version.ts";
 import { bufferCollector } from "../../core/host/process_memory.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
+import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
 import { openNode } from "../../core/node/open_node.ts";
 import { reportIgnoredOrigins } from "../server/http/cors.ts";
 import { memorySharesOf } from "../server/node_memory.ts";
 import { openArchive } from "../server/open_archive.ts";
+import { openFleet } from "../server/open_fleet.ts";
 import type { ProtocolListener, ServeOptions } from "../server/serve_options.ts";
 import { SharedPort } from "../server/shared_port.ts";
 import { ConsolePages } from "../server/console_routes.ts";
@@ -65,7 +67,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const verifiers = await tokenVerifiers(options, clock, events);
   const tlsOf = await openTls(options, clock, events);
   logWarnings(options, events);
-  const archive = await openArchive(options, { clock, random, events });
+  const stores = await openStores(options, { clock, random, events });
   const lock = DataDirLock.take(options.dataDirectory);
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
@@ -86,16 +88,17 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const { children, ...own } = await nodeOptions(entry, options, plan, addresses, clock, events, memberTls);
   const node = await openNode({
     ...own,
-    ...archive.options,
+    ...stores.options,
     requestBudget: options.memory === undefined ? undefined : metrics.memory.requests,
     onWait: (reason) => void (waitsFor = reason),
   });
   server.onFull = () => node.admission.onConnectionsFull(addressLimitOf(each.connectionCountMax));
   const [{ createDatabases, mysqlSnapshotIsolation }, { memory }] = [options, metrics];
-  const access = openAccess(node, options, { clock, random, events, ...verifiers });
+  const service = withFleetRouting(node);
+  const access = openAccess(service, options, { clock, random, events, ...verifiers });
   keepLastRelease(node, access, options, isFrom04);
   const [waits, requests, pages] = [newWaits(clock, events), new Drain(), forPages(node, access, options)];
-  const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
+  const hrana = new HranaService(service, access, createDatabases, clock, random, metrics.memory);
   const libsql = (client: Access) => [new HranaHttp(hrana, version), new ReplicaRoutes(client)];
   const isIsolated = (): boolean => node.member.isIsolated;
   const appDeps = { clock, metrics, ...waits, requests, events, version, isIsolated, ...pages };
@@ -105,7 +108,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   };
   const parts = { node, access, app: handler, metrics, clock, onFatal: fatal(events, options) };
   const pool = sharedPort.pool(server, children, version, parts);
-  const shared = { node, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
+  const shared = { node: service, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
   const servers = protocols.map(({ Server, protocol }, at) =>
     new Server({ ...shared, limits: each, memory, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
@@ -113,7 +116,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   app = appFor(access);
   logStarted(events, version, addresses, protocols, options);
   const stopChecks = watchIsolation(options, { clock, isIsolated, servers: [server, pool, ...servers] });
-  const ownApp = appFor(new Access(node, { clock, random, links: access.links }));
+  const ownApp = appFor(new Access(service, { clock, random, links: access.links }));
   return {
     app: (request) => requests.during(ownApp(request)),
     events,
@@ -121,11 +124,20 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       stopChecks();
       const running = { clock, node, hrana, http: [server, pool], servers, waits, requests };
       await stopNode(running, options.shutdownDelayMs).catch(fatal(events, options));
-      archive.close();
+      stores.close();
       lock.release();
       events.event("stopped", {});
     },
   };
+}
+
+async function openStores(
+  options: ServeOptions,
+  deps: { clock: SystemClock; random: SystemRandom; events: ConsoleEvents },
+) {
+  const [archive, fleet] = [await openArchive(options, deps), await openFleet(options, deps)];
+  const close = (): void => [archive, fleet].forEach((store) => store.close());
+  return { options: { ...archive.options, ...fleet.options }, close };
 }
 
 function openAccess(

@@ -43,6 +43,8 @@ export interface NodeTuning {
   readonly archiveRequests: number;
   readonly archiveInstanceRole: boolean;
   readonly archiveEncryption?: ArchiveEncryption;
+  readonly fleet: string | undefined;
+  readonly fleetSkipCheck: boolean;
   readonly engine: "wa-sqlite" | "sqlite-wasm" | undefined;
   readonly slowMs: Milliseconds;
   readonly logLevel: "debug" | "info" | "warn" | "error";

@@ -384,6 +384,12 @@ export class FakeNodeService implements NodeService {
     return this.#respond(() => 2 ** 40);
   }
 
+  hasFleetStore: NodeService["hasFleetStore"] = () => false;
+  fleetView: NodeService["fleetView"] = () => this.#respond(() => undefined);
+  locate: NodeService["locate"] = () => this.#respond(() => ({ state: "here" } as const));
+  listMoved: NodeService["listMoved"] = () => this.#respond(() => []);
+  fleetStep: NodeService["fleetStep"] = () => this.#respond(() => ({}) as never);
+
   takeOverArchive(fingerprint: string): Promise<{ archive: string; isContinued: boolean }> {
     this.calls.push(`takeOverArchive(${fingerprint})`);
     return this.#respond(() => ({ archive: "s3://bucket", isContinued: true }));

@@ -23,6 +23,7 @@ import { scriptsOf } from "../../core/sql/procedures/script_file.ts";
 import { enginesOf } from "../../core/sql/wasm/load_engine.ts";
 import { ExecutorCore } from "../../core/executor/executor_core.ts";
 import type { Executor, StartExecutor } from "../../core/executor/slots.ts";
+import type { ManualClock } from "./manual_clock.ts";
 import { MemoryNetwork, MemoryTransport } from "./memory_transport.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { CaseFoldingDisk } from "./case_folding_disk.ts";
@@ -133,6 +134,7 @@ export type NodeTuning = Partial<
     | "slowMs"
     | "leadershipReturnMs"
     | "archive"
+    | "fleet"
     | "memory"
   > & {
     /** Whether the disks are case-insensitive. */
@@ -147,7 +149,7 @@ export type NodeTuning = Partial<
 >;
 
 export class NodeCluster {
-  readonly network = new MemoryNetwork();
+  readonly network: MemoryNetwork;
   readonly members: Member[] = [];
   /** The role, traits and addresses that each node requests at its next start. */
   readonly wanted = new Map<NodeId, Partial<NewMember>>();
@@ -167,7 +169,9 @@ export class NodeCluster {
   /** The transports by address, including nodes that have not joined yet. */
   readonly #transports = new Map<string, MemoryTransport>();
 
-  constructor(seed: number, tuning: NodeTuning = {}) {
+  /** @param clock set if several clusters share one */
+  constructor(seed: number, tuning: NodeTuning = {}, clock?: ManualClock) {
+    this.network = new MemoryNetwork(clock);
     this.#random = new SeededRandom(seed);
     this.#tuning = tuning;
   }

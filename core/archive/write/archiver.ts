@@ -93,9 +93,14 @@ export class Archiver {
     const { publishedIndex } = pages;
     this.#writer?.backlog.beginRound();
     while (this.#backoff !== undefined && this.#problem === undefined && clock.nowMs() < deadlineMs) {
-      if ((this.#writer?.backlog.archived.index ?? 0) >= publishedIndex) return;
+      if (this.archivedIndex >= publishedIndex) return;
       await sleep(clock, FLUSH_STEP_MS);
     }
+  }
+
+  /** The archive is complete up to this index, as far as the current writer knows. */
+  get archivedIndex(): number {
+    return this.#writer?.backlog.archived.index ?? 0;
   }
 
   /** The archive is complete up to this index, according to the last progress note. */

@@ -155,4 +155,27 @@ export const CLUSTER_LIMITS = {
    * or opened for a snapshot. This many take a few milliseconds.
    */
   databasesListedPerTurn: 1_000,
+
+  // Fleets.
+  /**
+   * The number of clusters that can join a fleet or replace one of its clusters, in the fleet's lifetime. Each needs its own
+   * range of log indexes, and an index has at most 15 digits.
+   */
+  fleetClustersMax: 150,
+  /** Concurrent requests to the fleet's store while a cluster claims or checks all its names. */
+  fleetRequestsAtOnceMax: 16,
+  /** Concurrent searches in the fleet's store for names that a node does not know. Each holds a connection. */
+  fleetLookupsMax: 256,
+  /** Databases that a cluster sends at the same time, and also that it receives. Each holds part of the Raft log. */
+  movesAtOnceMax: 64,
+  /** The time that a move waits for a transaction to release the write lock. New writes wait meanwhile. */
+  moveLockMsMax: 2_000,
+  /** The time after which a cluster aborts the move of a sealed database, if `walraft move` has sent nothing. */
+  moveAbandonedMs: 2_000,
+  /** The longest time that a database stays sealed while its last changes are copied. */
+  moveSealedMsMax: 30_000,
+  /** The time after which a cluster discards an incomplete copy, if `walraft move` has sent nothing. */
+  moveIdleMsMax: 30_000,
+  /** The longest time that a request waits for the outcome of a move before it fails with `database_moving`. */
+  moveHoldMsMax: 10_000,
 } as const;

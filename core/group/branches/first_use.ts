@@ -93,6 +93,9 @@ export class FirstUse {
     const { name, from } = request;
     const { term } = driver;
     if (driver.role === "leader" && store.findAtTip(name) === undefined) {
+      // The database is created in the cluster that has the template.
+      store.placements.requireServed(from);
+      if (writes.catalog.claims !== undefined) await writes.catalog.claim(name, deadlineMs);
       // Afterward, the published state includes the record of every earlier drop.
       await writes.catalog.confirmTip(deadlineMs);
       await this.#requireAllowed(request, deadlineMs);
@@ -115,7 +118,8 @@ export class FirstUse {
     if (await this.#countRows("unfinished_restores", [], deadlineMs) > 0) {
       throw failure(request, "timeout", "a restore from the archive is unfinished; complete it first");
     }
-    const isUsed = this.#unrecorded.has(name) ||
+    // A name has a placement only if some cluster of the fleet has used it.
+    const isUsed = this.#unrecorded.has(name) || store.placements.at(name) !== undefined ||
       await this.#countRows(`${USED_NAMES_TABLE} WHERE name = ?`, [name], deadlineMs) > 0;
     if (isUsed) {
       const message =

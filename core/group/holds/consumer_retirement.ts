@@ -27,10 +27,13 @@ export class ConsumerRetirement {
     { name, expectedId }: { readonly name: string; readonly expectedId?: DatabaseId },
     deadlineMs: Milliseconds,
   ): Promise<{ index: LogIndex }> {
-    const { holds, writes } = this.#deps;
-    const { index } = await writes.catalog.drop(name, deadlineMs, expectedId);
-    if (holds.mayHaveConsumers(name)) await this.#retire([name], index, deadlineMs);
+    const { index } = await this.#deps.writes.catalog.drop(name, deadlineMs, expectedId);
+    await this.afterDrop(name, index, deadlineMs);
     return { index };
+  }
+
+  async afterDrop(name: string, index: LogIndex, deadlineMs: Milliseconds): Promise<void> {
+    if (this.#deps.holds.mayHaveConsumers(name)) await this.#retire([name], index, deadlineMs);
   }
 
   /** Call on every tick of the leader. It completes the work of a drop that a failure interrupted. */

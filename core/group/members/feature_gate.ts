@@ -4,10 +4,10 @@ import type { Caller } from "../../base/ports.ts";
 import { isNewKind } from "../../pages/entry_body.ts";
 import { EntryType, type Message } from "../../raft/message.ts";
 import type { GroupOptions } from "../group_options.ts";
-import { type MemberVersions, READS_GATED_ENTRIES } from "./member_versions.ts";
+import { KNOWS_FLEETS, type MemberVersions, READS_GATED_ENTRIES } from "./member_versions.ts";
 
 interface FeatureGateDeps
-  extends Pick<GroupOptions, "log" | "store" | "clock" | "events" | "onGatedEntries"> {
+  extends Pick<GroupOptions, "log" | "store" | "clock" | "events" | "onGatedEntries" | "onFleet"> {
   readonly versions: MemberVersions;
 }
 
@@ -56,7 +56,21 @@ export class FeatureGate {
 
   /** Whether the log has an entry that the node is too old to read. */
   blocks(id: NodeId): boolean {
-    return this.areInLog && this.#deps.versions.lacksGatedEntries(id);
+    return (this.areInLog && this.#deps.versions.lacksGatedEntries(id)) || this.#lacksFence(id);
+  }
+
+  /** An older node would serve the databases that have moved, so it receives no data from a cluster in a fleet. */
+  #lacksFence(id: NodeId): boolean {
+    return this.#deps.store.placements.membership() !== undefined && this.#deps.versions.lacksFleets(id);
+  }
+
+  /** @throws NodeError if the cluster belongs to a fleet, and the caller is too old for that */
+  requireFence({ version = KNOWS_FLEETS }: Caller): void {
+    if (version >= KNOWS_FLEETS || this.#deps.store.placements.membership() === undefined) return;
+    throw new NodeError(
+      "membership_change_refused",
+      "Cannot send data to a node with an older version of walraft: the cluster belongs to a fleet. Upgrade that node",
+    );
   }
 
   /** @throws NodeError if the joining node is too old to read the log */
@@ -75,6 +89,12 @@ export class FeatureGate {
    */
   holdsBack(message: Message): boolean {
     const { versions, events } = this.#deps;
+    if (message.kind === "append" && this.#lacksFence(message.to)) {
+      const advice = "its version of walraft has no fleets; upgrade it";
+      if (!this.heldBack.has(message.to)) events.event("member_too_old", { member: message.to, advice });
+      this.heldBack.add(message.to);
+      return true;
+    }
     if (message.kind !== "append" || !versions.lacksGatedEntries(message.to)) return false;
     const entry = message.entries.find(({ type, data }) => type === EntryType.data && isNewKind(data));
     if (entry === undefined) return false;
@@ -102,6 +122,7 @@ export class FeatureGate {
    */
   refresh(): void {
     const { store, clock, events, onGatedEntries } = this.#deps;
+    if (store.placements.membership(store.publishedIndex) !== undefined) this.#deps.onFleet();
     const { areInLog } = this;
     const index = store.lastNewKindIndex;
     if (index !== this.#last.index) this.#last = { index, sinceMs: clock.nowMs() };

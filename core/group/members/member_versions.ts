@@ -21,6 +21,8 @@ const HAS_SQL_ADDITIONS = 7;
 const INTERLEAVES_PARTS = 8;
 /** The first protocol version that records the names of dropped databases. */
 const RECORDS_DROPS = 8;
+/** The first protocol version that reads fleet entries and obeys their fence. */
+export const KNOWS_FLEETS = 10;
 /** The peer protocol version that `version7Rejection` requires. */
 const VERSION_7 = 7;
 
@@ -120,6 +122,11 @@ export class MemberVersions {
    */
   lacksGatedEntries(id: NodeId, version = this.#versions.get(id)): boolean {
     return (version ?? READS_GATED_ENTRIES) < READS_GATED_ENTRIES;
+  }
+
+  /** Like `lacksGatedEntries`, but for fleet entries. */
+  lacksFleets(id: NodeId, version = this.#versions.get(id)): boolean {
+    return (version ?? KNOWS_FLEETS) < KNOWS_FLEETS;
   }
 
   /**

@@ -127,7 +127,9 @@ export class ReadPath {
 
   /** Returns the named database if it can be read now, without waiting for a snapshot or a branch copy. */
   findInline(name: string): Database | undefined {
-    const database = this.#deps.install.isChangingOver ? undefined : this.#deps.store.find(name);
+    const { install, store } = this.#deps;
+    if (install.isChangingOver || store.placements.rejection(name, store.publishedIndex)) return undefined;
+    const database = store.find(name);
     return database?.origin === undefined ? database : undefined;
   }
 
@@ -232,6 +234,7 @@ export class ReadPath {
    */
   openView(name: string, at?: LogIndex, mayBeMissing = false): View {
     const { install, store } = this.#deps;
+    store.placements.requireServed(name, store.publishedIndex);
     if (mayBeMissing && at === undefined && !install.isChangingOver && store.find(name) === undefined) {
       return NOTHING.openView();
     }
@@ -289,7 +292,9 @@ export class ReadPath {
         "Cannot read: this node is installing a snapshot; try again",
       );
     }
-    const database = this.#deps.store.find(name);
+    const { store } = this.#deps;
+    store.placements.requireServed(name, store.publishedIndex);
+    const database = store.find(name);
     if (database === undefined) throw notFound(name);
     return database;
   }

@@ -21,10 +21,15 @@ const POLL_MS = 5;
 /**
  * Makes the cluster continue its Raft log in an unused index range. Call on the leader. Like any snapshot, the
  * change discards the history in the log. It is safe to retry.
+ * @param start the start of the range, which is otherwise derived from the time
  * @returns the index at which the range starts
  * @throws NodeError `not_leader` if the change was abandoned
  */
-export async function beginIndexRange(deps: RangeChangeDeps, deadlineMs: Milliseconds): Promise<LogIndex> {
+export async function beginIndexRange(
+  deps: RangeChangeDeps,
+  deadlineMs: Milliseconds,
+  start?: LogIndex,
+): Promise<LogIndex> {
   const { clock, events, driver, store, storage: { checkpoints, install } } = deps;
   const { raft } = driver;
   // Most of the copying, and the wait for older views, happens while the cluster still accepts writes.
@@ -35,7 +40,7 @@ export async function beginIndexRange(deps: RangeChangeDeps, deadlineMs: Millise
   driver.schedule();
   while (raft.isSealing && clock.nowMs() < deadlineMs) await sleep(clock, POLL_MS);
   const from = raft.lastIndex;
-  const index = nextRangeStart(from, clock.wallMs());
+  const index = start ?? nextRangeStart(from, clock.wallMs());
   if (!await install.skipTo(index)) {
     throw abandoned("the leader changed, or a query, transaction or branch still uses the Raft log");
   }

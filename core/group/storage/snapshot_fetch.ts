@@ -93,7 +93,7 @@ export class SnapshotFetch {
   async fetch(atLeast: LogIndex, hasForgotten: boolean): Promise<Manifest> {
     const { disk, call, events, isCurrent, member } = this.#deps;
     disk.makeDirectory(SNAPSHOT_DIRECTORY);
-    const { sessionId, metadata, databases } = await call("snapshot_begin", {
+    const { sessionId, metadata, databases, fleet } = await call("snapshot_begin", {
       member,
       atLeast,
       hasForgotten,
@@ -123,7 +123,7 @@ export class SnapshotFetch {
       sentPages: this.sentPages,
       keptPages: this.keptPages,
     });
-    const catalog = { index: metadata.index, databases: databases.map(toCatalog) };
+    const catalog = { index: metadata.index, databases: databases.map(toCatalog), ...fleet && { fleet } };
     return { metadata, catalog, staged, discardLog: hasForgotten };
   }
 

@@ -20,16 +20,16 @@ interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
  */
 export class SnapshotViews {
   readonly #store: PageStore;
-  readonly #catalog: Catalog;
+  readonly catalog: Catalog;
   readonly #opened = new Map<DatabaseId, Opened>();
   readonly #beforePublish = (database: Database): void => {
-    const { index } = this.#catalog;
+    const { index } = this.catalog;
     if (database.id <= index && (database.droppedAt ?? Infinity) > index) this.#open(database);
   };
 
   constructor(store: PageStore) {
     this.#store = store;
-    this.#catalog = store.catalog();
+    this.catalog = store.catalog();
   }
 
   /**
@@ -46,14 +46,14 @@ export class SnapshotViews {
     // log entry, so `beforePublish` would not be called.
     for (const branch of uncopied.keys()) this.#beforePublish(branch);
     // These databases stay readable at the snapshot's index only until the published index moves.
-    if (this.#catalog.index < this.#store.publishedIndex) {
+    if (this.catalog.index < this.#store.publishedIndex) {
       for (const database of [...this.#store.uncheckpointed, ...this.#store.gone]) {
-        if (database.tip > this.#catalog.index) this.#beforePublish(database);
+        if (database.tip > this.catalog.index) this.#beforePublish(database);
       }
     }
     beforePublish.add(this.#beforePublish);
     const databases: SnapshotDatabase[] = [];
-    for (const known of this.#catalog.databases) {
+    for (const known of this.catalog.databases) {
       const { pageCount, index } = this.#opened.get(known.id) ??
         this.#open(assertDefined(this.#store.get(known.id), "a database in the catalog"));
       const namedAt = isOlder ? known.visibleFrom ?? 0 : 0;
@@ -84,7 +84,7 @@ export class SnapshotViews {
   }
 
   #open(database: Database): Opened {
-    const opened = this.#opened.get(database.id) ?? openAt(database, this.#catalog.index);
+    const opened = this.#opened.get(database.id) ?? openAt(database, this.catalog.index);
     this.#opened.set(database.id, opened);
     return opened;
   }

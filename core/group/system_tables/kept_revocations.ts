@@ -45,7 +45,7 @@ export async function keepRevocations(
 
 /** Yields a query's rows in pages. It yields nothing if the database or the table does not exist. */
 export async function* pagesOf<Row>(
-  { pool, clock, store }: ModuleCodeDeps,
+  { pool, clock, store }: Pick<ModuleCodeDeps, "pool" | "clock" | "store">,
   database: Database | undefined,
   select: string,
 ): AsyncGenerator<Row[]> {

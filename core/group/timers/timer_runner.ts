@@ -8,7 +8,7 @@ import { recordKey, type ScheduledRun, ScheduledRuns, type ScheduledRunsDeps } f
 
 interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
   readonly writes: DueTimersDeps["writes"] & ScheduledRunsDeps["writes"];
-  readonly store: Pick<PageStore, "find">;
+  readonly store: Pick<PageStore, "find" | "placements">;
 }
 
 /** A database with timers. */
@@ -75,6 +75,12 @@ export class TimerRunner {
     this.#databases = new Map();
     this.#noted.clear();
     this.#nextMs = this.#listMs = isLeader ? -Infinity : Infinity;
+  }
+
+  /** Call when the contents of a database's system tables may have changed. */
+  onSystemTables(name: string, tables: readonly string[]): void {
+    const hasCron = tables.includes("cron");
+    if (hasCron || tables.includes("timers")) this.onChanged(name, hasCron);
   }
 
   /** Call when the database's timers may have changed. */
@@ -192,7 +198,8 @@ export class TimerRunner {
       // Skip a database that was replaced in a rollback and kept under a new name. The same timers already
       // run in its replacement.
       const isUndone = store.find(timed.name)?.isUndone === true;
-      waitMs = isUndone ? Infinity : await this.#check(timed);
+      const hasMoved = store.placements.at(timed.name)?.state === "away";
+      waitMs = isUndone || hasMoved ? Infinity : await this.#check(timed);
       timed.failureCount = 0;
     } catch {
       waitMs = Math.min(RETRY_MS * 2 ** timed.failureCount, RETRY_MS_MAX);

@@ -10,8 +10,10 @@ import {
   encodeBranch,
   encodeCreate,
   encodeDrop,
+  encodeFleet,
 } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
+import { databaseMoving, type FleetChange, type Placement } from "../../pages/placements.ts";
 import { requireValidName } from "../database_name.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -30,7 +32,16 @@ interface CatalogChangesDeps {
   readonly createDatabases: boolean;
 }
 
+/** In a fleet, a cluster creates a database only under a name that it owns. */
+export interface NameClaims {
+  needsClaim(name: string): boolean;
+  /** @throws NodeError `database_moved` if another cluster owns the name */
+  claim(name: string, deadlineMs: Milliseconds): Promise<void>;
+}
+
 interface ActivateOptions {
+  /** Set for a database that has arrived from another cluster. */
+  readonly placement?: Placement;
   /** The existing database is not replaced if it changed after this index. */
   readonly since?: LogIndex;
   /** Marks a database that a rollback replaced and kept. */
@@ -49,10 +60,39 @@ export class CatalogChanges {
    * client creates it explicitly. The set is weak, so that dropped databases do not accumulate.
    */
   #madeForWrites = new WeakSet<Database>();
+  /** Undefined without `--fleet`. */
+  claims: NameClaims | undefined;
 
   constructor(deps: CatalogChangesDeps) {
     this.#deps = deps;
     this.#log = deps.log;
+  }
+
+  /** Call before a change that may create the database. Returns undefined if there is nothing to wait for. */
+  claim(name: string, deadlineMs: Milliseconds): Promise<void> | undefined {
+    if (this.claims?.needsClaim(name) !== true) return undefined;
+    this.#log.requireLeadership();
+    return this.claims.claim(name, deadlineMs);
+  }
+
+  /** Like `claim`, for a write that creates its database implicitly. */
+  claimForWrite(name: string, deadlineMs: Milliseconds): Promise<void> | undefined {
+    return this.#deps.createDatabases ? this.claim(name, deadlineMs) : undefined;
+  }
+
+  /** Like `claim`, for the new name in a request that concerns another database. */
+  async claimSecond(name: string, deadlineMs: Milliseconds): Promise<void> {
+    await this.claim(name, deadlineMs)?.catch((error) => {
+      if (!(error instanceof NodeError) || error.code !== "database_moved") throw error;
+      const message = `Cannot create database ${name}: that name belongs to cluster ${error.details.cluster}`;
+      throw new NodeError("database_exists", `${message}; choose another name`);
+    });
+  }
+
+  /** @throws NodeError unless the fence admits the name, and this cluster has claimed it */
+  requireOwned(name: string): void {
+    this.#deps.store.placements.requireServed(name);
+    if (this.claims?.needsClaim(name) === true) throw databaseMoving(name);
   }
 
   async create(
@@ -60,7 +100,10 @@ export class CatalogChanges {
     mustBeNew: boolean,
     deadlineMs: Milliseconds,
   ): Promise<{ index: LogIndex; created: boolean }> {
+    const claiming = this.claim(name, deadlineMs);
+    if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
+    this.requireOwned(name);
     const existing = this.#deps.store.findAtTip(name);
     if (existing !== undefined) {
       this.#madeForWrites.delete(existing);
@@ -76,13 +119,35 @@ export class CatalogChanges {
 
   async drop(name: string, deadlineMs: Milliseconds, expectedId?: DatabaseId): Promise<{ index: LogIndex }> {
     this.#log.requireLeadership();
+    const found = this.#foundAgain(name);
     const database = this.#deps.store.findAtTip(name);
+    if (database === undefined && found) {
+      return { index: await this.place({ placements: [found] }, deadlineMs) };
+    }
     if (database === undefined) return await this.notFound(name, deadlineMs);
     if ((expectedId ?? database.id) !== database.id) {
       throw new NodeError("timeout", `Cannot drop database ${name}: another request replaced it; try again`);
     }
     if (name === SETTINGS_DATABASE && this.#deps.systemTables.areInUse) throw settingsNeeded();
-    const dropped = this.#proposeDrop(database.id);
+    return { index: await this.#drop(name, database, deadlineMs, found) };
+  }
+
+  /** Drops the old copy of a database that has moved. Returns undefined if there is none. */
+  async dropSuperseded(name: string, deadlineMs: Milliseconds): Promise<LogIndex | undefined> {
+    const { store } = this.#deps;
+    this.#log.requireLeadership();
+    const database = store.placements.at(name)?.state === "away" ? store.findAtTip(name) : undefined;
+    return database && await this.#drop(name, database, deadlineMs);
+  }
+
+  async #drop(
+    name: string,
+    database: Database,
+    deadlineMs: Milliseconds,
+    placement?: Placement,
+  ): Promise<LogIndex> {
+    let dropped = this.#proposeDrop(database.id);
+    if (placement !== undefined) dropped = this.#log.proposeDrop(this.#encode({ placements: [placement] }));
     // Append immediately, so that no write can follow the drop and be acknowledged.
     this.#log.appendProposed();
     this.#deps.writers.close(
@@ -91,7 +156,69 @@ export class CatalogChanges {
     );
     const committed = this.#log.committed(dropped, deadlineMs);
     this.#deps.systemTables.keep(name, [], committed);
-    return { index: await committed };
+    return await committed;
+  }
+
+  /**
+   * The fence for a drop or a restore, either of which ends the state `lost`.
+   * @returns the placement to log after the change
+   */
+  #foundAgain(name: string): Placement | undefined {
+    const { placements } = this.#deps.store;
+    const placement = placements.at(name);
+    if (placement?.state === "lost" && placements.suspension?.() === undefined) {
+      return { ...placement, state: "here" };
+    }
+    placements.requireServed(name);
+    return undefined;
+  }
+
+  /** Logs a change to the fleet's state, even on a full disk, because a move is one way to free space. */
+  place(change: FleetChange, deadlineMs: Milliseconds): Promise<LogIndex> {
+    this.#log.requireLeadership();
+    const at = this.#log.proposeDrop(this.#encode(change));
+    // The fence reads the tip, so it does not see an entry that waits for disk space.
+    if (this.#log.appendProposed() !== undefined) this.#deps.store.placements.unappendedIndex = at.index;
+    return this.#log.committed(at, deadlineMs);
+  }
+
+  #encode(change: FleetChange): Uint8Array {
+    return encodeFleet({ change, wallMs: Math.floor(this.#deps.clock.wallMs()) });
+  }
+
+  /** Whether a write is queued or holds the lock. */
+  isBeingWritten({ id }: Database): boolean {
+    const writer = this.#deps.writers.find(id);
+    return writer !== undefined && (!writer.isIdle || writer.isSendingParts);
+  }
+
+  closeWriter({ id }: Database, error: NodeError): void {
+    this.#deps.writers.close(id, error);
+  }
+
+  /** Creates the staged copy of a database that another cluster still owns. */
+  async beginMove(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<Database> {
+    this.#log.requireLeadership();
+    const created = this.#add(
+      name,
+      encodeCreate({ name, staged: true, pageSize, wallMs: this.#deps.clock.wallMs() }),
+    );
+    await this.#log.committed(created, deadlineMs);
+    return created.database;
+  }
+
+  /** Unlike the pages of an upload, these can replace earlier ones, and no quota applies. */
+  async storeMoved(databaseId: DatabaseId, body: Uint8Array, deadlineMs: Milliseconds): Promise<LogIndex> {
+    this.#log.requireLeadership();
+    this.stagedOrThrow(databaseId);
+    return await this.#log.committed(this.#log.propose(body), deadlineMs);
+  }
+
+  /** Logs the outcome of an arrival, and makes the copy visible or drops it. */
+  async finishMove(copy: Database, placement: Placement, deadlineMs: Milliseconds): Promise<void> {
+    if (placement.state === "here") return void await this.finishImport(copy.id, deadlineMs, { placement });
+    await this.place({ placements: [placement] }, deadlineMs);
+    await this.abortImport(copy.id, deadlineMs);
   }
 
   /**
@@ -100,9 +227,11 @@ export class CatalogChanges {
    */
   forWrite(name: string, mayCreate = true): Database | undefined {
     const { store, createDatabases } = this.#deps;
+    store.placements.requireServed(name);
     const existing = store.findAtTip(name);
     if (existing !== undefined && existing.name !== name) throw beingRenamed(name);
     if (existing !== undefined || !createDatabases || !mayCreate) return existing;
+    this.requireOwned(name);
     const { database } = this.#create(name, false, PAGE_SIZE_DEFAULT);
     this.#madeForWrites.add(database);
     return database;
@@ -147,7 +276,10 @@ export class CatalogChanges {
 
   /** Creates a staged database, which is invisible until `finishImport`. */
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
+    const claiming = this.claim(name, deadlineMs);
+    if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
+    if (this.#foundAgain(name) === undefined) this.requireOwned(name);
     return await this.#log.committed(this.#create(name, true, pageSize), deadlineMs);
   }
 
@@ -159,6 +291,8 @@ export class CatalogChanges {
     const problem = this.#log.appendProposed();
     if (problem !== undefined) throw problem;
     this.#log.requireLeadership();
+    store.placements.requireServed(from);
+    this.requireOwned(name);
     const source = store.findAtTip(from);
     if (source !== undefined) {
       quotas.requireWithinQuota(name, source.tipPageCount * source.pageSize, Infinity);
@@ -240,13 +374,17 @@ export class CatalogChanges {
     databaseId: DatabaseId,
     own: readonly string[],
     deadlineMs: Milliseconds,
-    { since, isUndone }: ActivateOptions,
+    { since, isUndone, placement }: ActivateOptions,
   ): Promise<LogIndex> {
     const { store, writers, clock, systemTables } = this.#deps;
     const { name } = this.stagedOrThrow(databaseId);
     if (since !== undefined) this.#requireUnchanged(name, since);
     const replaced = store.findAtTip(name);
-    const activated = this.#log.propose(encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }));
+    placement ??= this.#foundAgain(name);
+    const activated = this.#log.propose(
+      encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }),
+      ...placement === undefined ? [] : [this.#encode({ placements: [placement] })],
+    );
     this.#log.appendProposed();
     if (replaced !== undefined) {
       const error = new NodeError("timeout", `Database ${name} was replaced by an upload; try again`);
@@ -286,7 +424,10 @@ export class CatalogChanges {
 
   /** Drops any staged databases that a previous leader left behind. */
   onLeadershipWon(): void {
-    for (const database of this.#deps.store.staged()) {
+    const { store } = this.#deps;
+    for (const database of store.staged()) {
+      // This copy may already be the real database.
+      if (store.placements.at(database.name)?.databaseId === database.id) continue;
       try {
         this.#proposeDrop(database.id);
       } catch (error) {

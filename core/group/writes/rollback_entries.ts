@@ -12,10 +12,12 @@ import type { FeatureGate } from "../members/feature_gate.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { ReadPath } from "../reads/read_path.ts";
+import type { CatalogChanges } from "./catalog_changes.ts";
 import type { DatabaseWriters } from "./database_writer.ts";
 import type { LeaderLog } from "./leader_log.ts";
 
 export interface RollbackEntriesDeps {
+  readonly catalog: Pick<CatalogChanges, "claims" | "claimSecond" | "requireOwned">;
   readonly log: LeaderLog;
   readonly store: PageStore;
   readonly writers: DatabaseWriters;
@@ -43,6 +45,9 @@ export class RollbackEntries {
    * @throws NodeError if `swap` would fail now
    */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
+    if (this.#deps.catalog.claims !== undefined) {
+      await this.#deps.catalog.claimSecond(names.keepAs, deadlineMs);
+    }
     const { log, quotas, reads } = this.#deps;
     log.requireLeadership();
     // Confirm leadership, because a newer leader may have different databases.
@@ -104,6 +109,7 @@ export class RollbackEntries {
     // Append first so that the check sees concurrent name changes.
     const problem = log.appendProposed();
     if (problem !== undefined) throw problem;
+    for (const each of [name, to ?? name]) store.placements.requireServed(each);
     const undone = store.findAtTip(name);
     if (undone === undefined) {
       throw cannot(
@@ -121,6 +127,7 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
+    this.#deps.catalog.requireOwned(keepAs);
     return undone;
   }
 

@@ -114,7 +114,7 @@ export class WritePath {
     const shared = { ...deps, concurrent, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);
     this.catalog = new CatalogChanges({ ...deps, log, writers });
-    this.rollbacks = new RollbackEntries({ ...deps, log, writers });
+    this.rollbacks = new RollbackEntries({ ...deps, log, writers, catalog: this.catalog });
     const budgets = {
       results: byteBudget(bufferLimits(deps.memory), "transactionResultsBytesMax"),
       statements: byteBudget(bufferLimits(deps.memory), "journalsBytesMax"),
@@ -159,11 +159,13 @@ export class WritePath {
   ): Promise<WriteResponse> {
     const { clock, quotas, quarantine, store } = this.#deps;
     const queuedMs = clock.nowMs();
+    const mayCreate = request.isDry !== true && request.mustExist !== true;
+    const claiming = mayCreate ? this.catalog.claimForWrite(request.database, deadlineMs) : undefined;
+    if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
     const runsAlone = quarantine.admit(request);
     // Do not await between finding the database and queuing the write, or the database could be dropped in
     // between.
-    const mayCreate = request.isDry !== true && request.mustExist !== true;
     const database = this.catalog.forWrite(request.database, mayCreate) ??
       await this.catalog.notFound(request.database, deadlineMs);
     try {
@@ -297,6 +299,8 @@ export class WritePath {
     const isNew = upgrade === undefined;
     if (isNew && access !== "read") this.gate.requireOpen();
     if (access === "write") {
+      const claiming = this.catalog.claimForWrite(name, deadlineMs);
+      if (claiming !== undefined) await claiming;
       const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
       const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn, ...upgrade });
       const transaction = await this.#turn(database, deadlineMs, pendingOf, signal, isNew);
@@ -334,6 +338,8 @@ export class WritePath {
   ): Promise<PageWriter> {
     if (this.#isStopped) throw stopping();
     this.gate.requireOpen();
+    const claiming = this.catalog.claimForWrite(name, deadlineMs);
+    if (claiming !== undefined) await claiming;
     const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
     return await this.#turn(database, deadlineMs, (turn) => ({ ...turn, holder, holdMs }));
   }

@@ -275,6 +275,9 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "members",
   "rollback_check",
   "queued_write",
+  "fleet_view",
+  "fleet_locate",
+  "fleet_moved",
 ]);
 
 /** Whether the call is safe to retry even if the first attempt took effect. */

@@ -73,6 +73,7 @@ export function peerHandlers(
       const deadlineMs = clock.nowMs() + timeoutMs;
       requireLeadership(driver, "add a member");
       group.featureGate.requireAdmission(from);
+      group.featureGate.requireFence(from);
       if (birthId !== undefined) await requireReachable(member.raftAddress, birthId, options);
       const { id, membership } = await admin.add(withCertificate(member, from), deadlineMs);
       return { clusterId, nodeId: id, membership };

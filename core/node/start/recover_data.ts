@@ -179,7 +179,7 @@ export async function recoverData(
 /** Starts a new log after `index` with this node as the only member, once all data is in the `.db` files. */
 async function beginLog(
   disk: Disk,
-  { plan, identity, membership, catalog }: Remains,
+  { plan, identity, membership, catalog, store }: Remains,
   index: LogIndex,
 ): Promise<void> {
   const { lastIndex, lastTerm } = plan;
@@ -199,7 +199,8 @@ async function beginLog(
       Math.max(membership.nextNodeId, id + 1),
     ),
   };
-  await writeCatalog(disk, { index: lastIndex, databases: catalog });
+  const fleet = store.placements.stateAt(Infinity);
+  await writeCatalog(disk, { index: lastIndex, databases: catalog, fleet });
   if (readState(disk) === undefined && disk.exists(HARD_STATE_PATH)) disk.remove(HARD_STATE_PATH);
   const hardState = await HardStateFile.open(disk);
   const term = Math.max(hardState.value.term, lastTerm) + 1;
@@ -208,7 +209,11 @@ async function beginLog(
   for (const path of listLogFiles(disk)) disk.remove(path);
   await disk.syncDirectory(LOG_DIRECTORY);
   // This comes last, because a repeated recovery would take a catalog beyond the log for a sign of lost entries.
-  await writeCatalog(disk, { index, databases: catalog.map((database) => beginningAt(database, index)) });
+  await writeCatalog(disk, {
+    index,
+    databases: catalog.map((database) => beginningAt(database, index)),
+    fleet,
+  });
 }
 
 /**

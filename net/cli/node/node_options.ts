@@ -142,6 +142,23 @@ const ARCHIVE = [
   ARCHIVE_KMS_KEY,
 ] as const satisfies readonly OptionSpec[];
 
+const FLEET = [
+  {
+    kind: "text",
+    name: "fleet",
+    value: "URL",
+    help:
+      "s3://BUCKET/PREFIX or directory that records which cluster owns each database; the same for all nodes of a fleet",
+  },
+  {
+    kind: "boolean",
+    name: "fleet-skip-check",
+    default: false,
+    help:
+      "let a whole cluster start while the fleet's store is down; unsafe if its disks were restored from an image",
+  },
+] as const satisfies readonly OptionSpec[];
+
 const TUNING = [
   {
     kind: "text",
@@ -237,6 +254,7 @@ const TUNING = [
   },
   ...STORAGE,
   ...ARCHIVE,
+  ...FLEET,
   {
     kind: "text",
     name: "engine",
@@ -301,7 +319,12 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
     );
   }
   const archiveEncryption = readArchiveEncryption(reader);
-  checkBucketOptions(reader, tuning.archive);
+  checkBucketOptions(reader, tuning);
+  if (tuning.fleetSkipCheck && tuning.fleet === undefined) {
+    throw new UsageError(
+      `Cannot use ${reader.origin("fleet-skip-check")} without --fleet: add that option, or remove this one`,
+    );
+  }
   const provider = readProvider(reader, secrets.token !== undefined);
   return {
     ...tuning,
@@ -312,9 +335,16 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
 }
 
 /** Rejects options that would have no effect, because the archive is missing or is not in a bucket. */
-function checkBucketOptions(reader: OptionReader, archive: string | undefined): void {
+function checkBucketOptions(
+  reader: OptionReader,
+  { archive, fleet }: Pick<NodeTuning, "archive" | "fleet">,
+): void {
   if (archive !== undefined && /^s3:/i.test(archive)) return;
-  const specs: readonly OptionSpec[] = [INSTANCE_ROLE, ARCHIVE_KEY_FILE, ARCHIVE_KMS_KEY];
+  const specs: readonly OptionSpec[] = [
+    ARCHIVE_KEY_FILE,
+    ARCHIVE_KMS_KEY,
+    ...(/^s3:/i.test(fleet ?? "") ? [] : [INSTANCE_ROLE]),
+  ];
   const option = reader.given.find(({ spec, value }) => specs.includes(spec) && value !== false);
   if (option === undefined) return;
   const problem = archive === undefined

@@ -75,6 +75,11 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   cluster: "token",
   traffic: "token",
   listDatabases: "token",
+  hasFleetStore: "nothing",
+  fleetView: "token",
+  listMoved: "token",
+  locate: "name",
+  fleetStep: ["admin", "change the fleet"],
   describeDatabase: "name",
   activity: "state",
   statistics: "state",
@@ -149,6 +154,13 @@ const OVERRIDES: {
       lists.flat().filter(({ name }) => client.knows(name)).map((each) => [each.name, each]),
     );
     return [...known.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
+  },
+  async listMoved(client, range = {}) {
+    const names = await client.node.listMoved({ ...range, limit: undefined });
+    return names.filter((name) => client.principal.role !== "client" || client.knows(name)).slice(
+      0,
+      range.limit,
+    );
   },
   async cluster(client) {
     const { refusedStatements = [], archive, problems, ...status } = await client.node.cluster();

@@ -4,6 +4,7 @@
  * validated at run time, because executors have already encoded the rows.
  */
 import { z } from "zod";
+import { FleetView, Location, MovedList } from "./fleet_schemas.ts";
 import { ERROR_CODES, type ErrorCode, type ErrorDetails } from "../../../core/base/errors.ts";
 import { Statistics } from "./statistics_schemas.ts";
 
@@ -527,6 +528,9 @@ const DETAILS = {
   baton_used: z.boolean().optional().describe(
     "Whether the node may have run an earlier request with a rejected libSQL baton.",
   ),
+  database: z.string().optional().describe("The database that another cluster has."),
+  cluster: z.string().optional().describe("The name of the cluster that has the database."),
+  location: z.string().optional().describe("That cluster's URLs, separated by commas."),
 } satisfies Record<keyof ErrorDetails, z.ZodType>;
 
 export const ErrorResponse = z.strictObject({
@@ -591,6 +595,9 @@ export const RESPONSE_SCHEMAS = {
   MemberId,
   TransferAnswer,
   IndexRange,
+  FleetView,
+  MovedList,
+  Location,
   TakeoverAnswer,
   CreateTokenAnswer,
   Me,

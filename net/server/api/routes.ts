@@ -1,5 +1,6 @@
 /** The routes of API version 1. This table drives both the router and the OpenAPI document. */
 import { CONSUMER_ROUTES } from "./consumer_routes.ts";
+import { FLEET_ROUTES } from "./fleet_routes.ts";
 import type { Route } from "./route.ts";
 import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
 import { ACTIVITY_ROUTES } from "./activity_routes.ts";
@@ -591,4 +592,5 @@ export const ROUTES: readonly Route[] = [
     response: "SetCompatibilityAnswer",
     errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
+  ...FLEET_ROUTES,
 ];

@@ -4,6 +4,7 @@
  * receive the schemas' output types.
  */
 import { z } from "zod";
+import { FleetStepRequestBody } from "./fleet_schemas.ts";
 import type { Unsigned64 } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
@@ -378,6 +379,8 @@ export const ListQuery = LevelQuery.extend({
   after: PartOfName.optional(),
   limit: z.int().min(1).optional(),
 });
+export const FleetQuery = LevelQuery.extend({});
+export const MovedQuery = ListQuery.omit({ level: true });
 /** The query parameters that stay strings even if they consist only of digits. */
 export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after", "consumer"]);
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
@@ -448,6 +451,8 @@ export const QUERY_SCHEMAS = {
   RestoreQuery,
   CheckpointQuery,
   ListQuery,
+  FleetQuery,
+  MovedQuery,
   BackupQuery,
   CallQuery,
   HistoryQuery,
@@ -476,6 +481,7 @@ export const REQUEST_SCHEMAS = {
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,
   IndexRangeRequest: IndexRangeRequestBody,
+  FleetStepRequest: FleetStepRequestBody,
   TakeoverRequest: TakeoverRequestBody,
   CreateTokenRequest: CreateTokenRequestBody,
   SetQuotaRequest: SetQuotaRequestBody,

@@ -127,7 +127,7 @@ Deno.test("a link allows one backup download, using its creator's current permis
 
 /** A monitor token can see a database's size and activity, but not its data. */
 function seesState(role: Role, id: string): boolean {
-  return role === "monitor" && ["describe_database", "activity", "statistics"].includes(id);
+  return role === "monitor" && ["describe_database", "locate", "activity", "statistics"].includes(id);
 }
 
 Deno.test("a request without a token does not reveal whether a path or database exists", async () => {

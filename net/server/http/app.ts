@@ -43,6 +43,7 @@ import {
 } from "./handlers/databases.ts";
 import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
+import { fleet, fleetStep, listMoved, locate } from "./handlers/fleet.ts";
 import { subscribe } from "./handlers/live.ts";
 import { query } from "./handlers/query.ts";
 import { listCompatibility, setCompatibility } from "./handlers/compatibility.ts";
@@ -151,6 +152,10 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   transfer,
   begin_index_range: beginIndexRange,
   take_over_archive: takeOverArchive,
+  fleet,
+  list_moved: listMoved,
+  locate,
+  fleet_step: fleetStep,
   me,
   create_token: createToken,
   list_tokens: listTokens,

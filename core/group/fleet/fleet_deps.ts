@@ -1,0 +1,60 @@
+import type { ObjectStore } from "../../archive/object_store.ts";
+import { NodeError } from "../../base/errors.ts";
+import { clusterNamed, type FleetCluster, type FleetMembership } from "../../pages/placements.ts";
+import type { ArchiveService } from "../archive_service.ts";
+import type { Driver } from "../driver.ts";
+import type { GroupOptions } from "../group_options.ts";
+import type { ConsumerRetirement } from "../holds/consumer_retirement.ts";
+import type { KnownMembers } from "../members/known_members.ts";
+import type { ReadPath } from "../reads/read_path.ts";
+import type { Storage } from "../storage/storage.ts";
+import type { SystemTableList } from "../system_tables/system_table_list.ts";
+import type { WritePath } from "../writes/write_path.ts";
+import type { FleetStore } from "./fleet_store.ts";
+
+export interface FleetOptions {
+  readonly store: ObjectStore;
+  /** Whether to serve databases before the check at startup has passed. */
+  readonly skipsCheck?: boolean;
+}
+
+/** What the components in this directory need from their group. */
+export interface FleetDeps extends
+  Pick<
+    GroupOptions,
+    "calls" | "clock" | "clusterId" | "events" | "log" | "nodeId" | "pool" | "random" | "store"
+  > {
+  readonly shared: FleetStore;
+  readonly driver: Driver;
+  readonly known: Pick<KnownMembers, "current" | "isSpare">;
+  readonly reads: ReadPath;
+  readonly writes: Pick<WritePath, "catalog" | "confirmTip">;
+  readonly storage: Pick<Storage, "checkpoints" | "install">;
+  readonly systemTables: Pick<SystemTableList, "addFrom">;
+  readonly retirement: Pick<ConsumerRetirement, "afterDrop">;
+  readonly archive: Pick<ArchiveService, "archiver">;
+}
+
+export function refusal(action: string, reason: string): NodeError {
+  return new NodeError("fleet_refused", `Cannot ${action}: ${reason}`);
+}
+
+/** @throws NodeError if the cluster belongs to no fleet */
+export function requireMembership({ store }: Pick<FleetDeps, "store">, action: string): FleetMembership {
+  const membership = store.placements.membership();
+  if (membership !== undefined) return membership;
+  throw refusal(action, "this cluster belongs to no fleet; run walraft fleet init or walraft fleet join");
+}
+
+/** Returns this cluster's entry in the roster, which may name the cluster that replaced it. */
+export function ownEntry(membership: FleetMembership): FleetCluster {
+  return clusterNamed(membership, membership.cluster)!;
+}
+
+/** The mover starts another attempt after this error. */
+export function startOver(name: string, reason: string): NodeError {
+  return new NodeError(
+    "transaction_conflict",
+    `Cannot continue moving ${name}: ${reason}; start the move again`,
+  );
+}

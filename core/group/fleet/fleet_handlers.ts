@@ -1,0 +1,53 @@
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import { inRange } from "../../base/name_range.ts";
+import type { Group } from "../group.ts";
+import type { GroupHandlers } from "../group_calls.ts";
+import type { GroupFleet } from "./group_fleet.ts";
+
+type FleetHandlers = Pick<GroupHandlers, Extract<keyof GroupHandlers, `fleet_${string}`>>;
+
+export function fleetHandlers(group: Group): FleetHandlers {
+  const { writes, options: { clock, log, nodeId, store } } = group;
+  const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
+  const requireFleet = (): GroupFleet => {
+    if (group.fleet !== undefined) return group.fleet;
+    throw new NodeError("fleet_refused", `Cannot use a fleet: start node ${nodeId} with --fleet too`);
+  };
+  return {
+    fleet_report() {
+      // A cluster gains the option node by node, before it belongs to a fleet.
+      const { publishedIndex: index } = store;
+      const checked = store.placements.membership() === undefined
+        ? { index, hash: log.hashAt(index) ?? null }
+        : null;
+      return Promise.resolve(group.fleet?.report() ?? { store: null, checked });
+    },
+    fleet_step: async ({ step, request }, timeoutMs) =>
+      await requireFleet().step(step, request, until(timeoutMs)),
+    async fleet_view(_request, timeoutMs) {
+      await writes.confirmTip(until(timeoutMs));
+      return group.fleet?.view() ?? null;
+    },
+    async fleet_locate({ name }, timeoutMs) {
+      const deadlineMs = until(timeoutMs);
+      await writes.confirmTip(deadlineMs);
+      if (group.fleet === undefined) return { state: "here" };
+      const { locator, owners } = group.fleet;
+      const location = await locator.locate(name, deadlineMs);
+      if (location !== undefined) return location;
+      await owners.catchUp(name, deadlineMs);
+      return await locator.locate(name, deadlineMs) ?? null;
+    },
+    async fleet_moved(range, timeoutMs) {
+      await writes.confirmTip(until(timeoutMs));
+      const { placements, publishedIndex } = store;
+      // A database that has returned since the client's other listing is `here`, and has an arrival.
+      const moved = placements.all(publishedIndex).filter(({ state, arrival }) =>
+        state !== "here" || arrival
+      );
+      const matching = inRange([...moved], { ...range, limit: undefined }).map(({ name }) => name);
+      return matching.sort().slice(0, range.limit);
+    },
+  };
+}

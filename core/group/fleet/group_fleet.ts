@@ -1,0 +1,242 @@
+import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { hexDigestOf } from "../../codec/page_digest.ts";
+import type { View } from "../../pages/database.ts";
+import { isPending, type Placement } from "../../pages/placements.ts";
+import type { FleetStep, FleetSteps, FleetView, UnfinishedMove } from "../../service/fleet.ts";
+import { type FleetDeps, type FleetOptions, ownEntry } from "./fleet_deps.ts";
+import { FleetStore } from "./fleet_store.ts";
+import { Locator } from "./locator.ts";
+import { MoveSource } from "./move_source.ts";
+import { MoveTarget } from "./move_target.ts";
+import { Owners } from "./owners.ts";
+import { CHUNK_BYTES } from "./page_rounds.ts";
+import { RosterChanges } from "./roster_changes.ts";
+import { type FleetReport, StartupCheck } from "./startup_check.ts";
+
+type StepHandlers = {
+  readonly [S in FleetStep]: (
+    request: FleetSteps[S]["request"],
+    deadlineMs: Milliseconds,
+  ) => Promise<FleetSteps[S]["response"] | void>;
+};
+
+/** How often the leader looks for a new roster. The commands that change it do not wait for this. */
+const REFRESH_MS = 10_000;
+/** How often the leader looks for the outcome of a pending move that the mover has not reported. */
+const SETTLE_MS = 250;
+/** Changes to the roster take turns like the changes to a name. No database has this name. */
+const ROSTER_TURN = "";
+
+/** A group's part in its fleet. It exists only on nodes that were started with `--fleet`. */
+export class GroupFleet {
+  readonly #deps: FleetDeps;
+  readonly #skipsCheck: boolean;
+  readonly owners: Owners;
+  readonly locator: Locator;
+  readonly #check: StartupCheck;
+  readonly #roster: RosterChanges;
+  readonly #source: MoveSource;
+  readonly #target: MoveTarget;
+  readonly #steps: StepHandlers;
+  /** When this node first saw each pending placement, and when it next reads the store for it. */
+  readonly #pending = new WeakMap<Placement, { readonly sinceMs: Milliseconds; nextMs: Milliseconds }>();
+  #refreshMs: Milliseconds = 0;
+
+  constructor({ store, skipsCheck = false }: FleetOptions, group: Omit<FleetDeps, "shared">) {
+    const deps = this.#deps = { ...group, shared: new FleetStore(store, group.clock) };
+    this.#skipsCheck = skipsCheck;
+    const owners = this.owners = new Owners(deps);
+    this.locator = new Locator(deps);
+    this.#check = new StartupCheck(deps, owners);
+    this.#roster = new RosterChanges(deps, this.#check);
+    this.#source = new MoveSource(deps, owners);
+    this.#target = new MoveTarget(deps, owners);
+    this.#steps = { ...this.#rosterSteps(), ...this.#moveSteps() };
+    deps.store.placements.suspension = () => this.#suspension();
+    deps.writes.catalog.claims = owners;
+  }
+
+  /** Whether the node has passed the check at startup, or need not wait for it. */
+  get isChecked(): boolean {
+    return this.#check.isPassed || this.#skipsCheck;
+  }
+
+  #suspension(): NodeError | undefined {
+    const reason = this.#problem();
+    return reason === undefined
+      ? undefined
+      : new NodeError("fleet_unavailable", `Cannot serve databases: ${reason}`);
+  }
+
+  #problem(): string | undefined {
+    const { clusterId, store } = this.#deps;
+    if (!this.isChecked) {
+      const { problem } = this.#check;
+      return "this node has just started, and has not yet confirmed which databases its cluster owns" +
+        (problem === undefined
+          ? "; try again"
+          : `. ${problem}. To start without the store, see --fleet-skip-check`);
+    }
+    const membership = store.placements.membership();
+    if (membership === undefined) return undefined;
+    const { name, state, clusterId: listedId } = ownEntry(membership);
+    if (state === "left") return `cluster ${name} has left its fleet`;
+    if (membership.change === "leaving") {
+      return `cluster ${name} is leaving its fleet; run walraft fleet leave again`;
+    }
+    if (membership.change === "replacing") {
+      return `the replacement of ${name} is unfinished; run walraft fleet replace again`;
+    }
+    if (state === "joining") {
+      return `cluster ${name} has not finished joining its fleet; run walraft fleet join again`;
+    }
+    if (listedId === clusterId) return undefined;
+    if (!isSuccessor(clusterId, listedId)) {
+      return `another cluster has replaced this one as ${name}; stop its nodes`;
+    }
+    // A rehearsal of a recovery has no store, and skips the check.
+    if (!this.#check.isPassed) return undefined;
+    return `this cluster was recovered; stop the former nodes, and then run walraft fleet replace ${name}`;
+  }
+
+  report(): FleetReport {
+    const { log, shared, store: { publishedIndex: index } } = this.#deps;
+    return {
+      store: shared.name,
+      checked: this.#check.isPassed ? { index, hash: log.hashAt(index) ?? null } : null,
+    };
+  }
+
+  view(): FleetView | undefined {
+    const { store } = this.#deps;
+    const membership = store.placements.membership(store.publishedIndex);
+    if (membership === undefined) return undefined;
+    const { cluster, roster: { id, clusters } } = membership;
+    return { id, cluster, clusters, problem: this.#problem() };
+  }
+
+  async step<S extends FleetStep>(
+    step: S,
+    request: FleetSteps[S]["request"],
+    deadlineMs: Milliseconds,
+  ): Promise<FleetSteps[S]["response"]> {
+    if (this.#deps.driver.role !== "leader") {
+      throw new NodeError("not_leader", "Cannot change the fleet: this node is not the leader; try again");
+    }
+    // A move or a change that starts from an old disk image could give a database two owners.
+    if (!this.#check.isPassed) {
+      const reason = this.#check.problem ?? "the leader has just started; try again";
+      throw new NodeError("fleet_unavailable", `Cannot change the fleet yet: ${reason}`);
+    }
+    return await this.#steps[step](request, deadlineMs) ?? {} as FleetSteps[S]["response"];
+  }
+
+  #rosterSteps() {
+    const roster = this.#roster;
+    const inTurn = <T>(deadlineMs: Milliseconds, work: () => Promise<T>): Promise<T> =>
+      this.owners.inTurn(ROSTER_TURN, () => this.#deps.writes.confirmTip(deadlineMs).then(work));
+    return {
+      survey: async () => ({ clusters: (await this.#deps.shared.roster())?.clusters ?? [] }),
+      found: async (named, ms) => ({ left: await inTurn(ms, () => roster.found(named, ms)) }),
+      join: (named, ms) => inTurn(ms, () => roster.join(named, ms)),
+      refresh: (_, ms) => inTurn(ms, () => roster.refresh(ms)),
+      admit: (_, ms) => inTurn(ms, () => roster.admit(ms)),
+      advertise: ({ urls }, ms) => inTurn(ms, () => roster.advertise(urls, ms)),
+      leave: ({ cluster }, ms) => inTurn(ms, () => roster.leave(cluster, ms)),
+      replace: (named, ms) => inTurn(ms, () => roster.replace(named, ms)),
+    } satisfies Partial<StepHandlers>;
+  }
+
+  #moveSteps() {
+    const [source, target] = [this.#source, this.#target];
+    const outcome = (placement: Placement | undefined): FleetSteps["settle"]["response"] => ({
+      state: placement?.state ?? "here",
+      epoch: placement?.epoch ?? 0,
+    });
+    return {
+      unfinished: async (_, ms) => {
+        await this.#deps.writes.confirmTip(ms);
+        return { moves: this.#unfinished() };
+      },
+      open: (request, ms) => source.open(request, ms),
+      round: (request) => source.round(request),
+      read: (request) => source.read(request),
+      seal: (request, ms) => source.seal(request, ms),
+      release: ({ name }, ms) => source.release(name, ms),
+      stage: (request, ms) => target.stage(request, ms),
+      store: (request, ms) => target.store(request, ms),
+      arrive: async (request, ms) => outcome(await target.arrive(request, ms)),
+      archive: async ({ name }, ms) => ({ done: await target.archive(name, ms) }),
+      digest: async (request) => ({ digest: await this.#digest(request) }),
+      settle: async ({ name, abort }, ms) => outcome(await this.owners.settle(name, abort, ms)),
+      close: ({ move }) => Promise.resolve([source, target].forEach(({ sessions }) => sessions.end(move))),
+    } satisfies Partial<StepHandlers>;
+  }
+
+  async #digest({ move, first, count }: FleetSteps["digest"]["request"]): Promise<string> {
+    const read = async (view: View | undefined): Promise<string> => {
+      const pageCount = view?.database.pageCountAt(view.index) ?? 0;
+      if (
+        view !== undefined && first + count - 1 <= pageCount && count * view.database.pageSize <= CHUNK_BYTES
+      ) {
+        return hexDigestOf(await this.#deps.pool.pages.readPages(view, first, count));
+      }
+      const message = `Cannot read ${count} pages from page ${first}: the database has ${pageCount} pages, ` +
+        `and a step reads at most ${CHUNK_BYTES} bytes`;
+      throw new NodeError("bad_request", message);
+    };
+    if (this.#source.sessions.has(move)) return await read(this.#source.viewOf(move));
+    const view = (await this.#target.copyOf(move)).openView();
+    return await read(view).finally(() => view.close());
+  }
+
+  #unfinished(): UnfinishedMove[] {
+    const moves = new Map<string, UnfinishedMove>();
+    for (const move of this.#source.unreleased()) moves.set(move.name, move);
+    for (const [state, side] of [["sending", this.#source], ["receiving", this.#target]] as const) {
+      for (const { name, cluster } of side.sessions.values()) moves.set(name, { name, state, cluster });
+    }
+    for (const { name, state, cluster, arrival } of this.#deps.store.placements.all()) {
+      if (state === "here" || state === "away") continue;
+      moves.set(name, { name, state, cluster: state === "lost" ? arrival?.from ?? cluster : cluster });
+    }
+    return [...moves.values()];
+  }
+
+  tick(): void {
+    const { clock, driver, store: { placements } } = this.#deps;
+    this.#check.tick();
+    if (driver.role !== "leader" || !this.#check.isPassed || placements.membership() === undefined) return;
+    this.#source.sessions.endIdle();
+    this.#target.sessions.endIdle();
+    for (const name of placements.mayBePending) this.#settleIfDue(name);
+    if (clock.nowMs() < this.#refreshMs || this.owners.isBusy(ROSTER_TURN)) return;
+    this.#refreshMs = clock.nowMs() + REFRESH_MS;
+    this.step("refresh", {}, this.#refreshMs).catch(() => {});
+  }
+
+  /** Finishes a move whose mover is gone. A source aborts it once the mover has been silent for a while. */
+  #settleIfDue(name: string): void {
+    const { clock, store } = this.#deps;
+    const placement = store.placements.at(name);
+    if (placement === undefined || !isPending(placement) || this.owners.isBusy(name)) return;
+    const nowMs = clock.nowMs();
+    const times = this.#pending.getOrInsert(placement, { sinceMs: nowMs, nextMs: nowMs + SETTLE_MS });
+    if (nowMs < times.nextMs) return;
+    times.nextMs = nowMs + SETTLE_MS;
+    const usedMs = this.#source.sessions.values().find((session) => session.name === name)?.usedMs ?? 0;
+    const aborts = nowMs - Math.max(times.sinceMs, usedMs) >= LIMITS.moveAbandonedMs ||
+      nowMs - times.sinceMs >= LIMITS.moveSealedMsMax;
+    this.owners.settle(name, aborts, nowMs + LIMITS.requestMsDefault).catch(() => {});
+  }
+
+  onLeadershipLost(): void {
+    this.#deps.store.placements.unappendedIndex = 0;
+    this.#source.sessions.endAll();
+    this.#target.sessions.endAll();
+    this.#roster.onLeadershipLost();
+  }
+}

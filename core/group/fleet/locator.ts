@@ -1,0 +1,138 @@
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { RecentMap } from "../../base/recent_map.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import { clusterNamed, databaseMoving, type FleetMembership, isPending } from "../../pages/placements.ts";
+import type { Location } from "../../service/fleet.ts";
+import { requireValidName } from "../database_name.ts";
+import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
+import type { Ownership } from "./fleet_store.ts";
+
+/** A former owner passes a request on, so an outdated pointer only costs a hop while that cluster is up. */
+const POINTER_MS_MAX = 30_000;
+const POINTERS_MAX = 10_000;
+
+/** The last known owner of a name that another cluster has. */
+interface Pointer extends Pick<Ownership, "cluster" | "epoch"> {
+  readonly readMs: Milliseconds;
+}
+
+/** Finds the cluster that owns a name. It runs on every node that has data, and never affects ownership. */
+export class Locator {
+  readonly #deps: FleetDeps;
+  readonly #pointers = new RecentMap<string, Pointer>(POINTERS_MAX);
+  #lookupCount = 0;
+
+  constructor(deps: FleetDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns undefined if the store names this cluster in an epoch that it lacks. The leader must then reconcile. */
+  async locate(name: string, deadlineMs: Milliseconds): Promise<Location | undefined> {
+    const { store } = this.#deps;
+    requireValidName(name);
+    if (name === SETTINGS_DATABASE) return { state: "here" };
+    await this.#decided(name, deadlineMs);
+    const membership = store.placements.membership(store.publishedIndex);
+    const placement = store.placements.at(name, store.publishedIndex);
+    if (membership === undefined) return { state: "here" };
+    if (placement?.state === "here" || placement?.state === "lost") {
+      return { state: placement.state, arrival: placement.arrival };
+    }
+    if (placement === undefined && store.find(name) !== undefined) return { state: "here" };
+    const owner = this.#pointer(name, placement, membership) ??
+      await this.#lookUp(name, placement, deadlineMs);
+    if (owner?.cluster === membership.cluster && ownEntry(membership).state !== "left") {
+      return owner.epoch === 0 ? { state: "here" } : undefined;
+    }
+    const cluster = owner && clusterNamed(membership, owner.cluster);
+    if (cluster !== undefined && cluster.state !== "left") return { state: "away", cluster };
+    if (owner !== undefined && cluster === undefined) throw databaseMoving(name);
+    // Only a member can create the database.
+    const member = membership.roster.clusters.find(({ state }) => state === "member");
+    const hasLeft = ownEntry(membership).state === "left";
+    return hasLeft && member !== undefined ? { state: "away", cluster: member } : { state: "unowned" };
+  }
+
+  /** Catches up, and waits until the node has passed its check and no move of the name is pending. */
+  async #decided(name: string, deadlineMs: Milliseconds): Promise<void> {
+    const { reads, store } = this.#deps;
+    const { placements } = store;
+    const current = () => placements.at(name, store.publishedIndex);
+    await reads.catchUp(deadlineMs).catch((error) => {
+      // A cluster without a quorum can still redirect.
+      if (current()?.state !== "away") throw error;
+    });
+    const membership = placements.membership(store.publishedIndex);
+    const suspension = placements.suspension?.();
+    if (suspension !== undefined && (membership === undefined || ownEntry(membership).state !== "left")) {
+      throw suspension;
+    }
+    if (!isPending(current())) return;
+    const decided = Promise.withResolvers<void>();
+    const stop = reads.onEachPublish(() => {
+      if (!isPending(current())) decided.resolve();
+    });
+    await this.#before(deadlineMs, decided.promise, () => databaseMoving(name)).finally(stop);
+    // Another move may have begun since that entry.
+    if (isPending(current())) throw databaseMoving(name);
+  }
+
+  /** Returns an owner that is good enough for a redirect, and renews an old one in the background. */
+  #pointer(
+    name: string,
+    placement: Pick<Ownership, "cluster" | "epoch"> | undefined,
+    membership: FleetMembership,
+  ): Pointer | undefined {
+    const { clock } = this.#deps;
+    const cached = this.#pointers.get(name);
+    const pointer = placement !== undefined && placement.epoch > (cached?.epoch ?? -1)
+      ? this.#remember(name, placement)
+      : cached;
+    if (pointer === undefined || pointer.cluster === membership.cluster) return undefined;
+    if (clusterNamed(membership, pointer.cluster)?.state === "left") return undefined;
+    if (clock.nowMs() - pointer.readMs > POINTER_MS_MAX) {
+      this.#remember(name, pointer);
+      this.#lookUp(name, pointer, clock.nowMs() + POINTER_MS_MAX).catch(() => {});
+    }
+    return pointer;
+  }
+
+  #remember(name: string, { cluster, epoch }: Pick<Ownership, "cluster" | "epoch">): Pointer {
+    const pointer = { cluster, epoch, readMs: this.#deps.clock.nowMs() };
+    this.#pointers.set(name, pointer);
+    return pointer;
+  }
+
+  async #lookUp(
+    name: string,
+    known: Pick<Ownership, "epoch"> | undefined,
+    deadlineMs: Milliseconds,
+  ): Promise<Pointer | undefined> {
+    const { shared } = this.#deps;
+    if (this.#lookupCount >= LIMITS.fleetLookupsMax) {
+      const limit = { name: "fleetLookupsMax", value: LIMITS.fleetLookupsMax };
+      const message =
+        `Cannot find database ${name}: ${limit.value} other names are being looked up; try again`;
+      throw new NodeError("queue_full", message, { limit });
+    }
+    this.#lookupCount++;
+    const reading = shared.recordsFrom(name, known?.epoch ?? 0).finally(() => this.#lookupCount--);
+    const message = `Cannot find database ${name}: the fleet's store ${shared.name} did not respond in time`;
+    const records = await this.#before(
+      deadlineMs,
+      reading,
+      () => new NodeError("fleet_unavailable", message),
+    );
+    return records.length === 0 ? undefined : this.#remember(name, records.at(-1)!);
+  }
+
+  #before<T>(deadlineMs: Milliseconds, work: Promise<T>, timeout: () => NodeError): Promise<T> {
+    const { clock } = this.#deps;
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const cancel = clock.after(Math.max(0, deadlineMs - clock.nowMs()), () => reject(timeout()));
+    work.then(resolve, reject).finally(cancel);
+    return promise;
+  }
+}

@@ -1,0 +1,112 @@
+import type { PageNumber } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import { hexDigestOf } from "../../codec/page_digest.ts";
+import type { ViewPages } from "../../executor/view_pages.ts";
+import type { Database, View } from "../../pages/database.ts";
+import { Field, FIELDS } from "../../pages/feed.ts";
+import type { PageChunk, Round } from "../../service/fleet.ts";
+
+export const CHUNK_BYTES = 1024 * 1024;
+
+/** Reads a database in rounds: first every page, and then the pages that changed since the previous round. */
+export class PageRounds {
+  readonly database: Database;
+  readonly #pages: ViewPages;
+  readonly #clock: Clock;
+  /** The state that the current round copies. It also keeps later changes in the feed. */
+  #view: View | undefined;
+  /** The round has these pages, and then all pages after `#keptCount`. */
+  #changed: Uint32Array = new Uint32Array(0);
+  #keptCount = 0;
+  #pageCount = 0;
+  #isClosed = false;
+
+  constructor(database: Database, pages: ViewPages, clock: Clock) {
+    this.database = database;
+    this.#pages = pages;
+    this.#clock = clock;
+  }
+
+  get view(): View | undefined {
+    return this.#view;
+  }
+
+  /**
+   * Starts a round at the published index.
+   * @throws NodeError `view_expired` if the Raft log no longer has all changes since the previous round
+   */
+  async next(): Promise<Round> {
+    const { database } = this;
+    const [before, view, count] = [this.#view, database.openView(), database.pageCount];
+    try {
+      const { changed, keptCount } = before === undefined ? NOTHING_KEPT : await this.#changes(before, view);
+      this.#keptCount = Math.min(keptCount, count);
+      this.#changed = Uint32Array.from(changed).filter((page) => page <= this.#keptCount).sort();
+    } catch (error) {
+      view.close();
+      throw error;
+    }
+    before?.close();
+    [this.#view, this.#pageCount] = [view, count];
+    if (this.#isClosed) this.close();
+    const chunks = Math.ceil(this.#size / this.#perChunk);
+    return { pages: this.#size, chunks, count, first: chunks === 0 ? undefined : await this.chunk(0) };
+  }
+
+  async #changes(from: View, to: View): Promise<{ changed: Set<PageNumber>; keptCount: number }> {
+    const { feed } = this.database;
+    from.requireRetained();
+    // Every round has a page, because only a chunk can tell the copy that the database has shrunk.
+    const changed = new Set([1]);
+    // SQLite does not write the pages that it allocates and frees again, so all pages beyond the smallest size
+    // count as changed.
+    let keptCount = this.#pageCount;
+    for (let next = feed.endOf(from.index), end = feed.endOf(to.index); next < end;) {
+      const versions = feed.read(next, end);
+      for (let at = 0; at < versions.length; at += FIELDS, next++) {
+        changed.add(versions[at + Field.pageNumber]!);
+        keptCount = Math.min(keptCount, versions[at + Field.pageCount]!);
+      }
+      if (next < end) await sleep(this.#clock, 0);
+      from.requireRetained();
+    }
+    return { changed, keptCount };
+  }
+
+  get #size(): number {
+    return this.#changed.length + this.#pageCount - this.#keptCount;
+  }
+
+  get #perChunk(): number {
+    return CHUNK_BYTES / this.database.pageSize;
+  }
+
+  /** Returns undefined if the round has no such chunk. */
+  async chunk(number: number): Promise<PageChunk | undefined> {
+    const start = number * this.#perChunk;
+    const length = Math.min(this.#perChunk, this.#size - start);
+    if (this.#view === undefined || length <= 0) return undefined;
+    const tailOffset = this.#keptCount + 1 - this.#changed.length;
+    const numbers = Array.from({ length }, (_, at) => this.#changed[start + at] ?? start + at + tailOffset);
+    const count = Math.max(this.#keptCount, numbers.at(-1)!);
+    const pages = await readPages(this.#pages, this.#view, numbers);
+    return { numbers, pages, count, digest: hexDigestOf(pages) };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#view?.close();
+    this.#view = undefined;
+  }
+}
+
+const NOTHING_KEPT = { changed: new Set<PageNumber>(), keptCount: 0 };
+
+/** @param numbers in ascending order */
+export function readPages(pages: ViewPages, view: View, numbers: readonly PageNumber[]): Promise<Uint8Array> {
+  const first = numbers[0]!;
+  return numbers.at(-1)! - first + 1 === numbers.length
+    ? pages.readPages(view, first, numbers.length)
+    : pages.readVersions(view, numbers.map((pageNumber) => ({ pageNumber, index: view.index })));
+}

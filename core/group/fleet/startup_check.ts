@@ -1,0 +1,148 @@
+import { forEachConcurrently } from "../../base/concurrently.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { messageOf } from "../../base/thrown.ts";
+import type { FleetMembership } from "../../pages/placements.ts";
+import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
+import type { MovedName } from "./fleet_store.ts";
+import type { Owners } from "./owners.ts";
+
+/** A node's response to `fleet_report`. */
+export interface FleetReport {
+  /** The name of the node's fleet store, or null if it has none. */
+  readonly store: string | null;
+  /** The node's published entry, or null until it has passed the check. */
+  readonly checked: { readonly index: LogIndex; readonly hash: number | null } | null;
+}
+
+const RETRY_MS = 250;
+/** The time limit for a node's report, and for catching up with it. */
+const PEER_MS_MAX = 2_000;
+
+/**
+ * A node that starts may have an old disk image, which lacks later moves. It serves no database until it has
+ * caught up with a node that passed this check, or has compared its placements with the store.
+ */
+export class StartupCheck {
+  readonly #deps: FleetDeps;
+  readonly #owners: Owners;
+  #isRunning = false;
+  #isReadingStore = false;
+  #nextMs: Milliseconds = 0;
+  isPassed = false;
+  /** Why the store could not be compared. */
+  problem: string | undefined;
+
+  constructor(deps: FleetDeps, owners: Owners) {
+    this.#deps = deps;
+    this.#owners = owners;
+  }
+
+  tick(): void {
+    const { clock, known } = this.#deps;
+    if (this.isPassed || this.#isRunning || known.isSpare || clock.nowMs() < this.#nextMs) return;
+    this.#isRunning = true;
+    void this.#askPeers().then((isPassed) => {
+      this.#isRunning = false;
+      this.#nextMs = clock.nowMs() + RETRY_MS;
+      if (isPassed) this.isPassed = true;
+    });
+    // A store that hangs must not delay the next question to the other nodes, and vice versa.
+    if (!this.#isReadingStore) void this.#askStore();
+  }
+
+  async #askPeers(): Promise<boolean> {
+    const { known, nodeId } = this.#deps;
+    const others = known.current.members.filter(({ id }) => id !== nodeId);
+    return await Promise.any(others.map(({ id }) => this.#follow(id))).then(() => true, () => false);
+  }
+
+  /** Resolves if this node has all the entries that a checked node has published. */
+  async #follow(id: NodeId): Promise<void> {
+    const { calls, clock, log, reads } = this.#deps;
+    const { checked } = await calls.to(id, "fleet_report", {}, PEER_MS_MAX);
+    if (checked === null) throw new Error(`Node ${id} has not passed the check`);
+    await reads.reach("index", checked.index, undefined, clock.nowMs() + PEER_MS_MAX);
+    const hash = log.hashAt(checked.index) ?? checked.hash;
+    if (checked.hash !== null && hash !== checked.hash) throw new Error(`Node ${id} has another log`);
+  }
+
+  async #askStore(): Promise<void> {
+    const { events } = this.#deps;
+    this.#isReadingStore = true;
+    try {
+      if (await this.#compare()) this.isPassed = true;
+      this.problem = undefined;
+    } catch (error) {
+      if (error instanceof NodeError && error.code !== "fleet_unavailable") return;
+      const problem = messageOf(error);
+      if (this.problem === undefined && !this.isPassed) events.event("fleet_check_failed", { problem });
+      this.problem = problem;
+    } finally {
+      this.#isReadingStore = false;
+    }
+  }
+
+  /** Returns whether this node's state agrees with the store. The leader corrects it. */
+  async #compare(): Promise<boolean> {
+    const { clusterId, driver, shared, store, writes } = this.#deps;
+    const leads = driver.role === "leader";
+    if (leads) await writes.confirmTip(this.#deadlineMs);
+    const logged = store.placements.membership(store.publishedIndex);
+    const roster = await shared.roster(logged?.roster);
+    // The disks may even be older than the fleet.
+    const cluster = logged?.cluster ??
+      roster?.clusters.find((each) =>
+        each.state !== "joining" && (each.clusterId === clusterId || isSuccessor(clusterId, each.clusterId))
+      )?.name;
+    if (roster === undefined || cluster === undefined) return true;
+    const membership: FleetMembership = { ...logged, cluster, roster };
+    if (roster.revision !== logged?.roster.revision) {
+      if (!leads || store.placements.membership() !== logged) return false;
+      await writes.catalog.place({ membership }, this.#deadlineMs);
+    }
+    // Such a cluster serves nothing, and `replace` reconciles it before it does.
+    if (ownEntry(membership).clusterId !== clusterId) return true;
+    if (leads) return await this.reconcileAll().then(() => true);
+    for await (const moved of shared.movedNames()) if (this.#differs(moved)) return false;
+    return true;
+  }
+
+  /**
+   * Call on the leader, while it serves no database.
+   * @param includesUnknown whether to look for lost databases among the names that this cluster does not know
+   */
+  async reconcileAll(includesUnknown = false): Promise<void> {
+    const { driver, shared, writes } = this.#deps;
+    const { term } = driver;
+    await writes.confirmTip(this.#deadlineMs);
+    const differing: MovedName[] = [];
+    for await (const moved of shared.movedNames()) {
+      if (includesUnknown || this.#differs(moved)) differing.push(moved);
+    }
+    await forEachConcurrently(
+      differing,
+      LIMITS.fleetRequestsAtOnceMax,
+      ({ name, hasIntent }) => this.#owners.reconcile(name, hasIntent, this.#deadlineMs),
+    );
+    await writes.confirmTip(this.#deadlineMs);
+    if (driver.term !== term) throw new NodeError("not_leader", "Cannot check the fleet: the leader changed");
+  }
+
+  /**
+   * Whether the store has an epoch that this node lacks. The names that this cluster has never had are left to
+   * their first use, so that a start does not take longer with every move between other clusters.
+   */
+  #differs({ name, epoch, hasIntent }: MovedName): boolean {
+    const { store } = this.#deps;
+    const placement = store.placements.at(name, store.publishedIndex);
+    if (!hasIntent && placement === undefined && store.find(name) === undefined) return false;
+    return epoch + (hasIntent ? 1 : 0) > (placement?.epoch ?? 0);
+  }
+
+  get #deadlineMs(): Milliseconds {
+    return this.#deps.clock.nowMs() + LIMITS.requestMsDefault;
+  }
+}

@@ -1,0 +1,104 @@
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import { catching, type MaybePromise } from "../../base/maybe_promise.ts";
+import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
+import type { EncodedFields, Statement } from "../../sql/values.ts";
+
+interface Route {
+  readonly database: string;
+  begin(): Promise<Transaction>;
+  /** Runs the call once the database is served here. Throws `database_moved` if it is not. */
+  hold<T>(call: () => Promise<T>, timeoutMs: Milliseconds): Promise<T>;
+}
+
+export function isFenced(error: unknown): error is NodeError {
+  return error instanceof NodeError && (error.code === "database_moving" || error.code === "database_moved");
+}
+
+/**
+ * A transaction reaches its database only with a statement, so the fence can stop it at any step. At the first
+ * statement, it waits and begins again. Later, it has lost its work, and fails once the move has an outcome.
+ */
+export class RoutedTransaction implements Transaction {
+  readonly #route: Route;
+  #inner: Transaction;
+  #hasRun = false;
+  #isEnded = false;
+
+  constructor(inner: Transaction, route: Route) {
+    this.#inner = inner;
+    this.#route = route;
+  }
+
+  run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
+    const isFirst = !this.#hasRun;
+    this.#hasRun = true;
+    return catching(() => this.#inner.run(statement, options), (error) => {
+      if (!isFenced(error) || !isFirst) return this.#fail(error, options.timeoutMs);
+      return this.#runAgain(statement, options);
+    });
+  }
+
+  async #runAgain(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
+    await this.#abandon();
+    return await this.#route.hold(async () => {
+      this.#inner = await this.#route.begin();
+      try {
+        if (this.#isEnded) throw new NodeError("cancelled", "The transaction was rolled back");
+        return await this.#inner.run(statement, options);
+      } catch (error) {
+        if (this.#isEnded || isFenced(error)) await this.#abandon();
+        throw error;
+      }
+    }, options.timeoutMs);
+  }
+
+  commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
+    return this.#inner.commit(timeoutMs).catch((error) => this.#fail(error, timeoutMs));
+  }
+
+  rollback(timeoutMs?: Milliseconds): Promise<void> {
+    this.#isEnded = true;
+    return this.#inner.rollback(timeoutMs);
+  }
+
+  async #fail(error: unknown, timeoutMs: Milliseconds): Promise<never> {
+    if (!isFenced(error)) throw error;
+    await this.#abandon();
+    await this.#route.hold(() => Promise.resolve(), timeoutMs);
+    const message = `An attempt to move database ${this.#route.database} ended the transaction; run it again`;
+    throw new NodeError("transaction_conflict", message);
+  }
+
+  async #abandon(): Promise<void> {
+    if (this.#inner.isOpen) await this.#inner.rollback().catch(() => {});
+  }
+
+  get isOpen(): boolean {
+    return this.#inner.isOpen;
+  }
+
+  get shownIndex(): LogIndex | undefined {
+    return this.#inner.shownIndex;
+  }
+
+  get isReadOnly(): boolean | undefined {
+    return this.#inner.isReadOnly;
+  }
+
+  get hasWriter(): boolean | undefined {
+    return this.#inner.hasWriter;
+  }
+
+  get isConcurrent(): boolean | undefined {
+    return this.#inner.isConcurrent;
+  }
+
+  get isKeyed(): boolean | undefined {
+    return this.#inner.isKeyed;
+  }
+
+  get isProvisional(): boolean | undefined {
+    return this.#inner.isProvisional;
+  }
+}

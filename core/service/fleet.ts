@@ -1,0 +1,155 @@
+/** A fleet is a set of clusters that share one namespace of databases. See `core/group/fleet/README.md`. */
+import type { Milliseconds, PageNumber } from "../base/ids.ts";
+import type { NameRange } from "../base/name_range.ts";
+import type { Arrival, FleetCluster, Placement } from "../pages/placements.ts";
+
+export type { Arrival, FleetCluster };
+
+export interface Fleet {
+  /** Whether this node was started with `--fleet`. Its cluster may not have joined yet. */
+  hasFleetStore(): boolean;
+  /**
+   * Returns the fleet's clusters, or undefined if this cluster belongs to no fleet. It needs no store.
+   * @param level `stale` returns this node's copy and needs no leader
+   */
+  fleetView(level?: "linearizable" | "stale"): Promise<FleetView | undefined>;
+  /** Returns where a database is. If it is being moved, the call waits for the outcome. */
+  locate(name: string, timeoutMs: Milliseconds): Promise<Location>;
+  /**
+   * Lists the names that have moved to or from this cluster, or are moving. A client that lists every cluster can
+   * miss a database that moves meanwhile. It finds that name here if it asks after `listDatabases`.
+   */
+  listMoved(range?: NameRange): Promise<string[]>;
+  /** Runs one step of a change to the fleet on the leader. Every step is safe to retry. */
+  fleetStep<S extends FleetStep>(
+    step: S,
+    request: FleetSteps[S]["request"],
+    timeoutMs: Milliseconds,
+  ): Promise<FleetSteps[S]["response"]>;
+}
+
+export interface FleetView {
+  /** The fleet's random ID. */
+  readonly id: string;
+  /** This cluster's name. */
+  readonly cluster: string;
+  /** Includes the clusters that have left. */
+  readonly clusters: readonly FleetCluster[];
+  /** Why the responding node serves no databases, if that is so. */
+  readonly problem?: string | undefined;
+}
+
+/**
+ * - `here`: this cluster owns the name, or belongs to no fleet. The database need not exist.
+ * - `away`: another cluster owns the name, or knows who does.
+ * - `lost`: this cluster owns the name, but lacks the database that was moved to it.
+ * - `unowned`: no cluster owns the name, so no database has it.
+ */
+export type Location =
+  | { readonly state: "here" | "lost"; readonly arrival?: Arrival | undefined }
+  | { readonly state: "away"; readonly cluster: FleetCluster }
+  | { readonly state: "unowned" };
+
+type Empty = Record<string, never>;
+
+interface Step<Request, Response = Empty> {
+  readonly request: Request;
+  readonly response: Response;
+}
+
+/** A cluster's name in the fleet, and the URLs that clients use for it. */
+export interface NamedCluster {
+  readonly cluster: string;
+  readonly urls: readonly string[];
+}
+
+/** `move` is a random ID for one attempt to move a database. */
+interface OfMove {
+  readonly move: string;
+}
+
+/** Up to 1 MiB of pages. */
+export interface PageChunk {
+  readonly numbers: readonly PageNumber[];
+  readonly pages: Uint8Array;
+  /** The size of the copy after this chunk. The copy never has a hole. */
+  readonly count: number;
+  readonly digest: string;
+}
+
+/** The pages that changed since the previous round. The first round has every page. */
+export interface Round {
+  readonly pages: number;
+  readonly chunks: number;
+  /** The size of the database in this round. */
+  readonly count: number;
+  /** The first chunk, which saves a request. */
+  readonly first?: PageChunk | undefined;
+}
+
+export interface UnfinishedMove {
+  readonly name: string;
+  /** `unreleased` means that the database has moved, and this cluster still has the old copy. */
+  readonly state: "sending" | "receiving" | "sealed" | "arriving" | "unreleased" | "lost";
+  /** The other cluster. */
+  readonly cluster: string;
+}
+
+export interface FleetSteps {
+  // Membership.
+  /** Reads the fleet from the store. A cluster that has not joined needs this to find the others. */
+  survey: Step<Empty, { readonly clusters: readonly FleetCluster[] }>;
+  /** Starts a fleet, and claims some of this cluster's names. Repeat it until `left` is 0. */
+  found: Step<NamedCluster, { readonly left: number }>;
+  /** Adds this empty cluster as `joining`. Every other cluster must `refresh` before `admit`. */
+  join: Step<NamedCluster>;
+  /** Makes this cluster read the list of clusters from the store now. */
+  refresh: Step<Empty>;
+  /** Makes this joining cluster a member. */
+  admit: Step<Empty>;
+  /** Changes this cluster's URLs. */
+  advertise: Step<Pick<NamedCluster, "urls">>;
+  /** Removes this cluster if it is empty, or another one that never finished joining. */
+  leave: Step<Pick<NamedCluster, "cluster">>;
+  /** Makes this empty or recovered cluster take the place of one whose nodes are all stopped. */
+  replace: Step<NamedCluster>;
+  unfinished: Step<Empty, { readonly moves: readonly UnfinishedMove[] }>;
+
+  // The source of a move.
+  /** Ends any earlier attempt to move the database. */
+  open: Step<
+    OfMove & { readonly name: string; readonly to: string },
+    { readonly fleet: string; readonly from: string; readonly size: number; readonly archived: boolean }
+  >;
+  /** Starts a round. Rounds are numbered from 1. */
+  round: Step<OfMove & { readonly round: number }, Round>;
+  read: Step<OfMove & { readonly round: number; readonly chunk: number }, PageChunk>;
+  /** Waits for the writes in progress, fences the database, and starts the last round. */
+  seal: Step<OfMove & { readonly round: number }, Round & { readonly epoch: number }>;
+  /** Drops the old copy of a database that has moved. */
+  release: Step<{ readonly name: string }>;
+
+  // The target of a move. `stage` takes the response to `open`.
+  stage: Step<
+    OfMove & { readonly name: string; readonly to: string } & FleetSteps["open"]["response"]
+  >;
+  /** Stores a chunk and verifies it. Chunks are numbered from 0 across all rounds. */
+  store: Step<OfMove & PageChunk & { readonly sequence: number }>;
+  /** Competes for the ownership of the complete copy. */
+  arrive: Step<
+    OfMove & { readonly name: string; readonly epoch: number; readonly count: number },
+    Pick<Placement, "state" | "epoch">
+  >;
+  /** Waits briefly for the archive. `done` means that this cluster owns the name, and no other copy is needed. */
+  archive: Step<{ readonly name: string }, { readonly done: boolean }>;
+
+  // Both.
+  /** Returns the digest of consecutive pages in the current round, or in the copy. */
+  digest: Step<OfMove & { readonly first: PageNumber; readonly count: number }, { readonly digest: string }>;
+  /** Applies the outcome of a move. With `abort`, a source that finds no outcome keeps the database. */
+  settle: Step<{ readonly name: string; readonly abort: boolean }, Pick<Placement, "state" | "epoch">>;
+  /** Ends an attempt, and drops its copy unless that has arrived. */
+  close: Step<OfMove>;
+}
+
+export type FleetStep = keyof FleetSteps;

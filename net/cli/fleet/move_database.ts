@@ -1,0 +1,138 @@
+/**
+ * Drives one attempt to move a database. It keeps no state that matters: if it stops at any point, the two leaders
+ * finish or abort the move. It uses only its ports, so the simulator runs it too.
+ */
+import type { FleetStep, FleetSteps, PageChunk, Round } from "../../../core/service/fleet.ts";
+
+/** Runs a step on a cluster's leader. It may retry, because every step is idempotent. */
+export type RunStep = <S extends FleetStep>(
+  step: S,
+  request: FleetSteps[S]["request"],
+) => Promise<FleetSteps[S]["response"]>;
+
+export interface MovePlan {
+  readonly name: string;
+  /** The target cluster's name. */
+  readonly to: string;
+  /** A random ID for this attempt. */
+  readonly move: string;
+  readonly source: RunStep;
+  readonly target: RunStep;
+  /** Copies the database's settings. It is called before the seal, and again while the database is sealed. */
+  readonly copySettings: () => Promise<void>;
+  readonly onProgress?: (progress: MoveProgress) => void;
+}
+
+export interface MoveProgress {
+  readonly phase: "copying" | "verifying" | "sealed" | "decided";
+  /** The bytes that the phase has processed, and its total. */
+  readonly bytes: number;
+  readonly totalBytes: number;
+}
+
+export interface MoveResult {
+  /** False if the source aborted the move, and still has the database. */
+  readonly isMoved: boolean;
+  readonly bytes: number;
+  readonly rounds: number;
+}
+
+/** The database is sealed once a round is this small, or after this many rounds. */
+const LAST_ROUND_BYTES = 512 * 1024;
+const ROUNDS_MAX = 8;
+const DIGEST_BYTES = 1024 * 1024;
+
+export class PagesDiffer extends Error {
+  override name = "PagesDiffer";
+}
+
+/** After an error, the move may or may not have happened. Another attempt finds out. */
+export async function moveDatabase(plan: MovePlan): Promise<MoveResult> {
+  const { move, name, to, source, target } = plan;
+  const opened = await source("open", { move, name, to });
+  try {
+    await target("stage", { move, name, to, ...opened });
+    const copy = new Copy(plan, opened.size);
+    await Promise.all([copy.catchUp(), plan.copySettings()]);
+    await copy.verify();
+    await copy.catchUp();
+    return await switchOwner(plan, copy);
+  } finally {
+    await Promise.allSettled([source("close", { move }), target("close", { move })]);
+  }
+}
+
+async function switchOwner(plan: MovePlan, copy: Copy): Promise<MoveResult> {
+  const { move, name, source, target, onProgress } = plan;
+  try {
+    const { epoch, ...last } = await source("seal", { move, round: ++copy.rounds });
+    onProgress?.({ phase: "sealed", bytes: 0, totalBytes: last.pages * copy.pageSize });
+    await Promise.all([copy.send(last), plan.copySettings()]);
+    await target("arrive", { move, name, epoch, count: last.count });
+  } catch (error) {
+    // Clients are waiting, so do not leave the abort to the source's timer.
+    await source("settle", { name, abort: true }).catch(() => {});
+    throw error;
+  }
+  const { state } = await source("settle", { name, abort: true });
+  const bytes = copy.pageCount * copy.pageSize;
+  onProgress?.({ phase: "decided", bytes, totalBytes: bytes });
+  return { isMoved: state === "away", bytes, rounds: copy.rounds };
+}
+
+/** Copies pages. The target reads each chunk back, and compares it with the source's digest. */
+class Copy {
+  readonly #plan: MovePlan;
+  readonly pageSize: number;
+  rounds = 0;
+  pageCount = 0;
+  #sequence = 0;
+
+  constructor(plan: MovePlan, pageSize: number) {
+    this.#plan = plan;
+    this.pageSize = pageSize;
+  }
+
+  async catchUp(): Promise<void> {
+    const { move, source, onProgress } = this.#plan;
+    for (let count = 0; count < ROUNDS_MAX; count++) {
+      const round = await source("round", { move, round: ++this.rounds });
+      const totalBytes = round.pages * this.pageSize;
+      await this.send(round, (bytes) => onProgress?.({ phase: "copying", bytes, totalBytes }));
+      if (totalBytes <= LAST_ROUND_BYTES) return;
+    }
+  }
+
+  /** Reads each chunk while the previous one is being stored. */
+  async send({ first, chunks, count }: Round, onSent?: (bytes: number) => void): Promise<void> {
+    const { move, source, target } = this.#plan;
+    let bytes = 0;
+    for (let [number, chunk] = [1, first]; chunk !== undefined; number++) {
+      bytes += chunk.numbers.length * this.pageSize;
+      const [next]: [PageChunk | undefined, unknown] = await Promise.all([
+        number < chunks ? source("read", { move, round: this.rounds, chunk: number }) : undefined,
+        target("store", { move, sequence: this.#sequence++, ...chunk }),
+      ]);
+      chunk = next;
+      onSent?.(bytes);
+    }
+    this.pageCount = count;
+  }
+
+  /** Compares the whole copy with the source, which would also reveal a change that no round included. */
+  async verify(): Promise<void> {
+    const { move, name, source, target, onProgress } = this.#plan;
+    const [perDigest, totalBytes] = [DIGEST_BYTES / this.pageSize, this.pageCount * this.pageSize];
+    for (let first = 1; first <= this.pageCount; first += perDigest) {
+      const request = { move, first, count: Math.min(perDigest, this.pageCount - first + 1) };
+      const [original, copy] = await Promise.all([source("digest", request), target("digest", request)]);
+      const last = first + request.count - 1;
+      if (original.digest !== copy.digest) {
+        throw new PagesDiffer(
+          `Cannot move ${name}: pages ${first} to ${last} of the copy differ from the original`,
+        );
+      }
+      onProgress?.({ phase: "verifying", bytes: last * this.pageSize, totalBytes });
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/** The routes for fleets. `routes.ts` includes them in its table. */
+import type { Route } from "./route.ts";
+import { BODY, CHANGE, LEADER } from "./route_errors.ts";
+
+export const FLEET_ROUTES: readonly Route[] = [
+  {
+    id: "fleet",
+    method: "GET",
+    path: "/v1/fleet",
+    needs: "token",
+    summary: "List the clusters of this cluster's fleet",
+    query: "FleetQuery",
+    status: 200,
+    response: "FleetView",
+    errors: LEADER,
+  },
+  {
+    id: "list_moved",
+    method: "GET",
+    path: "/v1/fleet/moved",
+    needs: "token",
+    summary: "List the names that have moved to or from this cluster. A listing of a whole fleet needs them",
+    query: "MovedQuery",
+    status: 200,
+    response: "MovedList",
+    errors: LEADER,
+  },
+  {
+    id: "locate",
+    method: "GET",
+    path: "/v1/databases/{database}/location",
+    needs: "call",
+    summary: "Find the cluster that owns a database name",
+    query: "TimeoutQuery",
+    status: 200,
+    response: "Location",
+    errors: LEADER,
+  },
+  {
+    id: "fleet_step",
+    method: "POST",
+    path: "/v1/fleet/steps",
+    needs: "admin",
+    summary: "Run one step of `walraft fleet` or `walraft move`. Only those commands should use this route",
+    takes: "body",
+    request: "FleetStepRequest",
+    status: 200,
+    response: "object",
+    errors: [
+      ...BODY,
+      ...CHANGE,
+      "fleet_refused",
+      "transaction_conflict",
+      "view_expired",
+      "database_not_found",
+      "data_damaged",
+      "archive_failed",
+    ],
+  },
+];

@@ -1,0 +1,87 @@
+/** The bodies of the routes in `fleet_routes.ts`. `core/service/fleet.ts` describes the steps. */
+import { z } from "zod";
+import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
+import { CLUSTER_NAME_PATTERN, CLUSTER_URLS_MAX, isClusterUrl } from "../../common/fleet_names.ts";
+
+const name = z.string().regex(DATABASE_NAME_PATTERN);
+const cluster = z.string().regex(CLUSTER_NAME_PATTERN);
+const urls = z.array(z.string().refine(isClusterUrl, "must be an http:// or https:// URL without a path"))
+  .min(1).max(
+    CLUSTER_URLS_MAX,
+  );
+const move = z.string().min(1).max(64);
+const natural = z.int().min(0).max(2 ** 32 - 1);
+const positive = natural.min(1);
+const pageSize = z.literal([512, 1024, 2048, 4096, 8192, 16384, 32768, 65536]);
+
+function step<Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) {
+  const timeout = z.int().min(1).max(LIMITS.requestMsMax).default(LIMITS.requestMsDefault);
+  return z.strictObject({ step: z.literal(name), timeout_ms: timeout, ...shape });
+}
+
+export const FleetStepRequestBody = z.discriminatedUnion("step", [
+  step("survey", {}),
+  step("found", { cluster, urls }),
+  step("join", { cluster, urls }),
+  step("refresh", {}),
+  step("admit", {}),
+  step("advertise", { urls }),
+  step("leave", { cluster }),
+  step("replace", { cluster, urls }),
+  step("unfinished", {}),
+  step("open", { move, name, to: cluster }),
+  step("round", { move, round: positive }),
+  step("read", { move, round: positive, chunk: natural }),
+  step("seal", { move, round: positive }),
+  step("release", { name }),
+  step("stage", {
+    move,
+    name,
+    to: cluster,
+    from: cluster,
+    fleet: z.string().max(64),
+    size: pageSize,
+    archived: z.boolean(),
+  }),
+  step("store", {
+    move,
+    sequence: natural,
+    numbers: z.array(positive),
+    pages: z.string().describe("Base64"),
+    count: positive,
+    digest: z.string().max(64),
+  }),
+  step("arrive", { move, name, epoch: positive.max(99_999_999), count: natural }),
+  step("archive", { name }),
+  step("digest", { move, first: positive, count: positive }),
+  step("settle", { name, abort: z.boolean() }),
+  step("close", { move }),
+]);
+
+const FleetCluster = z.strictObject({
+  name: z.string(),
+  cluster_id: z.string(),
+  urls: z.array(z.string()),
+  state: z.enum(["founding", "joining", "member", "left"]),
+});
+
+export const FleetView = z.strictObject({
+  fleet: z.strictObject({
+    id: z.string(),
+    cluster: z.string().describe("The name of the cluster that responds."),
+    clusters: z.array(FleetCluster),
+    problem: z.string().optional().describe("Why the responding node serves no databases."),
+  }).nullable().describe("Null if the cluster belongs to no fleet."),
+});
+
+export const MovedList = z.strictObject({ names: z.array(z.string()) });
+
+export const Location = z.strictObject({
+  state: z.enum(["here", "away", "lost", "unowned"]).describe(
+    "`here` does not imply that the database exists. `lost` means that this cluster owns it but lacks its data.",
+  ),
+  cluster: FleetCluster.optional().describe("The cluster to ask next, if the state is `away`."),
+  arrival: z.strictObject({ from: z.string(), index: z.int(), time: z.string() }).optional().describe(
+    "The move that brought the database here. Its earlier history is in the cluster `from`.",
+  ),
+});

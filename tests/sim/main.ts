@@ -7,14 +7,16 @@
  *   deno task sim --from 1 --count 200  run seeds 1 to 200
  *   deno task sim --clone --minutes 5   simulate a cluster and its copy sharing one archive
  *   deno task sim --serial --count 2000 run only the transactions that are compared with a serial run
+ *   deno task sim --fleet --count 100   move databases between the clusters of a fleet
  *   deno task sim --canary "name"       find a run that detects the canary and store it in canaries.jsonl
  */
 import { parseArgs } from "node:util";
 import { CANARIES } from "./canaries.ts";
 import { recordCanaryRun } from "./canary_runs.ts";
 import { simulateClone } from "./clone_simulation.ts";
-import { searchCanary, SEEDS_MAX } from "./plant_canary.ts";
-import { type OnNote, planOf, simulate } from "./simulation.ts";
+import { simulateFleet } from "./fleet_simulation.ts";
+import { scenarioPlan, searchCanary, SEEDS_MAX } from "./plant_canary.ts";
+import { type OnNote, simulate } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 
 const { values } = parseArgs({
@@ -26,6 +28,7 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
     clone: { type: "boolean", default: false },
     serial: { type: "boolean", default: false },
+    fleet: { type: "boolean", default: false },
     canary: { type: "string" },
     plan: { type: "string" },
   },
@@ -42,13 +45,14 @@ function numberOf(name: "seed" | "minutes" | "from" | "count"): number | undefin
   return number;
 }
 
+const scenario = values.fleet ? "fleet" : values.serial ? "serial" : undefined;
 if (values.canary !== undefined) {
   const canary = CANARIES.find(({ name }) => name === values.canary);
   if (canary === undefined) {
     console.error(`Unknown canary "${values.canary}"; use a name from tests/sim/canaries.ts`);
     Deno.exit(2);
   }
-  const run = await searchCanary(canary, numberOf("from"), values.serial);
+  const run = await searchCanary(canary, numberOf("from"), scenario);
   if (run === undefined) {
     console.error(`None of ${SEEDS_MAX} seeds detected the canary; search other seeds with --from`);
     Deno.exit(1);
@@ -68,12 +72,17 @@ const onNote: OnNote | undefined = values.trace
 const startMs = performance.now();
 let runs = 0;
 let steps = 0;
+let moves = 0;
 for (let seed = from; runs < count; seed++) {
   if (count === Infinity && performance.now() - startMs > minutes * 60_000) break;
   try {
+    const own = plan ?? scenarioPlan(seed, scenario);
     const report = await (values.clone
       ? simulateClone(seed, onNote)
-      : simulate(seed, onNote, plan ?? planOf(seed, values.serial)));
+      : (own.clusters === undefined ? simulate : simulateFleet)(seed, onNote, own));
+    if (values.fleet && "counts" in report) {
+      moves += report.counts.arrival ?? 0;
+    }
     if (only !== undefined) {
       console.log(JSON.stringify(report, undefined, 2));
     }
@@ -82,8 +91,8 @@ for (let seed = from; runs < count; seed++) {
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
     console.error(`Seed ${seed} failed after ${runs} passing seeds in ${seconds} s:`);
     console.error(error);
-    const scenario = values.clone ? "--clone " : values.serial ? "--serial " : "";
-    console.error(`Replay it with: deno task sim ${scenario}--seed ${seed}`);
+    const option = values.clone ? "--clone " : scenario === undefined ? "" : `--${scenario} `;
+    console.error(`Replay it with: deno task sim ${option}--seed ${seed}`);
     Deno.exit(1);
   }
   runs++;
@@ -91,5 +100,5 @@ for (let seed = from; runs < count; seed++) {
 const seconds = (performance.now() - startMs) / 1_000;
 console.log(
   `${runs} seeds passed (${from} to ${from + runs - 1}): ${(runs / seconds).toFixed(2)} seeds and ` +
-    `${Math.round(steps / seconds)} steps of 5 ms per second`,
+    `${Math.round(steps / seconds)} steps of 5 ms per second${values.fleet ? `; ${moves} moves` : ""}`,
 );

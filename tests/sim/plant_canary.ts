@@ -1,6 +1,7 @@
 import { editedSource } from "../support/source_edit.ts";
 import type { Canary } from "./canaries.ts";
 import { canaryRuns, type RecordedRun } from "./canary_runs.ts";
+import { fleetPlanOf } from "./fleet_simulation.ts";
 import { planOf } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 
@@ -9,6 +10,12 @@ const ROOT = new URL("../../", import.meta.url);
 const COPIED = ["core", "net", "tests/sim", "tests/support", "deno.json", "deno.lock"];
 export const SEEDS_MAX = 400;
 const SAME_PLAN_SEEDS_MAX = 50;
+
+type Scenario = "serial" | "fleet";
+
+export function scenarioPlan(seed: number, scenario: Scenario | undefined): Plan {
+  return scenario === "fleet" ? fleetPlanOf(seed) : planOf(seed, scenario === "serial");
+}
 
 let sourceCopy: Promise<string> | undefined;
 
@@ -21,21 +28,20 @@ export async function replayCanary(canary: Canary, { seed, plan }: RecordedRun):
  * Searches for a run that fails with the canary (a deliberate bug) planted. Returns undefined if no run
  * fails. The search first tries the canary's recorded plan with other seeds, because that plan is the most
  * likely to expose the bug.
- * @param isSerial see `planOf`
  */
 export async function searchCanary(
   canary: Canary,
   from = 1,
-  isSerial = false,
+  scenario?: Scenario,
 ): Promise<RecordedRun | undefined> {
   const plan = canaryRuns().get(canary.name)?.plan;
   if (plan !== undefined) {
     const seed = await failingSeed(canary, [`--from=${from}`, `--count=${SAME_PLAN_SEEDS_MAX}`], plan);
     if (seed !== undefined) return { seed, found: canary.name, plan };
   }
-  const scenario = isSerial ? ["--serial"] : [];
-  const seed = await failingSeed(canary, [...scenario, `--from=${from}`, `--count=${SEEDS_MAX}`]);
-  return seed === undefined ? undefined : { seed, found: canary.name, plan: planOf(seed, isSerial) };
+  const option = scenario === undefined ? [] : [`--${scenario}`];
+  const seed = await failingSeed(canary, [...option, `--from=${from}`, `--count=${SEEDS_MAX}`]);
+  return seed === undefined ? undefined : { seed, found: canary.name, plan: scenarioPlan(seed, scenario) };
 }
 
 /** @throws Error if the canary's edits no longer apply, or if the simulator does not start */

@@ -162,6 +162,8 @@ export interface Plan {
   readonly archive?: ArchivePlan;
   /** If omitted, the run has no clients for the serializability check. */
   readonly serial?: SerialPlan;
+  /** Set for a fleet, whose clusters each have `machines` machines. */
+  readonly clusters?: number;
 }
 
 export interface SerialPlan {
@@ -289,6 +291,42 @@ export function drawSerialPlan(random: SeededRandom): Plan {
     hasOlderMembers: false,
     hasLiveQueries: false,
     serial: drawSerial(random, random.pick([3, 6, 10])),
+  };
+}
+
+/** The faults of a fleet. The others change a cluster's machines or destroy data, which `drawPlan` covers. */
+const FLEET_FAULTS = [
+  "crash",
+  "crash_at_operation",
+  "crash_all",
+  "isolate",
+  "pause",
+  "cut_one_way",
+  "drop",
+  "delay",
+  "duplicate",
+  "slow_disk",
+  "stalled_disk",
+  "sync_failure",
+  "clock_jump",
+  "transfer",
+  ...STORE_FAULTS,
+] as const satisfies readonly Fault[];
+
+export function drawFleetPlan(random: SeededRandom): Plan {
+  const { archive: _archive, serial: _serial, ...plan } = drawPlan(random);
+  return {
+    ...plan,
+    clusters: random.pick([2, 2, 2, 3]),
+    machines: random.pick([1, 3, 3, 3]),
+    steps: random.integer(1_500, 2_500),
+    faultChance: random.pick([0.001, 0.002, 0.005]),
+    faults: { ...drawWeights(random, FAULTS, 0), ...drawWeights(random, FLEET_FAULTS, 0.6) },
+    operationChance: random.pick([0.05, 0.2]),
+    downMsMax: random.pick([50, 500]),
+    crashAfterVoteChance: 0,
+    hasOlderMembers: false,
+    sicknesses: [],
   };
 }
 

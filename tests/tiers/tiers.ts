@@ -33,7 +33,10 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
     /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|inline_handover|rollbacks_random|spilled_readers)_test\.ts$/,
     CI_TOGETHER,
   ],
-  [/^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/, CI_TOGETHER],
+  [
+    /^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/(clone|fleet)))_test\.ts$/,
+    CI_TOGETHER,
+  ],
   [/^(tests\/(scripts\/commands|mysql\/scan)|core\/node\/overload)_test\.ts$/, CI_TOGETHER],
   [/^net\/server\/access\/tenant_faults_test\.ts$/, CI_TOGETHER],
   [/^core\/(group\/patches\/patches|sql\/parsed_schemas)_test\.ts$/, CI_TOGETHER],

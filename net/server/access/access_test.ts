@@ -309,7 +309,12 @@ const CALLS: {
   metrics: ["monitor", (node) => node.metrics()],
 };
 
-const STATE_OF_DATABASE: ReadonlySet<string> = new Set(["describeDatabase", "activity", "statistics"]);
+const STATE_OF_DATABASE: ReadonlySet<string> = new Set([
+  "describeDatabase",
+  "locate",
+  "activity",
+  "statistics",
+]);
 
 function write(node: NodeService, sql: string): Promise<unknown> {
   return node.write({

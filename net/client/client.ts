@@ -2,9 +2,9 @@ import { inRange, type NameRange } from "../../core/base/name_range.ts";
 import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";
-import { CallRunner } from "./calls/call_runner.ts";
+import { CallRunner, type Pin } from "./calls/call_runner.ts";
 import type { TokenFunction } from "./calls/call_token.ts";
-import { lacksListRange } from "./calls/retry.ts";
+import { isFromOlderNode, lacksListRange } from "./calls/retry.ts";
 import {
   type ClusterInfo,
   type DatabaseInfo,
@@ -24,6 +24,13 @@ import {
   type DatabaseCompatibility,
   fieldsOf,
 } from "../common/compatibility_table.ts";
+import {
+  type DatabaseLocation,
+  type FleetCluster,
+  type FleetInfo,
+  toDatabaseLocation,
+  toFleetInfo,
+} from "./cluster/fleet_types.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
@@ -43,7 +50,7 @@ import {
   toTokenInfos,
 } from "./cluster/token_types.ts";
 import { toTraffic, type Traffic } from "./cluster/traffic_types.ts";
-import { toNodeUrl, Topology } from "./calls/topology.ts";
+import { toNodeUrl, Topology, trustedUrls } from "./calls/topology.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
 import {
   periodQuery,
@@ -115,6 +122,7 @@ export function clientDeps(
   urls: string | readonly string[],
   options: ClientOptions,
   runtime: Runtime = webRuntime(options.fetch),
+  pin?: Pin,
 ): ClientDeps {
   checkOptions("connect", options);
   const list = (typeof urls === "string" ? urls.split(",") : urls).map((url) => toNodeUrl(url.trim()));
@@ -126,6 +134,7 @@ export function clientDeps(
     discover: options.discover ?? true,
     token: options.token,
     answerBytesMax: positive("answerBytesMax", options.answerBytesMax ?? DEFAULTS.answerBytesMax),
+    pin,
   });
   const defaults = {
     timeoutMs: positive("timeoutMs", options.timeoutMs ?? DEFAULTS.timeoutMs),
@@ -143,13 +152,18 @@ export class Client {
   readonly #options: ClientOptions;
   readonly #runtime: Runtime | undefined;
 
-  constructor(urls: string | readonly string[], options: ClientOptions = {}, runtime?: Runtime) {
+  constructor(urls: string | readonly string[], options: ClientOptions = {}, runtime?: Runtime, pin?: Pin) {
     this.#options = options;
     this.#runtime = runtime;
-    const { topology, runner, defaults } = clientDeps(urls, options, runtime);
+    const { topology, runner, defaults } = clientDeps(urls, options, runtime, pin);
     this.#topology = topology;
     this.#runner = runner;
     this.#defaults = defaults;
+  }
+
+  /** @internal Lets the CLI send its own requests through a client. */
+  static depsOf(client: Client): ClientDeps {
+    return { topology: client.#topology, runner: client.#runner, defaults: client.#defaults };
   }
 
   /**
@@ -282,6 +296,35 @@ export class Client {
    */
   async cluster(options: CallOptions = {}): Promise<ClusterInfo> {
     return toClusterInfo(await this.#read("/v1/cluster", options));
+  }
+
+  /** Lists the clusters of the fleet. Returns undefined if the cluster belongs to no fleet. */
+  async fleet(options: Pick<ListOptions, keyof CallOptions | "level"> = {}): Promise<FleetInfo | undefined> {
+    const response = options.level === "stale"
+      ? this.#read("/v1/fleet?level=stale", options, "any")
+      : this.#read("/v1/fleet", options);
+    return toFleetInfo(await response.catch((error) => isFromOlderNode(error) ? {} : Promise.reject(error)));
+  }
+
+  /** Asks this client's own cluster where a database is. During a move, the call waits for the outcome. */
+  async locate(name: string, options: CallOptions = {}): Promise<DatabaseLocation> {
+    return toDatabaseLocation(
+      await this.#read(`/v1/databases/${encodeURIComponent(name)}/location`, options),
+    );
+  }
+
+  /**
+   * Returns a client with the same options for only one cluster of a fleet. Its listings cover only that cluster,
+   * and its calls fail with `database_moved` instead of following a database.
+   * @param cluster an entry from `fleet()`. The default is the cluster whose URLs this client was given.
+   */
+  pinned(cluster?: Omit<FleetCluster, "state">): Client {
+    const { seeds } = this.#topology;
+    const clusterId = cluster?.clusterId ?? this.#runner.clusterId;
+    const urls = cluster === undefined || clusterId === this.#runner.clusterId
+      ? seeds
+      : trustedUrls(cluster, seeds);
+    return new Client(urls, this.#options, this.#runtime, { clusterId });
   }
 
   /**

@@ -82,6 +82,7 @@ export type {
   CompatibilityChange,
   DatabaseCompatibility,
 } from "../common/compatibility_table.ts";
+export type { DatabaseLocation, FleetCluster, FleetInfo } from "./cluster/fleet_types.ts";
 export type { Health, Trouble } from "./cluster/health.ts";
 export type {
   BranchOptions,

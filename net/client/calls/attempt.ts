@@ -69,6 +69,8 @@ export interface Attempt {
   readonly signal: AbortSignal;
   readonly token: string | undefined;
   readonly cluster: KnownCluster;
+  /** Whether the request is meant for this one cluster of a fleet. */
+  readonly isScoped: boolean;
   readonly answerBytesMax: number;
   readonly probes: Probes;
   readonly isReplaced: ProbeOptions["isReplaced"];
@@ -144,13 +146,14 @@ export function connectionLimitHint({ pageOrigin }: Runtime): string {
 
 function toInit(
   runtime: Runtime,
-  { call, token, cluster, remainingMs }: Attempt,
+  { call, token, cluster, isScoped, remainingMs }: Attempt,
   signal: AbortSignal,
 ): RequestInit {
   const headers: { [name: string]: string } = {
     accept: call.accept ?? "application/json",
     ...cluster.header,
   };
+  if (isScoped) headers["walraft-scope"] = "cluster";
   if (token !== undefined) headers.authorization = `Bearer ${token}`;
   if (call.idempotencyKey !== undefined) headers["idempotency-key"] = call.idempotencyKey;
   // Nodes never redirect, and following a redirect could leak the token. workerd rejects the mode "error".

@@ -22,6 +22,12 @@ export interface CallRunnerOptions {
   readonly discover: boolean;
   readonly token: string | TokenFunction | undefined;
   readonly answerBytesMax: number;
+  readonly pin?: Pin | undefined;
+}
+
+/** Restricts a client to one cluster of a fleet. */
+export interface Pin {
+  readonly clusterId: string | undefined;
 }
 
 /** The minimum interval between discovery requests while no leader is known. */
@@ -67,7 +73,7 @@ export class CallRunner {
   readonly runtime: Runtime;
   readonly #topology: Topology;
   readonly #options: CallRunnerOptions;
-  readonly #cluster = new KnownCluster();
+  readonly #cluster: KnownCluster;
   readonly #probes: Probes;
   #seenIndex = 0;
   /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
@@ -80,7 +86,12 @@ export class CallRunner {
     this.#topology = topology;
     this.runtime = runtime;
     this.#options = options;
+    this.#cluster = new KnownCluster(options.pin?.clusterId);
     this.#probes = new Probes(runtime);
+  }
+
+  get clusterId(): string | undefined {
+    return this.#cluster.id;
   }
 
   /** The highest log index seen in any response. */
@@ -213,7 +224,12 @@ export class CallRunner {
       ? (signal: AbortSignal) => this.#isReplaced(url, limits.token, signal)
       : undefined;
     const probes = this.runtime.isolatesRequests ? new Probes(this.runtime) : this.#probes;
-    const shared = { answerBytesMax, cluster: this.#cluster, probes };
+    const shared = {
+      answerBytesMax,
+      cluster: this.#cluster,
+      probes,
+      isScoped: this.#options.pin !== undefined,
+    };
     return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 

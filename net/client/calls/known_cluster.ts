@@ -9,6 +9,14 @@ const HEADER = "walraft-cluster";
 export class KnownCluster {
   #id: string | undefined;
 
+  constructor(id?: string) {
+    this.#id = id;
+  }
+
+  get id(): string | undefined {
+    return this.#id;
+  }
+
   get isKnown(): boolean {
     return this.#id !== undefined;
   }

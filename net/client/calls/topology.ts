@@ -56,6 +56,24 @@ function toHintedUrl(address: string, from: string): string | undefined {
   }
 }
 
+/**
+ * Returns the URLs of another cluster in the fleet that may receive the token.
+ * @param configured the URLs passed to `connect`
+ * @throws WalraftError invalid_argument if there are none
+ */
+export function trustedUrls(
+  { name, urls }: { readonly name: string; readonly urls: readonly string[] },
+  configured: readonly string[],
+): string[] {
+  const from = configured.find((url) => url.startsWith("https:")) ?? "http://";
+  const trusted = urls.flatMap((url) => toHintedUrl(url, from) ?? []);
+  if (trusted.length > 0) return trusted;
+  throw invalidArgument(
+    `Cannot use cluster ${name} at ${urls.join(",")}: the client connected with https, and never sends its ` +
+      "token over http; set https URLs for that cluster with walraft fleet advertise",
+  );
+}
+
 export class Topology {
   #nodes: Node[];
   #leader: string | undefined;
@@ -69,6 +87,11 @@ export class Topology {
   /** The URL of the last known leader. */
   get leader(): string | undefined {
     return this.#leader;
+  }
+
+  /** The URLs passed to the constructor. */
+  get seeds(): string[] {
+    return this.#nodes.filter((node) => node.seed).map((node) => node.url);
   }
 
   get urls(): string[] {

@@ -78,7 +78,7 @@ export const ROUTES: readonly Route[] = [
     query: "ListQuery",
     status: 200,
     response: "DatabaseList",
-    errors: LEADER,
+    errors: [...LEADER, "fleet_refused"],
   },
   {
     id: "create_database",
@@ -369,7 +369,7 @@ export const ROUTES: readonly Route[] = [
     request: "ReadyJobsRequest",
     status: 200,
     response: "ReadyJobsAnswer",
-    errors: [...new Set([...BODY, ...LEADER, "queue_full" as const])],
+    errors: [...BODY, ...LEADER, "queue_full", "fleet_refused"],
   },
   {
     id: "subscribe",

@@ -5,7 +5,8 @@ import type { CompatibilitySettings } from "../sessions/compatibility.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 
 const METHODS = "GET, POST, PUT, DELETE";
-const REQUEST_HEADERS = "authorization, content-type, idempotency-key, last-event-id, walraft-cluster";
+const REQUEST_HEADERS =
+  "authorization, content-type, idempotency-key, last-event-id, walraft-cluster, walraft-scope";
 const PREFLIGHT_SECONDS = 600;
 const HEADER_NAMES = /^[\w!#$%&'*+.^`|~, -]+$/;
 /** Matches `SCHEME://*.DOMAIN[:PORT]`. A top-level domain is not enough, because anyone can own a subdomain. */

@@ -318,6 +318,29 @@ export class Exchange {
   }
 
   /**
+   * Rejects a request that would silently cover only one of a fleet's clusters, unless the caller asked for that
+   * with the header `walraft-scope: cluster`.
+   * @param action completes "Cannot …"
+   * @param level `stale` suffices after a linearizable read, and needs no leader
+   * @throws NodeError fleet_refused
+   */
+  async requireClusterScope(action: string, level: "linearizable" | "stale" = "linearizable"): Promise<void> {
+    if (!this.node.hasFleetStore() || this.request.headers.get(SCOPE_HEADER) === "cluster") return;
+    const view = await this.node.fleetView(level);
+    const others = view?.clusters.filter(({ name, state }) => name !== view.cluster && state !== "left") ??
+      [];
+    if (others.length === 0) return;
+    throw new NodeError(
+      "fleet_refused",
+      `Cannot ${action}: the request would cover only cluster ${view!.cluster}, but its fleet also has ` +
+        `${
+          others.map(({ name }) => name).join(", ")
+        }; use version 0.7 or later of the client or the walraft ` +
+        `command, or send the request to each cluster with the header ${SCOPE_HEADER}: cluster`,
+    );
+  }
+
+  /**
    * Throws NodeError wrong_cluster if the caller expects a different cluster. A caller can send `?` as the
    * expected ID to learn this cluster's ID.
    */
@@ -335,6 +358,7 @@ export class Exchange {
 }
 
 const CLUSTER_HEADER = "walraft-cluster";
+const SCOPE_HEADER = "walraft-scope";
 
 /** Responses repeat their log index in a header, so that proxies and scripts do not have to parse the body. */
 export function indexHeader(index: LogIndex): string {

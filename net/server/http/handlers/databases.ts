@@ -23,6 +23,7 @@ const UPLOAD_TYPES = new Set(["", FILE_TYPE, "application/x-sqlite3", "applicati
 export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
   const { level, ...range } = exchange.query(ListQuery);
   const databases = await exchange.node.listDatabases(level, range);
+  await exchange.requireClusterScope("list the databases", "stale");
   return await exchange.respondWithList(
     "databases" satisfies keyof ResponseBody<"DatabaseList">,
     databases,

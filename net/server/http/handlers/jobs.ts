@@ -10,6 +10,7 @@ export async function readyJobs(exchange: Exchange): Promise<HttpResponse> {
   const { node, principal, deps: { jobWaits }, request: { signal } } = exchange;
   // Reject an invalid job pattern even if no database matches yet.
   for (const name of names) scopeOf(name);
+  await exchange.requireClusterScope("wait for jobs in several databases", "stale");
   const ready = await jobWaits.patterns.wait({ node, principal, names, databases }, limit, waitMs, signal);
   return exchange.respond(200, { databases: ready } satisfies ResponseBody<"ReadyJobsAnswer">);
 }

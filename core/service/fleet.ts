@@ -116,10 +116,15 @@ export interface FleetSteps {
   unfinished: Step<Empty, { readonly moves: readonly UnfinishedMove[] }>;
 
   // The source of a move.
-  /** Ends any earlier attempt to move the database. */
+  /** Ends any earlier attempt to move the database. All further steps use the `move` of the response. */
   open: Step<
     OfMove & { readonly name: string; readonly to: string },
-    { readonly fleet: string; readonly from: string; readonly size: number; readonly archived: boolean }
+    OfMove & {
+      readonly fleet: string;
+      readonly from: string;
+      readonly size: number;
+      readonly archived: boolean;
+    }
   >;
   /** Starts a round. Rounds are numbered from 1. */
   round: Step<OfMove & { readonly round: number }, Round>;
@@ -131,7 +136,7 @@ export interface FleetSteps {
 
   // The target of a move. `stage` takes the response to `open`.
   stage: Step<
-    OfMove & { readonly name: string; readonly to: string } & FleetSteps["open"]["response"]
+    { readonly name: string; readonly to: string } & FleetSteps["open"]["response"]
   >;
   /** Stores a chunk and verifies it. Chunks are numbered from 0 across all rounds. */
   store: Step<OfMove & PageChunk & { readonly sequence: number }>;

@@ -12,6 +12,9 @@ import type { Owners } from "./owners.ts";
 import { PageRounds } from "./page_rounds.ts";
 
 interface Sending extends MoveSession {
+  /** The ID in the `open` request, and its response. */
+  readonly requested: string;
+  readonly opened: FleetSteps["open"]["response"];
   readonly rounds: PageRounds;
   /** The current round's number and its response, which a retry receives again. */
   round: number;
@@ -34,10 +37,12 @@ export class MoveSource {
   }
 
   async open(
-    { move, name, to }: FleetSteps["open"]["request"],
+    { move: requested, name, to }: FleetSteps["open"]["request"],
     deadlineMs: Milliseconds,
   ): Promise<FleetSteps["open"]["response"]> {
-    const { archive, clock, pool, reads, store } = this.#deps;
+    const { archive, clock, pool, random, reads, store } = this.#deps;
+    const earlier = this.sessions.values().find((session) => session.requested === requested);
+    if (earlier !== undefined) return earlier.opened;
     const action = `move ${name} to ${to}`;
     if (name === SETTINGS_DATABASE) throw refusal(action, "every cluster has its own settings database");
     // An interrupted attempt may have left the database sealed.
@@ -54,9 +59,21 @@ export class MoveSource {
       throw refusal(action, "a rollback replaced it, and its timers would start again; drop it or branch it");
     }
     const rounds = new PageRounds(database, pool.pages, clock);
-    this.sessions.add(move, { name, cluster: to, usedMs: 0, rounds, round: 0, started: undefined });
     const { cluster: from, roster: { id: fleet } } = membership;
-    return { fleet, from, size: database.pageSize, archived: archive.archiver !== undefined };
+    // With the requested ID, delayed requests could rebuild an ended session from another state of the database.
+    const move = random.bytes(16).toHex();
+    const opened = { move, fleet, from, size: database.pageSize, archived: archive.archiver !== undefined };
+    this.sessions.add(move, {
+      name,
+      cluster: to,
+      usedMs: 0,
+      requested,
+      opened,
+      rounds,
+      round: 0,
+      started: undefined,
+    });
+    return opened;
   }
 
   round({ move, round }: FleetSteps["round"]["request"]): Promise<Round> {

@@ -138,15 +138,32 @@ Deno.test("a copy that differs from the original never becomes the database", as
     const response = await steps(step, request);
     if (step !== "round") return response;
     await insert(fleet, "a");
-    await steps("round", { move: "skipping", round: 2 });
+    await steps("round", { ...request as { move: string }, round: 2 });
     return response;
   };
-  await rejects(fleet.move("shop", "a", "b", { source: skipping, move: "skipping" }), {
+  await rejects(fleet.move("shop", "a", "b", { source: skipping }), {
     name: "PagesDiffer",
   });
   deepStrictEqual(await fleet.rows("a", "shop", COUNT), [[2]]);
   await fleet.advance(100);
   deepStrictEqual(fleet.cluster("b").node(1).member.group.options.store.staged(), []);
+});
+
+Deno.test("delayed copies of a mover's requests cannot make it skip a change", async () => {
+  await using fleet = await withShop({ a: 1, b: 1 });
+  const steps = fleet.steps("a");
+  const sent: Parameters<RunStep>[] = [];
+  const source: RunStep = async (step, request) => {
+    if (step === "round" && sent.some(([earlier]) => earlier === "digest")) {
+      await insert(fleet, "a");
+      await steps("close", request as { move: string });
+      for (const delayed of sent.splice(0)) await steps(...delayed).catch(() => {});
+    }
+    sent.push([step, request]);
+    return await steps(step, request);
+  };
+  await rejects(fleet.move("shop", "a", "b", { source }), { code: "transaction_conflict" });
+  deepStrictEqual(await fleet.rows("a", "shop", COUNT), [[2]]);
 });
 
 Deno.test("an abandoned move resolves within five seconds, and waiting requests then run", async (test) => {

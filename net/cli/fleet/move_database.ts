@@ -47,11 +47,13 @@ export class PagesDiffer extends Error {
 }
 
 /** After an error, the move may or may not have happened. Another attempt finds out. */
-export async function moveDatabase(plan: MovePlan): Promise<MoveResult> {
-  const { move, name, to, source, target } = plan;
-  const opened = await source("open", { move, name, to });
+export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
+  const { name, to, source, target } = requested;
+  const opened = await source("open", { move: requested.move, name, to });
+  const { move } = opened;
+  const plan = { ...requested, move };
   try {
-    await target("stage", { move, name, to, ...opened });
+    await target("stage", { name, to, ...opened });
     const copy = new Copy(plan, opened.size);
     await Promise.all([copy.catchUp(), plan.copySettings()]);
     await copy.verify();

@@ -247,14 +247,14 @@ Deno.test({
     // A worker's last call may fail because the benchmark's deadline interrupts it.
     ok(quiet.failures <= workers * 2, `no call fails in a healthy cluster: ${JSON.stringify(quiet)}`);
 
+    const before = Number((await lastRowid(cluster)).out);
     const disturbed = benchmark(`${cluster.directory}/disturbed`);
-    const before = Number((await rowCount(cluster)).out);
-    await eventually("it writes again", async () => Number((await rowCount(cluster)).out) > before);
+    await eventually("it writes again", async () => Number((await lastRowid(cluster)).out) > before);
     await (await cluster.leader()).kill();
     const { calls } = await disturbed;
     ok(calls >= workers, `${calls} calls`);
-    await eventually("the new leader can count the rows", async () => {
-      const { code, out } = await rowCount(cluster);
+    await eventually("the new leader has the rows", async () => {
+      const { code, out } = await lastRowid(cluster);
       return code === 0 && Number(out) > before;
     });
   },
@@ -287,11 +287,12 @@ Deno.test({
   },
 });
 
-function rowCount(cluster: ProcessCluster): Promise<Ended> {
+/** Every run of the benchmark draws from the same sequence of keys, so a later run may only replace rows. */
+function lastRowid(cluster: ProcessCluster): Promise<Ended> {
   return run("dqlite", [
     "-s",
     cluster.protocolAddresses.join(","),
     "benchmark",
-    "SELECT count(*) FROM model",
+    "SELECT max(rowid) FROM model",
   ]);
 }

@@ -61,9 +61,11 @@ export class StartupCheck {
 
   /** Resolves if this node has all the entries that a checked node has published. */
   async #follow(id: NodeId): Promise<void> {
-    const { calls, clock, log, reads } = this.#deps;
-    const { checked } = await calls.to(id, "fleet_report", {}, PEER_MS_MAX);
-    if (checked === null) throw new Error(`Node ${id} has not passed the check`);
+    const { calls, clock, log, reads, store } = this.#deps;
+    const { checked, store: named } = await calls.to(id, "fleet_report", {}, PEER_MS_MAX);
+    // A node without the option checks nothing, and can only confirm that the cluster has no fleet.
+    const isIgnorant = named === null && store.placements.membership() !== undefined;
+    if (checked === null || isIgnorant) throw new Error(`Node ${id} has not passed the check`);
     await reads.reach("index", checked.index, undefined, clock.nowMs() + PEER_MS_MAX);
     const hash = log.hashAt(checked.index) ?? checked.hash;
     if (checked.hash !== null && hash !== checked.hash) throw new Error(`Node ${id} has another log`);

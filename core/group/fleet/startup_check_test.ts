@@ -132,6 +132,20 @@ Deno.test("during a store outage, a cluster serves its databases through a rolli
   deepStrictEqual(await outcomes(fleet), ["database_moved", "ok", "ok"]);
 });
 
+Deno.test("a node without the option cannot vouch for old disks", async () => {
+  await using fleet = await withDatabases(1);
+  const a = fleet.cluster("a");
+  a.tuningOf = (id) => id === 2 ? { fleet: undefined as never } : {};
+  await a.add(2, { role: "spare" });
+  const restore = imageOf(a);
+  await moveAround(fleet);
+  restore();
+  fleet.store.isDown = true;
+  await bootAll(a);
+  await fleet.advance(2_000);
+  deepStrictEqual(await outcomes(fleet), Array(3).fill("fleet_unavailable"));
+});
+
 Deno.test("a recovered cluster serves nothing until it replaces the former one, and revives nothing", async () => {
   await using fleet = await withDatabases(3);
   const a = fleet.cluster("a");

@@ -21,6 +21,7 @@ const RESIZES = [
   "VACUUM",
 ];
 const STEP_ATTEMPTS_MAX = 8;
+const SQLITE_ABORT_ROLLBACK = 516;
 
 class Abandoned extends Error {}
 
@@ -268,6 +269,7 @@ const EXPECTED = new Set([
 export function codeOf(error: unknown): string {
   if (error instanceof Lost) return "lost";
   if (error instanceof NodeError && EXPECTED.has(error.code)) return error.code;
+  if (error instanceof NodeError && error.details.sqlite_code === SQLITE_ABORT_ROLLBACK) return "rolled back";
   throw error;
 }
 

@@ -69,7 +69,7 @@ class FleetSimulation {
   readonly #bootAtMs = new Map<Machine, Milliseconds>();
   readonly #booting = new Map<Machine, number>();
   readonly #running = { operations: 0, moves: 0 };
-  readonly #moving = new Set<string>();
+  readonly #movers = new Set<{ readonly name: string }>();
   #violation: unknown;
   #steps = 0;
   #trace = 0;
@@ -152,11 +152,15 @@ class FleetSimulation {
       if (this.#running.operations < plan.concurrency && random.chance(plan.operationChance)) {
         this.#launch("operations", clients.operate());
       }
-      const name = random.pick(FLEET_DATABASES);
+      const mover = { name: random.pick(FLEET_DATABASES) };
       // Two movers of one database usually defeat each other, so that is rare.
-      if (random.chance(this.#moving.has(name) ? RIVAL_CHANCE : MOVE_CHANCE)) {
-        this.#moving.add(name);
-        this.#launch("moves", clients.move(name).finally(() => this.#moving.delete(name)));
+      if (
+        random.chance(
+          this.#movers.values().some(({ name }) => name === mover.name) ? RIVAL_CHANCE : MOVE_CHANCE,
+        )
+      ) {
+        this.#movers.add(mover);
+        this.#launch("moves", clients.move(mover.name).finally(() => this.#movers.delete(mover)));
       }
       if (step === imageStep) image = this.#takeImage();
       await this.#step();

@@ -1,6 +1,8 @@
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
 import { isRotating, rotatingSeeds } from "../support/rotation.ts";
 import { simulateClones } from "./clone_simulation.ts";
+import { simulateFleets } from "./fleet_simulation.ts";
+import { STORE_FAULTS } from "./sim_store.ts";
 import { simulate, simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS, SICKNESSES } from "./swarm.ts";
 
@@ -93,4 +95,15 @@ Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome
     "past of the kept cluster",
     "past of the other cluster",
   ]);
+});
+
+Deno.test("simulateFleet(): the seeds pass, and a full run has 1,000 moves and every outcome", async () => {
+  const counts = await simulateFleets(rotatingSeeds("fleets", SEEDS.slice(0, 70), 10));
+  if (isRotating) return;
+  ok(counts.get("arrival")! >= 1_000, `${counts.get("arrival")} moves`);
+  const outcomes = ["move aborted", "move abandoned", "old image ok", "old image data_damaged"];
+  deepStrictEqual(
+    [...outcomes, ...STORE_FAULTS, "crash_all", "isolate"].filter((name) => !counts.has(name)),
+    [],
+  );
 });

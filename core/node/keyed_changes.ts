@@ -7,7 +7,7 @@ import type { GroupOptions } from "../group/group_options.ts";
 import { notFound } from "../group/reads/read_path.ts";
 import { isUploadClosed } from "../group/writes/catalog_changes.ts";
 import type { Databases } from "../service/databases.ts";
-import type { KeyedRequest, RequestKeys } from "../service/request_keys.ts";
+import { type KeyedRequest, MOVED_PLAN, type RequestKeys } from "../service/request_keys.ts";
 import type { AsOf } from "../service/sql.ts";
 
 interface KeyedChangesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
@@ -117,6 +117,7 @@ export class KeyedChanges {
       const { plan: stored = null, response = null } = await keys.find(request) ?? {};
       if (response !== null) return JSON.parse(response);
       if (stored === null) return undefined;
+      if (stored === MOVED_PLAN) throw outcomeUnknown(request.database);
       if (!await keys.share(request, stored)) continue;
       const plan: Plan = JSON.parse(stored);
       let outcome = await this.#outcome(request, plan);

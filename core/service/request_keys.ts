@@ -21,6 +21,9 @@ export interface KeyedRequest {
   readonly timeoutMs: Milliseconds;
 }
 
+/** Replaces the plan of an unfinished request when its database moves, because a plan names this cluster's IDs. */
+export const MOVED_PLAN = "moved";
+
 /** The state of a key. Both fields are JSON, and at least one is set. */
 interface StoredRequest {
   /** The step that the request is about to take, or has taken. */

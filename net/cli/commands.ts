@@ -21,6 +21,8 @@ import type { Command } from "./command.ts";
 import { DEMO } from "./demo/demo.ts";
 import { DEV } from "./dev/dev.ts";
 import { DIFF } from "./diff/diff.ts";
+import { FLEET } from "./fleet/fleet.ts";
+import { MOVE } from "./fleet/move.ts";
 import { ALERTS } from "./monitoring/alerts.ts";
 import { DASHBOARD } from "./monitoring/dashboard.ts";
 import { RECOVER } from "./node/recover.ts";
@@ -45,6 +47,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, VERIFY, RECOVER]],
+  ["Several clusters:", [FLEET, MOVE]],
   ["Deployment and monitoring:", [CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],
   ["Other commands:", [completionCommand(() => COMMANDS), VERSION]],
 ];

@@ -31,6 +31,7 @@ import {
   toDatabaseLocation,
   toFleetInfo,
 } from "./cluster/fleet_types.ts";
+import { createFleetToken, ifFleet, listFleetTokens, revokeFleetToken } from "./cluster/fleet_tokens.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
@@ -430,24 +431,36 @@ export class Client {
     return toMe(await this.#runner.run(this.#readOf("/v1/me", options, "any")));
   }
 
-  /** Creates a token. Store the returned secret, because it cannot be retrieved later. */
+  /**
+   * Creates a token. Store the returned secret, because it cannot be retrieved later. In a fleet, the token works
+   * in every cluster.
+   */
   async createToken(
     tokenRequest: NewToken,
     options: CallOptions = {},
   ): Promise<{ id: string; token: string }> {
     checkOptions("createToken", tokenRequest);
-    const response = await this.#change("POST", "/v1/tokens", toNewTokenBody(tokenRequest), options);
-    return { id: String(response.id), token: String(response.token) };
+    return await this.#change("POST", "/v1/tokens", toNewTokenBody(tokenRequest), options).then(
+      ({ id, token }) => ({ id: String(id), token: String(token) }),
+      ifFleet(() => createFleetToken(this, tokenRequest, options)),
+    );
   }
 
   /** Lists all tokens, without their secrets. */
   async tokens(options: CallOptions = {}): Promise<TokenInfo[]> {
-    return toTokenInfos(await this.#read("/v1/tokens", options));
+    return await this.#read("/v1/tokens", options).then(
+      toTokenInfos,
+      ifFleet(() => listFleetTokens(this, options)),
+    );
   }
 
-  /** Revokes a token by its ID. */
+  /**
+   * Revokes a token by its ID. If that misses some clusters of a fleet, the call fails with `fleet_unavailable`,
+   * and `details.clusters` names them. Call it again to finish.
+   */
   async revokeToken(id: string, options: CallOptions = {}): Promise<void> {
-    await this.#change("DELETE", `/v1/tokens/${encodeURIComponent(id)}`, undefined, options);
+    await this.#change("DELETE", `/v1/tokens/${encodeURIComponent(id)}`, undefined, options)
+      .catch(ifFleet(() => revokeFleetToken(this, id, options)));
   }
 
   /** Lists the configured quotas. */

@@ -35,7 +35,7 @@ import { HttpServer } from "../server/http/server.ts";
 import { ChangeWaits } from "../server/waits/change_waits.ts";
 import { JobWaits } from "../server/waits/job_waits.ts";
 import { warnAboutWeakSecrets } from "../common/secret_file.ts";
-import { Access } from "../server/access/access.ts";
+import { Access, type AccessDeps } from "../server/access/access.ts";
 import { listen } from "../common/tcp/listen.ts";
 import { markOlderDirectory } from "../server/older_directory_mark.ts";
 import { loadProtocols } from "./protocol_servers.ts";
@@ -46,6 +46,7 @@ import { connectionsOfEach } from "./connection_limit.ts";
 import { watchIsolation } from "./isolation.ts";
 import { hasRun04, lastRelease } from "./last_release.ts";
 import { Drain } from "../server/waits/drain.ts";
+import { sharedOptions } from "./shared_options.ts";
 import { stopNode } from "./stop_node.ts";
 
 export interface RunningNode {
@@ -143,9 +144,10 @@ async function openStores(
 function openAccess(
   node: NodeService,
   options: ServeOptions,
-  deps: { clock: SystemClock; random: SystemRandom; events: ConsoleEvents },
+  deps: AccessDeps & { clock: SystemClock; events: ConsoleEvents },
 ): Access {
-  return new Access(node, { ...deps, token: adminToken(options, deps.clock, deps.events) });
+  const token = adminToken(options, deps.clock, deps.events);
+  return new Access(node, { ...deps, token, sharedOptions: () => sharedOptions(options, deps.signed) });
 }
 
 /** The releases before 0.5 differ chiefly for MySQL clients, so only nodes that serve them identify the release. */

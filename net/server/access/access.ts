@@ -25,6 +25,8 @@ export interface AccessDeps {
   readonly provider?: ProviderTokens | undefined;
   /** The node's download links, if several `Access` instances must share them. */
   readonly links?: DownloadLinks;
+  /** Returns digests of the options that must be equal in all clusters of a fleet. */
+  readonly sharedOptions?: () => Record<string, string>;
 }
 
 /** The size of the digest cache. Each entry takes about 100 bytes. */
@@ -41,6 +43,7 @@ export class Access {
   readonly keys: RequestKeys;
   /** These settings apply to every client, including those that may not read the settings database. */
   readonly compatibility: CompatibilitySettings;
+  readonly sharedOptions: () => Record<string, string>;
   readonly #node: NodeService;
   readonly #clock: Clock;
   /** The digests of the admin tokens, or undefined if authentication is off. */
@@ -56,7 +59,9 @@ export class Access {
   readonly #tenants: TenantCreation;
   readonly #events: EventSink | undefined;
 
-  constructor(node: NodeService, { clock, random, events, token, signed, provider, links }: AccessDeps) {
+  constructor(node: NodeService, deps: AccessDeps) {
+    const { clock, random, events, token, signed, provider, links } = deps;
+    this.sharedOptions = deps.sharedOptions ?? (() => ({}));
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
     this.keys = new RequestKeys(node, clock, events);

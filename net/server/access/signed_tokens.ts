@@ -34,13 +34,13 @@ const KNOWN_MAX = 10_000;
 
 /** Verifies externally issued JSON Web Tokens signed with Ed25519, as sent by libSQL clients. */
 export class SignedTokens {
-  readonly #keys: readonly KeyObject[];
+  readonly keys: readonly KeyObject[];
   readonly #clock: Clock;
   readonly #known = new RecentMap<string, Principal>(KNOWN_MAX);
 
   /** @param keys the public keys from `readKeys` */
   constructor(keys: readonly KeyObject[], clock: Clock) {
-    this.#keys = keys;
+    this.keys = keys;
     this.#clock = clock;
   }
 
@@ -54,7 +54,7 @@ export class SignedTokens {
   async #verify(token: string): Promise<Principal> {
     const currentDate = new Date(this.#clock.wallMs());
     const options = { algorithms: ["EdDSA"], currentDate, clockTolerance: LEEWAY_S };
-    for (const key of this.#keys) {
+    for (const key of this.keys) {
       try {
         const { payload } = await jwtVerify(token, key, options);
         const claims = claimsOf(token);

@@ -10,6 +10,7 @@ import {
   toRows,
   toSettingsError,
 } from "../../../core/base/settings.ts";
+import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/token_table.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import type { KeyedRequest, RequestKeys } from "../../../core/service/request_keys.ts";
 import { revokeToken } from "../../../core/base/revoked_tokens.ts";
@@ -38,17 +39,7 @@ export interface KeptToken extends Token {
   readonly digest: Uint8Array;
 }
 
-const CREATE_TABLE = `CREATE TABLE IF NOT EXISTS tokens (
-  id TEXT PRIMARY KEY,
-  digest TEXT NOT NULL,
-  role TEXT NOT NULL,
-  grants TEXT NOT NULL,
-  note TEXT NOT NULL,
-  created_ms INTEGER NOT NULL,
-  expires_ms INTEGER
-) STRICT, WITHOUT ROWID`;
-const COLUMNS = "id, digest, role, grants, note, created_ms, expires_ms";
-type Row = readonly [string, string, Role, string, string, number, number | null];
+type Row = TokenRow<Role>;
 
 const ID = /^[0-9a-f]{12}$/;
 /**
@@ -128,8 +119,8 @@ export class Tokens {
     const digest = digestOf(token).toHex();
     const row = [id, digest, role, JSON.stringify(grants), note, this.#clock.wallMs(), expiresMs ?? null];
     return [
-      { sql: CREATE_TABLE, parameters: [] },
-      { sql: `INSERT INTO tokens (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?)`, parameters: row },
+      { sql: CREATE_TOKENS, parameters: [] },
+      { sql: `INSERT INTO tokens (${TOKEN_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?)`, parameters: row },
     ];
   }
 
@@ -141,9 +132,10 @@ export class Tokens {
     const row = [id, digest.toHex(), role, JSON.stringify(grants), note, this.#clock.wallMs()];
     await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
     await this.#write([
-      { sql: CREATE_TABLE, parameters: [] },
+      { sql: CREATE_TOKENS, parameters: [] },
       {
-        sql: `INSERT INTO tokens (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, NULL) ON CONFLICT (id) DO UPDATE SET
+        sql:
+          `INSERT INTO tokens (${TOKEN_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, NULL) ON CONFLICT (id) DO UPDATE SET
           digest = excluded.digest, role = excluded.role, grants = excluded.grants, note = excluded.note`,
         parameters: row,
       },
@@ -153,10 +145,14 @@ export class Tokens {
   /** Returns the accounts with this user name, one per host, or all accounts if `name` is undefined. */
   async accountsOf(name: string | undefined, level: ReadLevel): Promise<KeptToken[]> {
     const rows = name === undefined
-      ? await this.#rows(`SELECT ${COLUMNS} FROM tokens WHERE instr(id, '@') > 0 ORDER BY id`, [], level)
+      ? await this.#rows(
+        `SELECT ${TOKEN_COLUMNS} FROM tokens WHERE instr(id, '@') > 0 ORDER BY id`,
+        [],
+        level,
+      )
       // "A" is the character after "@", so the range covers every ID that starts with `NAME@`.
       : await this.#rows(
-        `SELECT ${COLUMNS} FROM tokens WHERE id > ?1 || '@' AND id < ?1 || 'A' AND instr(substr(id, length(?1) + 2), '@') = 0`,
+        `SELECT ${TOKEN_COLUMNS} FROM tokens WHERE id > ?1 || '@' AND id < ?1 || 'A' AND instr(substr(id, length(?1) + 2), '@') = 0`,
         [name],
         level,
       );
@@ -165,7 +161,7 @@ export class Tokens {
 
   async list(): Promise<Token[]> {
     const rows = await this.#rows(
-      `SELECT ${COLUMNS} FROM tokens ORDER BY created_ms, id`,
+      `SELECT ${TOKEN_COLUMNS} FROM tokens ORDER BY created_ms, id`,
       [],
       "linearizable",
     );
@@ -214,7 +210,7 @@ export class Tokens {
   }
 
   async #read(id: string, level: ReadLevel): Promise<KeptToken | undefined> {
-    const [row] = await this.#rows(`SELECT ${COLUMNS} FROM tokens WHERE id = ?`, [id], level);
+    const [row] = await this.#rows(`SELECT ${TOKEN_COLUMNS} FROM tokens WHERE id = ?`, [id], level);
     return row === undefined ? undefined : toToken(row);
   }
 

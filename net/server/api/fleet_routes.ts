@@ -15,6 +15,16 @@ export const FLEET_ROUTES: readonly Route[] = [
     errors: LEADER,
   },
   {
+    id: "fleet_options",
+    method: "GET",
+    path: "/v1/fleet/options",
+    needs: "admin",
+    summary: "Describe this node's version and the options that must be equal in all clusters of a fleet",
+    status: 200,
+    response: "FleetOptions",
+    errors: [],
+  },
+  {
     id: "list_moved",
     method: "GET",
     path: "/v1/fleet/moved",

@@ -74,6 +74,11 @@ export const FleetView = z.strictObject({
   }).nullable().describe("Null if the cluster belongs to no fleet."),
 });
 
+export const FleetOptions = z.strictObject({
+  version: z.string(),
+  options: z.record(z.string(), z.string()).describe("A digest for each authentication option that is set."),
+});
+
 export const MovedList = z.strictObject({ names: z.array(z.string()) });
 
 export const Location = z.strictObject({

@@ -4,7 +4,7 @@
  * validated at run time, because executors have already encoded the rows.
  */
 import { z } from "zod";
-import { FleetView, Location, MovedList } from "./fleet_schemas.ts";
+import { FleetOptions, FleetView, Location, MovedList } from "./fleet_schemas.ts";
 import { ERROR_CODES, type ErrorCode, type ErrorDetails } from "../../../core/base/errors.ts";
 import { Statistics } from "./statistics_schemas.ts";
 
@@ -595,6 +595,7 @@ export const RESPONSE_SCHEMAS = {
   MemberId,
   TransferAnswer,
   IndexRange,
+  FleetOptions,
   FleetView,
   MovedList,
   Location,

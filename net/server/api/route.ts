@@ -48,6 +48,7 @@ export type RouteId =
   | "begin_index_range"
   | "take_over_archive"
   | "fleet"
+  | "fleet_options"
   | "list_moved"
   | "locate"
   | "fleet_step"

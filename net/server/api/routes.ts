@@ -519,7 +519,7 @@ export const ROUTES: readonly Route[] = [
     idempotencyKey: true,
     status: 201,
     response: "CreateTokenAnswer",
-    errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
+    errors: [...BODY, ...CHANGE, "idempotency_mismatch", "fleet_refused"],
   },
   {
     id: "list_tokens",
@@ -529,7 +529,7 @@ export const ROUTES: readonly Route[] = [
     summary: "List access tokens, without their secrets",
     status: 200,
     response: "TokenList",
-    errors: LEADER,
+    errors: [...LEADER, "fleet_refused"],
   },
   {
     id: "revoke_token",
@@ -541,7 +541,7 @@ export const ROUTES: readonly Route[] = [
     idempotencyKey: true,
     status: 200,
     response: "TokenId",
-    errors: [...CHANGE, "idempotency_mismatch"],
+    errors: [...CHANGE, "idempotency_mismatch", "fleet_refused"],
   },
   {
     id: "list_quotas",

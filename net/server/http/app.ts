@@ -43,7 +43,7 @@ import {
 } from "./handlers/databases.ts";
 import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
-import { fleet, fleetStep, listMoved, locate } from "./handlers/fleet.ts";
+import { fleet, fleetOptions, fleetStep, listMoved, locate } from "./handlers/fleet.ts";
 import { subscribe } from "./handlers/live.ts";
 import { query } from "./handlers/query.ts";
 import { listCompatibility, setCompatibility } from "./handlers/compatibility.ts";
@@ -153,6 +153,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   begin_index_range: beginIndexRange,
   take_over_archive: takeOverArchive,
   fleet,
+  fleet_options: fleetOptions,
   list_moved: listMoved,
   locate,
   fleet_step: fleetStep,

@@ -13,6 +13,14 @@ export async function fleet(exchange: Exchange): Promise<HttpResponse> {
   return exchange.respond(200, { fleet } satisfies ResponseBody<"FleetView">);
 }
 
+/** `GET /v1/fleet/options` */
+export function fleetOptions(exchange: Exchange): HttpResponse {
+  exchange.requireAdmin("read the node's options");
+  const { access, version } = exchange.deps;
+  const body: ResponseBody<"FleetOptions"> = { version, options: access.sharedOptions() };
+  return exchange.respond(200, body);
+}
+
 /** `GET /v1/fleet/moved` */
 export async function listMoved(exchange: Exchange): Promise<HttpResponse> {
   const names = await exchange.node.listMoved(exchange.query(MovedQuery));

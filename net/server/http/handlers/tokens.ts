@@ -25,6 +25,7 @@ export function me(exchange: Exchange): HttpResponse {
 export async function createToken(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("create a token");
   const { role, grants, note, lifetime_ms: lifetimeMs } = await exchange.body(CreateTokenRequestBody);
+  await exchange.requireClusterScope("create a token");
   const expiresMs = lifetimeMs === undefined ? undefined : exchange.deps.clock.wallMs() + lifetimeMs;
   const { tokens, keys } = exchange.deps.access;
   const tokenRequest = { role, grants, note, expiresMs };
@@ -41,6 +42,7 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
 /** `GET /v1/tokens` */
 export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("list tokens");
+  await exchange.requireClusterScope("list the tokens");
   const tokens = await exchange.deps.access.tokens.list();
   const body = tokens.map(({ createdMs, expiresMs, grants, ...rest }) => ({
     ...rest,
@@ -55,10 +57,13 @@ export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
 export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("revoke a token");
   const id = exchange.token;
+  await exchange.requireClusterScope("revoke a token");
   await exchange.once(["revoke_token", id], LIMITS.requestMsDefault, async () => {
     await exchange.deps.access.tokens.revoke(id);
     return { id };
   });
+  // A cluster that joined meanwhile may have copied the token first.
+  await exchange.requireClusterScope("revoke a token", "stale");
   return exchange.respond(200, { id } satisfies ResponseBody<"TokenId">);
 }
 

@@ -1,0 +1,136 @@
+/** Implements `walraft fleet` without an action. */
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import type { UnfinishedMove } from "../../../core/service/fleet.ts";
+import { isWalraftError, type Traffic } from "../../client/mod.ts";
+import { alignTable, formatBytes, visible } from "../../common/table_format.ts";
+import { EXIT } from "../command.ts";
+import { describeError } from "../terminal/describe_error.ts";
+import { formatJson } from "../terminal/json_output.ts";
+import { type FleetContext, type Peer, peersOf, requireFleet } from "./peers.ts";
+
+interface ClusterReport extends Pick<Peer, "name" | "clusterId" | "urls" | "state"> {
+  readonly reachable: boolean;
+  readonly databases: number | undefined;
+  readonly bytes: number | undefined;
+  /** The free disk space of the node that has the least. */
+  readonly freeBytes: number | undefined;
+  readonly readsPerSecond: number | undefined;
+  readonly writesPerSecond: number | undefined;
+  /** Undefined if the cluster did not respond, or the token is not an admin's. */
+  readonly moves: readonly UnfinishedMove[] | undefined;
+  readonly problems: readonly string[];
+}
+
+/** The time after which a cluster is shown as unreachable. */
+const CLUSTER_MS_MAX = 5_000;
+/** The load is the average over this period. */
+const LOAD_MS = 60_000;
+/** The number of unfinished moves that the text shows per cluster. `--json` shows all. */
+const MOVES_SHOWN_MAX = 20;
+
+export async function showFleet(
+  { json, timeoutMs }: { readonly json: boolean; readonly timeoutMs: number },
+  context: FleetContext,
+): Promise<number> {
+  const { output } = context;
+  const { id, cluster, clusters: listed } = await requireFleet(context, "stale");
+  const clusters = await Promise.all(
+    peersOf(listed, context, Math.min(timeoutMs, CLUSTER_MS_MAX)).map(reportOn),
+  );
+  const problems = clusters.flatMap(({ name, problems }) =>
+    problems.map((problem) => `cluster ${name}: ${problem}`)
+  );
+  if (json) output.stdout(formatJson({ id, cluster, clusters }));
+  else {
+    const header = ["cluster", "state", "databases", "size", "free disk", "reads/s", "writes/s", "urls"];
+    const isNumber = header.map((_, at) => at >= 2 && at < 7);
+    output.stdout(`Fleet ${id}\n\n${alignTable(header, clusters.map(toRow), isNumber, output.columns)}`);
+    for (
+      const [heading, lines] of [["Unfinished moves", clusters.flatMap(moveLines)], [
+        "Problems",
+        problems,
+      ]] as const
+    ) {
+      if (lines.length > 0) {
+        output.stdout(`\n${heading}:\n${lines.map((line) => `  ${visible(line)}\n`).join("")}`);
+      }
+    }
+  }
+  return problems.length === 0 ? EXIT.ok : EXIT.failure;
+}
+
+async function reportOn({ name, clusterId, urls, state, client, step, call }: Peer): Promise<ClusterReport> {
+  const errors: string[] = [];
+  const ask = <T>(request: Promise<T>): Promise<T | undefined> =>
+    request.catch((error) => {
+      call.signal?.throwIfAborted();
+      if (!isWalraftError(error, "forbidden")) errors.push(describeError(error));
+      return undefined;
+    });
+  const [health, listing, traffic, unfinished] = await Promise.all([
+    ask(client.health(call)),
+    ask(client.databases({ ...call, level: "stale" })),
+    ask(client.traffic(call)),
+    ask(step("unfinished", {})),
+  ]);
+  const databases = listing?.filter((database) => database.name !== SETTINGS_DATABASE);
+  const free = traffic?.members.flatMap(({ freeBytes }) => freeBytes ?? []) ?? [];
+  const found = [
+    ...state === "founding" ? [`it has not claimed all its names; run walraft fleet init ${name} again`] : [],
+    ...health?.trouble.map(({ text }) => text) ?? [],
+  ];
+  return {
+    name,
+    clusterId,
+    urls,
+    state,
+    reachable: health !== undefined || listing !== undefined,
+    databases: databases?.length,
+    bytes: databases?.reduce((sum, { bytes }) => sum + bytes, 0),
+    freeBytes: free.sort((a, b) => a - b)[0],
+    readsPerSecond: traffic && rateOf(traffic, "reads"),
+    writesPerSecond: traffic && rateOf(traffic, "writes"),
+    moves: unfinished?.moves,
+    // A cluster with a known problem usually fails the other requests for the same reason.
+    problems: found.length > 0 ? found : errors.slice(0, 1),
+  };
+}
+
+function rateOf({ stepMs, members }: Traffic, kind: "reads" | "writes"): number {
+  const rates = members.map((member) => {
+    const recent = member[kind].rates.slice(-Math.ceil(LOAD_MS / stepMs));
+    return recent.reduce((sum: number, rate) => sum + (rate ?? 0), 0) / Math.max(1, recent.length);
+  });
+  return Math.round(10 * rates.reduce((sum, rate) => sum + rate, 0)) / 10;
+}
+
+function toRow(cluster: ClusterReport): string[] {
+  const show = (value: number | undefined, format: (value: number) => string = String): string =>
+    value === undefined ? "-" : format(value);
+  return [
+    cluster.name,
+    cluster.reachable ? cluster.state : "unreachable",
+    show(cluster.databases),
+    show(cluster.bytes, formatBytes),
+    show(cluster.freeBytes, formatBytes),
+    show(cluster.readsPerSecond),
+    show(cluster.writesPerSecond),
+    cluster.urls.join(","),
+  ];
+}
+
+function moveLines({ name: own, moves = [] }: ClusterReport): string[] {
+  const lines = moves.slice(0, MOVES_SHOWN_MAX).map(({ name, state, cluster }) => {
+    const texts: Record<UnfinishedMove["state"], string> = {
+      sending: `${own} is sending it to ${cluster}`,
+      receiving: `${own} is receiving it from ${cluster}`,
+      sealed: `${own} holds its requests until the move to ${cluster} is decided`,
+      arriving: `${own} waits for the move from ${cluster} to be decided`,
+      unreleased: `${own} still has its old copy; run walraft move ${name} --to ${cluster}`,
+      lost: `it moved from ${cluster} to ${own}, which lacks it; restore it from an archive, or drop it`,
+    };
+    return `${name}: ${texts[state]}`;
+  });
+  const more = moves.length - lines.length;
+  return more === 0 ? lines : [...lines, `${more} more in ${own}; --json lists them`];
+}

@@ -1,0 +1,167 @@
+/** Computes the writes that give a database the same settings in the target of its move as in the source. */
+import { isSince05 } from "../../../core/base/cluster_lineage.ts";
+import { matches } from "../../../core/base/name_pattern.ts";
+import type { TokenRow } from "../../../core/base/token_table.ts";
+import { HOLDS_TABLE } from "../../../core/group/holds/hold_table.ts";
+import { ALL_DATABASES, CREATE_QUOTAS } from "../../../core/service/quota_table.ts";
+import { addingTokens } from "../../client/cluster/fleet_tokens.ts";
+import { givenRows } from "../../client/cluster/settings_rows.ts";
+import type { Grant, SqlStatement } from "../../client/mod.ts";
+import {
+  type Compatibility,
+  compatibilityOf,
+  compatibilityWrites,
+} from "../../common/compatibility_table.ts";
+import { type DatabaseSettings, fieldsIn, REPLACED } from "./database_settings.ts";
+
+/** One of the two clusters, and its settings for the database. */
+export interface Side extends DatabaseSettings {
+  readonly cluster: string;
+  readonly clusterId: string;
+}
+
+/** The database cannot move until the operator changes something. */
+export class MoveRefused extends Error {
+  override name = "MoveRefused";
+}
+
+/**
+ * Returns no statements if the target already has the settings. The statements affect no other database, except
+ * that they may add a token, so an aborted move leaves the target unharmed.
+ * @param creating returns the statements that create one of the source's tables
+ * @throws MoveRefused
+ */
+export function settingsChanges(
+  name: string,
+  source: Side,
+  target: Side,
+  creating: (table: string) => readonly SqlStatement[],
+): SqlStatement[] {
+  for (const { cluster, rows } of [source, target]) {
+    const [archive] = rows.unfinished_restores?.[0] ?? [];
+    if (archive === undefined) continue;
+    throw new MoveRefused(
+      `cluster ${cluster} has not finished restoring ${archive}; run walraft restore --all again`,
+    );
+  }
+  return [
+    ...tokenChanges(name, source, target),
+    ...quotaChanges(name, source, target),
+    ...compatibilityChanges(name, source, target),
+    ...Object.entries(REPLACED).flatMap(([table, { where, columns, added = {} }]): SqlStatement[] => {
+      const [rows, present] = [source.rows[table] ?? [], target.rows[table] ?? []];
+      // The target's consumers may still have positions from an earlier stay.
+      const isCurrent = table === HOLDS_TABLE ? rows.length + present.length === 0 : isSame(rows, present);
+      if (isCurrent) return [];
+      const insert = `INSERT INTO ${table} (${[columns, ...Object.keys(added)]})
+        SELECT ${["*", ...Object.values(added)]} FROM (${givenRows(columns)})`;
+      return [
+        ...creating(table),
+        { sql: `DELETE FROM ${table} WHERE ${where}`, params: [name] },
+        { sql: insert, params: [JSON.stringify(rows)] },
+      ];
+    }),
+  ];
+}
+
+function tokenChanges(name: string, source: Side, target: Side): SqlStatement[] {
+  const present = new Map(target.rows.tokens?.map((row) => [row[0], row]));
+  const tokens = source.rows.tokens ?? [];
+  const missing = tokens.filter((row) => !present.has(row[0]) && hasAccess(row, name));
+  const updates = tokens.flatMap((row) => {
+    const other = present.get(row[0]);
+    if (other === undefined || !(hasAccess(row, name) || hasAccess(other, name))) return [];
+    // Only a MySQL account can differ, because its statements change it in one cluster.
+    const sharedPart = (each: TokenRow) => [
+      each[1],
+      each[2],
+      grantsOf(each).filter(({ database }) => database !== name && matches(database, name)),
+    ];
+    if (!isSame(sharedPart(row), sharedPart(other))) {
+      throw new MoveRefused(
+        `the MySQL user ${
+          row[0]
+        } has another password or other global privileges in cluster ${target.cluster} ` +
+          `than in ${source.cluster}; run the same ALTER USER, GRANT and REVOKE statements in both`,
+      );
+    }
+    const isOwn = ({ database }: Grant): boolean => database === name;
+    const own = grantsOf(row).filter(isOwn);
+    if (isSame(own, grantsOf(other).filter(isOwn))) return [];
+    // Concurrent moves change the grants for other databases.
+    const sql = `UPDATE tokens SET grants = (SELECT json_group_array(json(value)) FROM (
+      SELECT value FROM json_each(grants) WHERE value ->> 'database' != ?1 UNION ALL SELECT value FROM json_each(?2)
+    )) WHERE id = ?3`;
+    return [{ sql, params: [name, JSON.stringify(own), row[0]] }];
+  });
+  return [...missing.length === 0 ? [] : addingTokens(missing), ...updates];
+}
+
+function grantsOf([, , , grants]: TokenRow): Grant[] {
+  return JSON.parse(grants);
+}
+
+export function hasAccess(row: TokenRow, name: string): boolean {
+  return row[2] === "admin" || grantsOf(row).some(({ database }) => matches(database, name));
+}
+
+/** A limit that the database inherits stays inherited if both clusters have the same default. */
+function quotaChanges(name: string, source: Side, target: Side): SqlStatement[] {
+  const limitsOf = ({ rows }: Side, database: string) =>
+    (rows.quotas?.find((row) => row[0] === database)?.slice(1) ?? [null, null, null]) as (number | null)[];
+  const [from, to] = [limitsOf(source, ALL_DATABASES), limitsOf(target, ALL_DATABASES)];
+  const limits = limitsOf(source, name).map((own, at) =>
+    own ?? ((from[at] ?? 0) === (to[at] ?? 0) ? null : from[at] ?? 0)
+  );
+  if (isSame(limits, limitsOf(target, name))) return [];
+  if (limits.every((limit) => limit === null)) {
+    return [{ sql: "DELETE FROM quotas WHERE database = ?", params: [name] }];
+  }
+  return [{ sql: CREATE_QUOTAS }, {
+    sql: "REPLACE INTO quotas VALUES (?, ?, ?, ?)",
+    params: [name, ...limits],
+  }];
+}
+
+const COMPATIBILITY_FLAGS: Readonly<Record<keyof Compatibility, string>> = {
+  release: "--release",
+  mysqlDialect: "--mysql-dialect",
+  mysqlSqlMode: "--mysql-sql-mode",
+  mysqlUnmarkedTables: "--mysql-unmarked-tables",
+  libsqlUniqueCode: "--libsql-unique-code",
+};
+
+/** The database always gets its own release if the defaults differ, because that decides how timestamps read. */
+function compatibilityChanges(name: string, source: Side, target: Side): SqlStatement[] {
+  const [from, to] = [compatibilityIn(source, name), compatibilityIn(target, name)];
+  const changes = (Object.keys(COMPATIBILITY_FLAGS) as (keyof Compatibility)[]).flatMap((setting) => {
+    const [inherited, offered] = [from.defaults[setting] ?? null, to.defaults[setting] ?? null];
+    const value = from.own[setting] ?? (inherited === offered ? null : inherited);
+    if (value === null && inherited !== offered) {
+      const flag = COMPATIBILITY_FLAGS[setting];
+      throw new MoveRefused(
+        `the default ${flag} ${offered} of cluster ${target.cluster} would change its behavior; ` +
+          `choose a value with walraft compat ${name} ${flag}`,
+      );
+    }
+    return value === (to.own[setting] ?? null) ? [] : [[setting, value]];
+  });
+  if (changes.length === 0) return [];
+  return compatibilityWrites(name, Object.fromEntries(changes)).map(({ sql, parameters }) => ({
+    sql,
+    params: parameters,
+  }));
+}
+
+function compatibilityIn(side: Side, name: string): Record<"own" | "defaults", Partial<Compatibility>> {
+  const all = compatibilityOf([...fieldsIn(side, "compatibility"), ...fieldsIn(side, "compatibility_2")]);
+  const [own = {}, defaults] = [name, ALL_DATABASES].map((wanted) =>
+    all.find(({ database }) => database === wanted)
+  );
+  const release = defaults?.release ?? (isSince05(side.clusterId) ? "0.5" : "unknown");
+  return { own, defaults: { ...defaults, release } };
+}
+
+export function isSame(first: unknown, second: unknown): boolean {
+  return JSON.stringify(first) === JSON.stringify(second);
+}

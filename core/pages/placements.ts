@@ -1,6 +1,7 @@
 /** A cluster's replicated knowledge of its fleet, and the fence that follows from it. See `core/group/fleet/`. */
 import { NodeError } from "../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
+import { databaseMoved } from "../base/move_errors.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { timeText } from "../base/time_text.ts";
 
@@ -203,15 +204,6 @@ export function databaseMoving(name: string): NodeError {
   return new NodeError(
     "database_moving",
     `Database ${name} is being moved between clusters; the request had no effect; try again`,
-  );
-}
-
-export function databaseMoved(name: string, { name: cluster, urls }: FleetCluster): NodeError {
-  const location = urls.join(",");
-  return new NodeError(
-    "database_moved",
-    `Database ${name} is in cluster ${cluster}; the request had no effect; send it to that cluster, at ${location}`,
-    { database: name, cluster, location },
   );
 }
 

@@ -41,7 +41,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^net\/server\/access\/tenant_faults_test\.ts$/, CI_TOGETHER],
   [/^core\/(group\/patches\/patches|sql\/parsed_schemas)_test\.ts$/, CI_TOGETHER],
   [/^core\/sql\/vectors\/filtered_candidates_test\.ts$/, CI_TOGETHER],
-  [/^net\/((client\/orm|cli\/types)\/.*|protocols\/hrana\/lost_streams)_test\.ts$/, CI_TOGETHER],
+  [/^net\/((client\/orm|cli\/types)\/.*|protocols\/hrana\/(fleet|lost)_streams)_test\.ts$/, CI_TOGETHER],
   [
     /^core\/node\/(corruption|full_disk|keyed_changes|many_databases|past|roles|vector_search)_test\.ts$/,
     CI_TOGETHER,

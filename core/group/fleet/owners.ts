@@ -1,14 +1,9 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
+import { databaseMoved } from "../../base/move_errors.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import {
-  clusterNamed,
-  databaseMoved,
-  databaseMoving,
-  isPending,
-  type Placement,
-} from "../../pages/placements.ts";
+import { clusterNamed, databaseMoving, isPending, type Placement } from "../../pages/placements.ts";
 import { requireValidName } from "../database_name.ts";
 import type { NameClaims } from "../writes/catalog_changes.ts";
 import { type FleetDeps, requireMembership } from "./fleet_deps.ts";

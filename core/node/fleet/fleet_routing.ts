@@ -7,17 +7,18 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { isFromOtherLog } from "../../base/index_range.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { catching, type MaybePromise } from "../../base/maybe_promise.ts";
+import { databaseMoved, isFenced } from "../../base/move_errors.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { sleep } from "../../base/sleep.ts";
 import { notFound } from "../../group/reads/read_path.ts";
-import { databaseLost, databaseMoved } from "../../pages/placements.ts";
+import { databaseLost } from "../../pages/placements.ts";
 import type { Location } from "../../service/fleet.ts";
 import type { LiveListener, LiveRequest } from "../../service/live.ts";
 import type { NodeService } from "../../service/node_service.ts";
 import type { QueryRequest, Transaction, TransactionOptions } from "../../service/sql.ts";
 import type { Node } from "../node.ts";
-import { isFenced, RoutedTransaction } from "./routed_transaction.ts";
+import { RoutedTransaction } from "./routed_transaction.ts";
 
 /** The methods whose first argument is a database name or a request with one, and that can be repeated. */
 const HELD = [
@@ -64,6 +65,9 @@ export function withFleetRouting(node: Node): NodeService {
   return replacing<NodeService>(node, {
     ...Object.fromEntries(held),
     query: (request) => routing.run(request, () => node.query(routing.withOwnIndex(request))),
+    // To a caller that only compares indexes, an old copy looks like no database. Its next call is redirected.
+    changeIndex: (name) => routing.isSuperseded(name) ? 0 : node.changeIndex(name),
+    schemaIndex: (name) => routing.isSuperseded(name) ? 0 : node.schemaIndex(name),
     live: (request, listener) => routing.live(request, listener),
     beginTransaction: (database, options) => routing.beginTransaction(database, options),
     // These calls are how an operator replaces or gives up a lost database.
@@ -97,6 +101,11 @@ class FleetRouting {
       if (!isFenced(error)) throw error;
       return this.#runLater(subject, call, acceptsLost);
     });
+  }
+
+  isSuperseded(name: string): boolean {
+    const { placements, publishedIndex } = this.#node.member.group.options.store;
+    return placements.isSuperseded(name, publishedIndex);
   }
 
   /** Whether a request can skip the search for its database. The fence still decides. */

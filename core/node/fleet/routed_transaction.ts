@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { catching, type MaybePromise } from "../../base/maybe_promise.ts";
+import { isFenced } from "../../base/move_errors.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 
@@ -9,10 +10,6 @@ interface Route {
   begin(): Promise<Transaction>;
   /** Runs the call once the database is served here. Throws `database_moved` if it is not. */
   hold<T>(call: () => Promise<T>, timeoutMs: Milliseconds): Promise<T>;
-}
-
-export function isFenced(error: unknown): error is NodeError {
-  return error instanceof NodeError && (error.code === "database_moving" || error.code === "database_moved");
 }
 
 /**

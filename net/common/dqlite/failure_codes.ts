@@ -181,6 +181,8 @@ function failureOfRecord({ code, message, details }: ErrorRecord): Failure {
     code: sqliteFailureCode(details.sqlite_code, CODES[code]),
     message: message.replace(SQL_MESSAGE_PREFIX, ""),
   };
+  // No retry can succeed in this cluster.
+  if (code === "database_moved") return failure;
   const isRetryable = ERROR_CODES[code].retry === "safe" || failure.code === FailureCode.abortRollback;
   return isRetryable ? { code: failure.code, message: `${LOCKED}: ${failure.message}` } : failure;
 }

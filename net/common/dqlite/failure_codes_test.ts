@@ -42,11 +42,16 @@ Deno.test("failureOf() returns a retryable code only for errors that are safe to
   ok(!isRetriedByClients(FailureCode.commitUnknown));
 });
 
+/** A retry for a database that has moved would reach the same cluster, and never succeed. */
+function mayRetry(code: ErrorCode): boolean {
+  return ERROR_CODES[code].retry === "safe" && code !== "database_moved";
+}
+
 Deno.test("failureOf() starts a message with 'database is locked' exactly if the application may retry", () => {
   for (const code of CODES) {
     const { message } = failureOf(new NodeError(code, "Cannot"));
     if (message === "not leader") continue;
-    equal(message, ERROR_CODES[code].retry === "safe" ? "database is locked: Cannot" : "Cannot", code);
+    equal(message, mayRetry(code) ? "database is locked: Cannot" : "Cannot", code);
   }
   const lost = new NodeError("sql_error", "Cannot run the statement: rolled back", { sqlite_code: 516 });
   deepEqual(failureOf(lost), { code: 516, message: "database is locked: rolled back" });
@@ -55,7 +60,7 @@ Deno.test("failureOf() starts a message with 'database is locked' exactly if the
 });
 
 Deno.test("failureAfterCommit() replaces every retryable failure: promise 5", () => {
-  for (const code of CODES.filter((code) => ERROR_CODES[code].retry === "safe")) {
+  for (const code of CODES.filter(mayRetry)) {
     const failure = failureAfterCommit(new NodeError(code, "Cannot"));
     equal(failure?.code, FailureCode.commitUnknown, code);
     ok(!failure.message.includes("locked"), code);

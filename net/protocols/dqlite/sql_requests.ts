@@ -7,6 +7,7 @@ import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../core/sql/values.ts";
 import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/sessions/client_memory.ts";
+import { afterCommits } from "../../server/sessions/partial_scripts.ts";
 import { Session, type SessionOptions } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ConnectionSettings } from "./connection_settings.ts";
@@ -245,8 +246,9 @@ function rowsOf(fields: EncodedFields | undefined): Result {
 }
 
 function notRetryable(error: unknown): unknown {
-  const failure = failureAfterCommit(error);
-  return failure === undefined ? error : new FailureError(failure);
+  const reworded = afterCommits(error);
+  const failure = failureAfterCommit(reworded);
+  return failure === undefined ? reworded : new FailureError(failure);
 }
 
 function existing(statement: StatementText | undefined): StatementText {

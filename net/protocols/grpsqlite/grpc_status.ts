@@ -33,6 +33,8 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   unauthorized: GrpcStatus.unauthenticated,
   forbidden: GrpcStatus.permissionDenied,
   database_mounted: GrpcStatus.failedPrecondition,
+  // A client would retry after `unavailable`, and no retry can succeed in this cluster.
+  database_moved: GrpcStatus.invalidArgument,
   view_expired: GrpcStatus.outOfRange,
   internal: GrpcStatus.internal,
 };

@@ -15,6 +15,7 @@ import { mediaType } from "../../server/http/response_encoding.ts";
 import { type BodySpace, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
 import { decodeSegment } from "../../server/http/router.ts";
 import { type HranaError, toHranaError } from "./errors.ts";
+import { routeHeaders } from "./fleet_streams.ts";
 import {
   BatchRequest,
   CursorRequest,
@@ -191,7 +192,8 @@ function toMessage(endpoint: string, body: unknown): Request {
  */
 function failure(error: unknown, toBody: (error: HranaError) => object = (same) => same): HttpResponse {
   const status = error instanceof NodeError ? HTTP_STATUS[error.code] : HTTP_STATUS.internal;
-  return { status, headers: [JSON_HEADER], body: utf8([JSON.stringify(toBody(toHranaError(error)))]) };
+  const headers = [JSON_HEADER, ...routeHeaders(error)];
+  return { status, headers, body: utf8([JSON.stringify(toBody(toHranaError(error)))]) };
 }
 
 const UTF8 = new TextEncoder();

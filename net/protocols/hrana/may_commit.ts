@@ -1,3 +1,4 @@
+import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import type { StreamRequest } from "./messages.ts";
 import { clientStatementsOf } from "./select_call.ts";
@@ -44,6 +45,14 @@ export function onlyReads(requests: readonly StreamRequest[]): boolean {
 /** Whether the statement is read-only. PRAGMAs are excluded because some of them write. */
 export function isQuery({ kind, keyword }: StatementText): boolean {
   return kind === "read" && keyword !== "PRAGMA";
+}
+
+/** Whether a statement may have an effect that closing its stream does not undo. RELEASE can commit. */
+export function mayOutlastStream(statement: StatementText, isAutocommit: boolean): boolean {
+  const { kind, keyword, text } = statement;
+  if (kind === "commit" || keyword === "RELEASE") return true;
+  if (!isAutocommit || /^(?:begin|rollback|savepoint)/.test(kind) || isQuery(statement)) return false;
+  return keyword !== "PRAGMA" || foreignKeysSwitch(text) === undefined;
 }
 
 /** Whether the requests may begin a transaction. SQL that was stored earlier is not considered. */

@@ -4,6 +4,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { FramesResponse, Replicas } from "../../../core/service/replicas.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
 import type { Principal } from "../../common/principal.ts";
+import { FOLLOWS_HEADER } from "../../common/proxy_headers.ts";
 import {
   type HttpExtension,
   type HttpRequest,
@@ -12,6 +13,7 @@ import {
   TEXT_HEADER,
 } from "../../server/http/http_message.ts";
 import type { Access } from "../../server/access/access.ts";
+import { routeHeaders } from "./fleet_streams.ts";
 import { databaseOf } from "./http.ts";
 
 /** The client appends a slash to its URL even if the URL already ends with one. */
@@ -43,7 +45,8 @@ export class ReplicaRoutes implements HttpExtension {
       if (isPush) throw offlineWrites();
       const [node, database] = [this.#access.nodeFor(principal), databaseOf(request, segment)];
       if (isSync) return sync(node, database, position.map(Number));
-      return exported === undefined ? info(node, database) : download(node, database, Number(exported));
+      if (exported !== undefined) return download(node, database, Number(exported));
+      return info(node, database, request.headers.has(FOLLOWS_HEADER));
     }).catch((error) => failure(error, isSync));
   }
 }
@@ -51,11 +54,13 @@ export class ReplicaRoutes implements HttpExtension {
 /**
  * After any error status except 401, the client switches to a gRPC protocol and hides the error. A failure is
  * therefore reported by the next request: an existing replica ignores the generation, and a new one downloads it.
+ * @param followsRoutes whether a proxy handles `database_moved` before the client can see it
  */
-async function info(node: Replicas, database: string): Promise<HttpResponse> {
+async function info(node: Replicas, database: string, followsRoutes: boolean): Promise<HttpResponse> {
   const generation = await node.startReplica(database, TIMEOUT_MS).catch((error) => {
-    if (error instanceof NodeError && error.code !== "unauthorized") return FAILED;
-    throw error;
+    if (!(error instanceof NodeError) || error.code === "unauthorized") throw error;
+    if (error.code === "database_moved" && followsRoutes) throw error;
+    return FAILED;
   });
   return { status: 200, headers: [JSON_HEADER, NO_STORE], body: [`{"current_generation":${generation}}`] };
 }
@@ -117,5 +122,6 @@ function failure(error: unknown, isSync: boolean): HttpResponse {
   if (!(error instanceof NodeError) || error.code === "internal") throw error;
   const usual: number = HTTP_STATUS[error.code];
   const status = isSync && usual === 400 ? 422 : isSync && usual === 500 ? 503 : usual;
-  return { status, headers: [TEXT_HEADER, NO_STORE], body: [new TextEncoder().encode(error.message)] };
+  const headers = [TEXT_HEADER, NO_STORE, ...routeHeaders(error)];
+  return { status, headers, body: [new TextEncoder().encode(error.message)] };
 }

@@ -16,12 +16,13 @@ import { mayCommit, onlyReads } from "./may_commit.ts";
 import { type NativeClient, nativeClientOf, NativeClients } from "./native_clients.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
+import { FleetStreams } from "./fleet_streams.ts";
 import { ForeignKeySwitches, type SwitchOwner } from "./foreign_key_switches.ts";
 import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_ONLY_DROP } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { revivedState, StreamLost } from "./lost_streams.ts";
 import { REVIVES_STREAMS, type StreamState } from "./stream_state.ts";
-import { StreamTable } from "./stream_table.ts";
+import { streamExpired, StreamTable } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 import { Drain } from "../../server/waits/drain.ts";
 import { OpenTransactions } from "./open_transactions.ts";
@@ -41,6 +42,11 @@ export type HranaMessage =
      * value is whether an earlier request with the baton may have committed.
      */
     readonly batonUse?: "commit" | "no_commit" | undefined;
+    /**
+     * Set for an HTTP request in a fleet, which a proxy may send on to another cluster. The value is `foreign_baton`
+     * if another cluster issued the request's baton.
+     */
+    readonly fleet?: "own_baton" | "foreign_baton";
   }
   & (
     | { readonly kind: "pipeline"; readonly request: PipelineRequest }
@@ -77,6 +83,7 @@ export class HranaService {
   readonly #natives: NativeClients;
   readonly #retries = new ExpectedRetries();
   readonly #transactions: OpenTransactions;
+  readonly #fleet: FleetStreams | undefined;
   /** The transactions and WebSockets that a stopping node waits for. */
   readonly drain: Drain = new Drain();
   readonly memory: ClientMemory;
@@ -98,6 +105,7 @@ export class HranaService {
     this.#switches = new ForeignKeySwitches(node, clock, random);
     this.#natives = new NativeClients(node, this.#switches);
     this.#transactions = new OpenTransactions(clock, this.drain);
+    this.#fleet = node.hasFleetStore() ? new FleetStreams(node, access) : undefined;
     node.handleForwarded(HRANA, async (body) => {
       const message = JSON.parse(new TextDecoder().decode(body)) as HranaMessage;
       const isNew = !("baton" in message.request) || message.request.baton === undefined;
@@ -113,6 +121,9 @@ export class HranaService {
    * @throws NodeError if the protocol requires a status other than 200
    */
   async handle(message: HranaMessage, signal: CancelSignal, http?: HttpRequest): Promise<Json> {
+    if (this.#fleet !== undefined && http !== undefined && message.fleet === undefined) {
+      return await this.#fleet.serve(message, (own) => this.handle(own, signal, http));
+    }
     const kind = http && nativeClientOf(http);
     // Go's setting is recorded only to guard writes, and a reader must not depend on that record.
     const isGoReader = kind?.driver === "go" && !may(message.principal ?? ADMIN, "write", message.database);
@@ -144,6 +155,8 @@ export class HranaService {
 
   async #route(message: HranaMessage, signal: CancelSignal): Promise<Json> {
     const baton = "baton" in message.request ? message.request.baton : undefined;
+    // The stream continues here as if its node had restarted.
+    if (baton !== undefined && message.fleet === "foreign_baton") throw streamExpired(false);
     const held = baton === undefined ? undefined : readBaton(baton);
     if (held === undefined || held.member === this.#node.nodeId) {
       if (!this.#isForLeader(message, baton)) return await this.#respond(message, signal);
@@ -153,9 +166,8 @@ export class HranaService {
     try {
       return await this.#forward(held.member, message, signal);
     } catch (error) {
-      // `bad_request` means that the other node was reachable and rejected the baton. Pass that error on
-      // unchanged.
-      if (!(error instanceof NodeError) || error.code === "bad_request") throw error;
+      // These errors mean that the other node was reachable, and rejected the baton or the whole request.
+      if (!(error instanceof NodeError) || /^(?:bad_request|database_moved)$/.test(error.code)) throw error;
       throw new StreamLost(held.member, mayCommit(requestsOf(message), held.isInTransaction), error);
     }
   }
@@ -265,6 +277,7 @@ export class HranaService {
           for (const request of requests) {
             if (results.length > 0) results.push(",");
             for (const result of await stream.handle(request, signal)) results.push(result);
+            requireNoRedirection(message, stream);
           }
           return ["{", ...await tail(), ',"results":[', ...results, "]}"];
         });
@@ -274,6 +287,7 @@ export class HranaService {
         if (baton === undefined) this.#streams.requireFreeSpace(ownerOf(message));
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
           const entries = await stream.cursor(batch, signal);
+          requireNoRedirection(message, stream);
           return ["{", ...await tail(), "}\n", ...entries];
         });
       }
@@ -288,6 +302,7 @@ export class HranaService {
           const result = message.kind === "execute"
             ? await stream.execute(message.request.stmt, signal)
             : await stream.batch(message.request.batch, signal);
+          requireNoRedirection(message, stream);
           return ['{"result":', ...result, "}"];
         } catch (error) {
           throw error instanceof HranaFailure ? error.cause : error;
@@ -342,6 +357,7 @@ export class HranaService {
         return [`"baton":${JSON.stringify(next)},"base_url":null${reported}${index}${commit}${canceled}`];
       });
     } catch (error) {
+      if (baton !== undefined && error === stream.redirection) this.#streams.markUnused(baton, owner);
       await stream.close();
       throw error;
     }
@@ -386,6 +402,11 @@ export class HranaService {
   }
 }
 
+/** Fails the whole request if it met a move and has had no effect, so that another cluster can serve it. */
+function requireNoRedirection(message: HranaMessage, { redirection }: Stream): void {
+  if (message.fleet !== undefined && redirection !== undefined) throw redirection;
+}
+
 function switchOwnerOf(
   message: Pick<HranaMessage, "database" | "principal">,
   native: NativeClient | undefined,
@@ -423,10 +444,17 @@ function revivedMessage(message: HranaMessage, error: unknown): HranaMessage | u
     : error.details.baton_used !== false && batonUse === undefined;
   const state = revivedState(request.baton ?? "", requestsOf(message), mayHaveRun);
   if (state === undefined) return undefined;
-  const revived = batonUse === "no_commit" && state.transaction !== undefined
-    ? { ...state, transaction: { ...state.transaction, changeIndex: undefined } }
-    : state;
+  const revived = state.transaction === undefined ? state : {
+    ...state,
+    transaction: { ...state.transaction, changeIndex: usableIndex(message, state.transaction.changeIndex) },
+  };
   return { ...message, revived, request: { ...request, baton: undefined } } as HranaMessage;
+}
+
+/** Returns the `changeIndex` of a lost transaction. Another cluster's index cannot prove that nothing changed. */
+function usableIndex({ batonUse, fleet }: HranaMessage, index: LogIndex | undefined): LogIndex | undefined {
+  if (batonUse === "no_commit" || index === undefined) return undefined;
+  return fleet === "foreign_baton" ? 0 : index;
 }
 
 function onlyDescribes({ request }: HranaMessage): boolean {

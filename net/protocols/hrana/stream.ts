@@ -1,17 +1,19 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { isFenced } from "../../../core/base/move_errors.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { PendingResponses } from "../../server/sessions/pending_responses.ts";
+import { afterCommits } from "../../server/sessions/partial_scripts.ts";
 import { Session } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { followsCanceled, type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { GuardedSession } from "./guarded_session.ts";
-import { endsTransaction, isQuery } from "./may_commit.ts";
+import { endsTransaction, isQuery, mayOutlastStream } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
 import { encodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
@@ -42,6 +44,10 @@ export class Stream {
    * Otherwise, the statements after a canceled BEGIN would commit one by one.
    */
   wasCanceled = false;
+  /** The error with which a move stopped a statement of the current request. It stops the rest in the same way. */
+  #fenced: NodeError | undefined;
+  /** Whether the current request began outside a transaction, and closing the stream would undo all that it did. */
+  #isRepeatable = true;
 
   /**
    * Starts a request. Its statements share one timeout and one result size limit.
@@ -51,6 +57,8 @@ export class Stream {
     this.#client.user = user;
     this.responseBytes = 0;
     this.wasCanceled = false;
+    this.#fenced = undefined;
+    this.#isRepeatable = !this.transaction.isBegun;
     this.#session.beginRequest();
   }
 
@@ -69,6 +77,11 @@ export class Stream {
     this.#client = client;
     this.#pending = memory.responses;
     this.#storedSql = new StoredSql(memory);
+  }
+
+  /** The `database_moved` error of the current request, if the new cluster may run the request from its start. */
+  get redirection(): NodeError | undefined {
+    return this.#isRepeatable && this.#fenced?.code === "database_moved" ? this.#fenced : undefined;
   }
 
   /** See `Session.committedIndex`. */
@@ -141,6 +154,7 @@ export class Stream {
       await this.respond({ type: "store_sql", sql_id: id, sql }, signal);
     }
     if (state.transaction === undefined) return;
+    this.#isRepeatable = false;
     const { isProvisional, changeIndex: index } = state.transaction;
     // The client may have sent COMMIT through another node. Acquiring the write lock waits for such a commit.
     const wait = { timeoutMs: LOST_COMMIT_MS_MAX, noWait: false, signal };
@@ -261,7 +275,14 @@ export class Stream {
 
   #sequence(sql: string, signal: CancelSignal): Promise<void> {
     const run = async (): Promise<void> => {
-      for (const statement of clientStatementsOf(sql)) await this.#runStatement(statement, [], signal);
+      let hasCommitted = false;
+      for (const statement of clientStatementsOf(sql)) {
+        const commits = mayOutlastStream(statement, this.#session.isAutocommit);
+        await this.#runStatement(statement, [], signal).catch((error) => {
+          throw hasCommitted ? afterCommits(error) : error;
+        });
+        hasCommitted ||= commits;
+      }
     };
     return mayShareTemporary(sql) ? this.#session.script.run(run) : run();
   }
@@ -313,9 +334,13 @@ export class Stream {
     format?: string,
   ): Promise<EncodedFields | undefined> {
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
+    if (this.#fenced !== undefined && statement.kind !== "rollback") throw this.#fenced;
+    const wasRepeatable = this.#isRepeatable;
+    this.#isRepeatable &&= !mayOutlastStream(statement, this.#session.isAutocommit);
     try {
       return await this.#session.run(statement, parameters, signal, { format });
     } catch (error) {
+      if (isFenced(error)) [this.#fenced, this.#isRepeatable] = [error, wasRepeatable];
       this.wasCanceled ||= error instanceof NodeError && error.code === "cancelled";
       throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"
         ? withPrimaryCode(error)
@@ -358,7 +383,10 @@ export class Stream {
     const { parameters, columns, isExplain, isReadOnly } = await this.#session.describe(
       onlyStatement(sql),
       signal,
-    );
+    ).catch((error) => {
+      if (isFenced(error)) this.#fenced = error;
+      throw error;
+    });
     return {
       params: parameters.map((name) => ({ name })),
       cols: columns.map(({ name, declaredType }) => ({ name, decltype: declaredType })),

@@ -128,6 +128,11 @@ export class StreamTable {
     }
   }
 
+  /** Records that a baton's request had no effect. A proxy repeats it here if the database moves back. */
+  markUnused(text: string, owner: string): void {
+    void this.#release(this.#signer.verify(text, owner)?.stream ?? 0);
+  }
+
   async close(): Promise<void> {
     this.#cancelTick?.();
     await Promise.all([...this.#waiting.keys()].map((id) => this.#release(id)));
@@ -151,7 +156,7 @@ export class StreamTable {
   }
 }
 
-function streamExpired(wasUsed: boolean): NodeError {
+export function streamExpired(wasUsed: boolean): NodeError {
   return new NodeError(
     "bad_request",
     "Cannot continue the stream: it was closed, was idle for too long, or its node restarted; " +

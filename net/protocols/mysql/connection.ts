@@ -10,7 +10,7 @@ import { accountOf, Accounts, type LoginWarnings } from "./accounts.ts";
 import { Commands } from "./commands.ts";
 import type { ConnectionTable } from "./connection_table.ts";
 import { CanceledBegin, MysqlFailure } from "./failure.ts";
-import { failureOf } from "./failure_codes.ts";
+import { ABORTED, failureOf } from "./failure_codes.ts";
 import {
   asksForTls,
   greeting,
@@ -115,8 +115,9 @@ export class MysqlConnection extends ServedMessages<Packet> {
 
   protected override async refuse(error: unknown, packet?: Packet): Promise<boolean> {
     const reply = packet === undefined ? this.#replyTo(0) : this.#reply!;
-    await reply.failure(failureOf(error));
-    return true;
+    const failure = failureOf(error);
+    await reply.failure(failure);
+    return failure.number !== ABORTED[0];
   }
 
   protected override get isInTransaction(): boolean {

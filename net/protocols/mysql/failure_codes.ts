@@ -16,6 +16,8 @@ const BUSY: Code = [1205, "HY000"];
 /** With `rejectReadOnly` set, the Go driver reconnects to another server after this error. */
 const READ_ONLY: Code = [1290, "HY000"];
 const TOO_BIG: Code = [1153, "08S01"];
+/** MySQL's "Aborted connection". The server closes the connection after it, and pools discard theirs. */
+export const ABORTED: Code = [1152, "08S01"];
 
 const CODES: Partial<Record<ErrorCode, Code>> = {
   unauthorized: [1045, "28000"],
@@ -39,6 +41,9 @@ const CODES: Partial<Record<ErrorCode, Code>> = {
   view_expired: DEADLOCK,
   database_not_found: [1049, "42000"],
   database_exists: [1007, "HY000"],
+  database_moved: ABORTED,
+  database_moving: BUSY,
+  fleet_unavailable: BUSY,
   not_leader: READ_ONLY,
   no_leader: READ_ONLY,
   stopping: [1053, "08S01"],

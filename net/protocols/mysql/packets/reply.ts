@@ -23,12 +23,14 @@ export interface Rows {
   readonly tables: QueryTables;
   /** Whether the rows came from a procedure. MySQL follows such a result with an OK packet for the CALL itself. */
   readonly isOfCall?: boolean;
+  readonly warningCount?: number;
 }
 
 /** Up to this size, it is cheaper to copy the rows than to send them in a separate write. */
 const COPIED_BYTES_MAX = 64 * 1024;
 const MESSAGE_LENGTH_MAX = 512;
 const STATUS_FROM_END = 2;
+const WARNINGS_FROM_END = 4;
 const NOTHING: Done = { changes: 0, insertId: 0 };
 
 /** Sends the packets of one response with consecutive sequence numbers. */
@@ -60,10 +62,10 @@ export class Reply {
     });
   }
 
-  rows({ bytes, database, tables }: Rows, status: number): Promise<void> {
+  rows({ bytes, database, tables, warningCount = 0 }: Rows, status: number): Promise<void> {
     const { head, end } = withTableNames(bytes, database, tables);
     const rest = bytes.subarray(end);
-    const needsRenumbering = this.#number !== 1 || status !== Status.autocommit;
+    const needsRenumbering = this.#number !== 1 || status !== Status.autocommit || warningCount > 0;
     if (!needsRenumbering && rest.length > COPIED_BYTES_MAX) {
       return this.#send(head).then(() => this.#send(rest));
     }
@@ -72,6 +74,7 @@ export class Reply {
     own.set(head);
     own.set(rest, head.length);
     if (needsRenumbering) this.#number = renumber(own, this.#number, status);
+    if (warningCount > 0) own[own.length - WARNINGS_FROM_END] = Math.min(warningCount, 0xff);
     return this.#send(own);
   }
 

@@ -30,6 +30,7 @@ import { ClientTransactions, type ClientTransactionsDeps } from "./client_transa
 import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
 import { analyzeTables } from "./analyze_tables.ts";
+import { needsNoDatabase, NO_DATABASE } from "./default_database.ts";
 import { LiteralStatements } from "./literal_statements.ts";
 import { PointReads } from "./point_reads.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
@@ -56,6 +57,8 @@ import { withTimeoutAdvice } from "../../../server/sessions/timeout_setting.ts";
 
 /** A result set, or the outcome of a statement that returns no rows. */
 export type Result = Rows | Written;
+
+type ShownQuery = ClientStatement & { readonly parameters: readonly SqlParameter[] };
 
 export interface ClientSessionDeps extends ClientTransactionsDeps {
   /** See `Capability.foundRows`. */
@@ -288,7 +291,7 @@ export class ClientSession implements ServerFacts {
         const isPlain = statement.into !== undefined ||
           (statement.command === "WITH" && statement.kind === "write");
         const shown = isPlain ? undefined : this.#shown(statement, parameters());
-        if (shown) return shown.then((query) => this.#runIn(query, () => query.parameters, format, signal));
+        if (shown) return shown.then((query) => this.#runShown(query, statement, format, signal));
       }
     }
     if (statement.command === "SAVEPOINT" && this.transactions.commitsEachStatement) return DONE;
@@ -362,9 +365,20 @@ export class ClientSession implements ServerFacts {
   #shown(
     statement: ClientStatement,
     parameters: readonly SqlParameter[],
-  ): Promise<ClientStatement & { readonly parameters: readonly SqlParameter[] }> | undefined {
+  ): Promise<ShownQuery> | undefined {
     return this.#browser.query(statement, parameters, this.database)
       ?.then((query) => ({ ...statement, ...only(query.text), ...query }));
+  }
+
+  /** Announces the warning of a partial listing in the result, because no client would otherwise ask for it. */
+  async #runShown(
+    query: ShownQuery,
+    original: ClientStatement,
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const result = await this.#runIn(query, () => query.parameters, format, signal);
+    return query.warnings === original.warnings ? result : { ...result, warningCount: query.warnings.length };
   }
 
   /** Runs a statement such as `EXECUTE s USING @a`. */
@@ -520,9 +534,12 @@ export class ClientSession implements ServerFacts {
     if (kind === "write" || kind === "call") return this.#write(statement, bind, format, signal, session);
     const options = { format, queryTimeoutMs: this.#queryTimeoutMs };
     statement.ownText?.report(this.#deps.node, database, statement.text);
+    const run = (session: Session) =>
+      session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal, options);
     const response = catching(
-      () => session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal, options),
+      () => run(session),
       (error) => {
+        if (needsNoDatabase(statement, session, error)) return run(this.transactions.sessionFor(NO_DATABASE));
         if (kind === "begin_immediate" && error instanceof NodeError && error.code === "cancelled") {
           const { number, state, message } = failureOf(error);
           throw new CanceledBegin(number, state, message);

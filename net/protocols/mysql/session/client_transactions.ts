@@ -7,6 +7,7 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
+import type { Fleet } from "../../../../core/service/fleet.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { may, mayCallSome, type Principal, requireTimeout } from "../../../common/principal.ts";
@@ -30,6 +31,7 @@ import { type Overrides, type Setting, Variables } from "../sql/settings.ts";
 import type { Warning } from "../values/assignment.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
+import { DATABASE_DEFAULT } from "./default_database.ts";
 import { OtherReads } from "./other_reads.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
@@ -39,7 +41,7 @@ import { TimeoutSetting } from "../../../server/sessions/timeout_setting.ts";
 const TIMEOUT = "walraft_statement_timeout";
 
 export interface ClientTransactionsDeps {
-  readonly node: Databases & Sql & Pick<Cluster, "isUpgraded">;
+  readonly node: Databases & Sql & Pick<Cluster, "isUpgraded"> & Fleet;
   readonly compatibility: CompatibilitySettings;
   readonly connectionId: number;
   readonly createDatabases: boolean;
@@ -50,8 +52,6 @@ export interface ClientTransactionsDeps {
   readonly snapshotIsolation: boolean;
 }
 
-/** The database for clients that do not specify one. */
-const DATABASE_DEFAULT = "main";
 const PIN_SNAPSHOT = only("SELECT 1 FROM sqlite_schema LIMIT 0");
 
 /**
@@ -133,12 +133,18 @@ export class ClientTransactions {
 
   /**
    * Selects a database for a non-admin client that did not specify one: `main` if it is visible, or else the
-   * first visible database.
+   * first visible database. A database that has moved away still counts, because the client's statements would
+   * otherwise run in a different one.
    */
   async useFirst(): Promise<void> {
-    const databases = (await this.#deps.node.listDatabases("stale")).map(({ name }) => name);
-    const [first = DATABASE_DEFAULT] = databases;
-    if (!databases.includes(DATABASE_DEFAULT)) await this.use(first);
+    const { node } = this.#deps;
+    const own = new Set((await node.listDatabases("stale")).map(({ name }) => name));
+    if (own.has(DATABASE_DEFAULT)) return;
+    const names = [...own, ...await node.listMoved()].sort();
+    for (const name of names.includes(DATABASE_DEFAULT) ? [DATABASE_DEFAULT, ...names] : names) {
+      const exists = own.has(name) || (await node.locate(name, LIMITS.moveHoldMsMax)).state === "away";
+      if (exists) return await this.use(name);
+    }
   }
 
   /**

@@ -4,6 +4,7 @@ import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
+import type { Fleet } from "../../../../core/service/fleet.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Accounts } from "../accounts.ts";
 import { unsupported } from "../failure.ts";
@@ -20,14 +21,18 @@ import type { Variables } from "../sql/settings.ts";
 import { shown } from "../sql/show.ts";
 import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import type { Translated } from "../sql/translate.ts";
+import type { Warning } from "../values/assignment.ts";
 import type { TemporaryTables } from "./temporary_tables.ts";
 
 type Asked = Pick<Translated, "text" | "database" | "namesTables">;
 
-type Query = Pick<Translated, "text" | "database"> & { readonly parameters: readonly SqlParameter[] };
+interface Query extends Pick<Translated, "text" | "database"> {
+  readonly parameters: readonly SqlParameter[];
+  readonly warnings?: readonly Warning[];
+}
 
 interface SchemaBrowserOptions {
-  readonly node: Sql & Databases & Pick<Cluster, "isUpgraded">;
+  readonly node: Sql & Databases & Pick<Cluster, "isUpgraded"> & Pick<Fleet, "fleetView">;
   readonly temporary: Pick<TemporaryTables, "has" | "node">;
   readonly accounts: Accounts;
   readonly connectionId: number;
@@ -35,6 +40,9 @@ interface SchemaBrowserOptions {
   /** Returns the current time on the process clock, which is reported as the uptime. */
   readonly nowMs: () => number;
 }
+
+const LISTS_DATABASES = /\bSCHEMATA\b/i;
+const MAY_MATCH_SEVERAL = /\b(?:OR|(?:SCHEMA|SCHEMA_NAME)`?\s+(?:NOT|IN|LIKE))\b/i;
 
 /** Translates requests for schema and server metadata into SQLite queries. */
 export class SchemaBrowser {
@@ -74,7 +82,7 @@ export class SchemaBrowser {
       const { ifView } = show;
       const isView = ifView !== undefined &&
         (await factsOf(this.#options.node, current, ifView.table)).schema[0]?.type === "view";
-      return await this.#complete(
+      const query = await this.#complete(
         isView ? ifView.text : show.text,
         parameters,
         show.database,
@@ -82,6 +90,7 @@ export class SchemaBrowser {
         databases,
         { schema: show.isTemporary ? "temp" : "main" },
       );
+      return LISTS_DATABASES.test(show.text) ? await this.#warnInFleet(query) : query;
     }
     const schemas = schemasOf(text, parameters, [...databases, ...SYSTEM_SCHEMAS]);
     const named = schemas?.filter((name) => databases.includes(name));
@@ -103,7 +112,21 @@ export class SchemaBrowser {
       const rows = await this.#rowsOfAll(table, only, named ?? databases, databases);
       gathered.set(table, `?${all.push(JSON.stringify(rows))}`);
     }
-    return await this.#complete(query, all, about, client, databases, { gathered, lists });
+    const complete = await this.#complete(query, all, about, client, databases, { gathered, lists });
+    const isListing = LISTS_DATABASES.test(query) || databaseTablesIn(query).length > 0;
+    const namesOwnDatabase = named?.length === 1 && !MAY_MATCH_SEVERAL.test(text);
+    return isListing && !namesOwnDatabase ? await this.#warnInFleet(complete) : complete;
+  }
+
+  /** Adds a warning if other clusters may have databases that the query would match. */
+  async #warnInFleet(query: Query): Promise<Query> {
+    const fleet = await this.#options.node.fleetView("stale");
+    const others = fleet?.clusters.filter(({ name, state }) => name !== fleet.cluster && state !== "left") ??
+      [];
+    if (others.length === 0) return query;
+    const message = `The result covers only cluster ${fleet!.cluster}; ` +
+      `the fleet's other databases are in ${others.map(({ name }) => name).join(", ")}`;
+    return { ...query, warnings: [{ code: 1105, message }] };
   }
 
   async #complete(

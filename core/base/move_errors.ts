@@ -1,0 +1,19 @@
+/** The errors of a fleet's fence that the protocols need too. */
+import { NodeError } from "./errors.ts";
+
+export function databaseMoved(
+  name: string,
+  { name: cluster, urls }: { readonly name: string; readonly urls: readonly string[] },
+): NodeError {
+  const location = urls.join(",");
+  return new NodeError(
+    "database_moved",
+    `Database ${name} is in cluster ${cluster}; the request had no effect; send it to that cluster, at ${location}`,
+    { database: name, cluster, location },
+  );
+}
+
+/** Whether a move stopped the call before it had any effect. */
+export function isFenced(error: unknown): error is NodeError {
+  return error instanceof NodeError && (error.code === "database_moving" || error.code === "database_moved");
+}

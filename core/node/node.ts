@@ -9,6 +9,7 @@ import { markingUndone } from "../group/final_call.ts";
 import { Admission } from "../group/quotas/admission.ts";
 import type { Group } from "../group/group.ts";
 import type { WriteMethod } from "../group/group_calls.ts";
+import { requireOwnPoint } from "../group/reads/arrival.ts";
 import { watchStopped } from "../group/reads/database_watches.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
@@ -449,6 +450,7 @@ export class Node implements NodeService {
     const { reads } = this.#group;
     this.#requireDatabases("read pages");
     const deadlineMs = this.#deadline(timeoutMs);
+    if (at !== undefined) requireOwnPoint(this.#group.options.store, name, { index: at });
     await reads.reach(at === undefined ? "linearizable" : "index", at, undefined, deadlineMs);
     await reads.copied(name, deadlineMs);
     if (at !== undefined && tokenCreatedMs !== undefined) {

@@ -15,6 +15,7 @@ import type { SqlPool } from "../executor/pool.ts";
 import type { ArchiveService } from "../group/archive_service.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { GroupOptions } from "../group/group_options.ts";
+import { BeforeArrival, requireOwnPoint, requireOwnState } from "../group/reads/arrival.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { AmbiguousTime, timeAt } from "../group/reads/index_at.ts";
 import { droppedBeforeToken } from "../group/reads/name_history.ts";
@@ -128,7 +129,7 @@ export class Past {
     const { disk, reads, store, uploads } = this.#deps;
     await reads.copied(name, deadlineMs);
     if (asOf === undefined) return this.#loggedState(name, reads.openView(name));
-    this.#requireLoggedIndex(asOf);
+    this.#requireLoggedIndex(name, asOf);
     const database = store.find(name);
     if ("index" in asOf && asOf.index === database?.id && asOf.index === database.visibleFrom) {
       // This is the index at which the database was created empty, so no history is needed.
@@ -158,6 +159,7 @@ export class Past {
     const { store, log } = this.#deps;
     const index = store.find(name)?.visibleFrom;
     if (!(error instanceof NodeError) || !IS_PAST.has(error.code) || index === undefined) return error;
+    if (error instanceof BeforeArrival) return error;
     const createdMs = timeAt(index, store, log);
     if (asOf === undefined || !("wallMs" in asOf) || createdMs === undefined || createdMs <= asOf.wallMs) {
       return error;
@@ -216,7 +218,7 @@ export class Past {
         .finally(() => chunks.return?.());
     };
     if (asOf === undefined) return await copy(reads.openPages(from));
-    this.#requireLoggedIndex(asOf);
+    this.#requireLoggedIndex(from, asOf);
     const found = await this.#openInLog(from, asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) return await copy(found.pages);
     let shows: PointInTimeInfo | undefined;
@@ -235,7 +237,8 @@ export class Past {
    * Rejects an index beyond the end of the log. This node has already caught up, so the index must be a
    * mistake (for example, a Unix timestamp). Waiting for the index would only time out.
    */
-  #requireLoggedIndex(asOf: AsOf): void {
+  #requireLoggedIndex(name: string, asOf: AsOf): void {
+    requireOwnPoint(this.#deps.store, name, asOf);
     const { publishedIndex } = this.#deps.store;
     if (!("index" in asOf) || asOf.index <= publishedIndex) return;
     throw new NodeError(
@@ -260,7 +263,7 @@ export class Past {
       const index = await this.#deps.reads.indexAsOf(name, asOf, deadlineMs);
       return { index, pages: await open(index) };
     } catch (error) {
-      if (error instanceof AmbiguousTime) throw error;
+      if (error instanceof AmbiguousTime || error instanceof BeforeArrival) throw error;
       if (error instanceof NodeError && IS_PAST.has(error.code)) return error;
       throw error;
     }
@@ -301,11 +304,14 @@ export class Past {
         },
       );
       if (hidden.includes(restored)) throw droppedBeforeToken(database);
+      requireOwnState(store, database, asOf, restored.index);
       this.#requireArchived(database, asOf, restored);
       return restored;
     } catch (error) {
       if (disk.exists(into)) await disk.removeLarge(into);
-      if (!(error instanceof NodeError) || !IS_PAST.has(error.code)) throw error;
+      if (!(error instanceof NodeError) || !IS_PAST.has(error.code) || error instanceof BeforeArrival) {
+        throw error;
+      }
       // Omit the Raft log's error message if the database was dropped, or was created after the requested
       // time.
       const isLater = error instanceof NoState && error.reason === "later";

@@ -4,6 +4,7 @@ import { archivedChanges } from "../archive/restore_history.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { ArchiveService } from "../group/archive_service.ts";
 import type { GroupOptions } from "../group/group_options.ts";
+import { arrivalOf, requireOwnPoint } from "../group/reads/arrival.ts";
 import { isHiddenInLog } from "../group/reads/name_history.ts";
 import { notFound } from "../group/reads/read_path.ts";
 import type { Database } from "../pages/database.ts";
@@ -24,16 +25,21 @@ const STEP_PART = 0.07;
 /** Ten years. */
 const AGO_MS_MAX = 10 * 366 * 86_400_000;
 
-/** Lists when a database changed, using this node's Raft log for recent changes and the archive for older ones. */
+/**
+ * Lists when a database changed, using this node's Raft log for recent changes and the archive for older ones. In a
+ * fleet, the list begins with the database's last move.
+ */
 export async function pastChanges(
   { store, archive, clock, clusterId, changed, duty }: PastChangesDeps,
   name: string,
-  untilMs: Milliseconds = clock.wallMs(),
+  untilMs?: Milliseconds,
   tokenCreatedMs?: Milliseconds,
 ): Promise<PastChange[]> {
-  const steps = timeSteps(untilMs);
+  if (untilMs !== undefined) requireOwnPoint(store, name, { wallMs: untilMs });
+  const arrivalIndex = arrivalOf(store, name)?.index ?? -1;
+  const steps = timeSteps(untilMs ?? clock.wallMs());
   const logged = loggedChanges(store, name, steps).filter(({ index }) =>
-    !isHiddenInLog(store, name, index, tokenCreatedMs)
+    index > arrivalIndex && !isHiddenInLog(store, name, index, tokenCreatedMs)
   );
   if (archive === undefined) {
     if (store.find(name) === undefined) throw notFound(name);
@@ -45,7 +51,9 @@ export async function pastChanges(
   const hidden = await hiddenStates({ store, changed, clusterId }, files, tokenCreatedMs);
   const isForeign = await duty.foreignFiles();
   const archived = (await archivedChanges(files, older))
-    .filter(({ header }) => !hidden.includes(header) && isForeign?.(header) !== true);
+    .filter(({ header }) =>
+      header.index > arrivalIndex && !hidden.includes(header) && isForeign?.(header) !== true
+    );
   if (archived.length === 0 && store.find(name) === undefined) throw notFound(name);
   const clusterHash = clusterHashOf(clusterId);
   return archived.map(({ header, bytes }): PastChange => ({

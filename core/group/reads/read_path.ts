@@ -11,6 +11,7 @@ import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import { indexAt } from "./index_at.ts";
 import type { SnapshotInstall } from "../storage/snapshot_install.ts";
+import { requireOwnPoint, requireOwnState } from "./arrival.ts";
 import { DataAge } from "./data_age.ts";
 import { FileView } from "./file_view.ts";
 import { IndexWaiters } from "./index_waiters.ts";
@@ -326,8 +327,10 @@ export class ReadPath {
    */
   async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store, log, clock } = this.#deps;
+    requireOwnPoint(store, name, asOf);
     if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
     const index = "index" in asOf ? asOf.index : await indexAt(name, asOf.wallMs, store, log, clock);
+    requireOwnState(store, name, asOf, store.findAt(name, index)?.namedAt(index));
     if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
     return index;
   }

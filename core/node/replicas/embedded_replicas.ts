@@ -19,7 +19,7 @@ import type { Generation, Owner } from "./generation_table.ts";
 const REPLAYED_FRAMES_MAX = 2 * GENERATION_FRAMES;
 const NO_PAGES = new Uint8Array(0);
 const REPLACED =
-  "the database was restored, rolled back or re-created, or the replica belongs to another database";
+  "the database was restored, rolled back, re-created or moved, or the replica belongs to another database";
 const START_AGAIN = "delete the local file and its -info, -wal and -shm files, then open the replica again";
 
 /** A database and one of its generations, found after this node caught up. */

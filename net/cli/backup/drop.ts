@@ -21,6 +21,16 @@ A dropped database can be recovered only from an archive (serve --archive) or a 
     }
     const { index } = await client.dropDatabase(database, { timeoutMs, signal });
     output.stdout(`${database}: dropped, index ${index}\n`);
+    // The drop has succeeded, so a failed lookup must not fail the command. Older nodes lack the route.
+    const location = await client.locate(database, { timeoutMs, signal }).catch(() => undefined);
+    if (location?.arrival !== undefined) {
+      const { from, time } = location.arrival;
+      output.stderr(
+        `${database} was moved here from cluster ${from} at ${time.toISOString()}. The archives of its former ` +
+          "clusters keep their data until it expires, and an unreleased copy stays until the move is rerun; " +
+          "walraft fleet lists such copies\n",
+      );
+    }
     return EXIT.ok;
   },
 });

@@ -82,6 +82,11 @@ export class ProcessFleet implements AsyncDisposable {
     return cluster;
   }
 
+  /** Names a cluster that the caller has started with `--fleet`, and will stop. */
+  use(name: string, cluster: ProcessCluster): void {
+    this.#byName.set(name, cluster);
+  }
+
   cluster(name: string): ProcessCluster {
     return this.#byName.get(name)!;
   }

@@ -235,7 +235,7 @@ class FleetSimulation {
       } as const;
       const outcome = await this.#outcome(() => this.#clients.ask(name, (service) => service.write(request)));
       const records = await this.#records(database);
-      const arrivalIndex = records.findLast(({ arrival }) => arrival !== undefined)?.arrival!.index ?? 0;
+      const arrivalIndex = records.findLast(({ arrival }) => arrival !== undefined)?.arrival?.index ?? 0;
       // The image may or may not have an arrival that was in progress.
       const allowed = records.at(-1)!.cluster !== name
         ? ["database_moved"]

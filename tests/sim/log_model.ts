@@ -128,6 +128,7 @@ export class LogModel {
       if (body.kind === "create" && !body.staged && !this.#named.has(name)) show(name, database);
       return;
     }
+    if (body.kind === "fleet") return;
     const database = this.#databases.get(body.databaseId);
     if (database === undefined) return;
     const { name } = database;

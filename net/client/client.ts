@@ -268,12 +268,16 @@ export class Client {
     }
   }
 
-  /** Drops a database. */
-  async dropDatabase(name: string, options: CallOptions = {}): Promise<{ index: number }> {
+  /** Drops a database. In a fleet, `movedFrom` names a former cluster, whose archive may still have its data. */
+  async dropDatabase(
+    name: string,
+    options: CallOptions = {},
+  ): Promise<{ index: number; movedFrom?: string }> {
     checkOptions("dropDatabase", options);
     const path = `/v1/databases/${encodeURIComponent(name)}`;
     const response = await this.#change("DELETE", path, undefined, options);
-    return { index: Number(response.index ?? 0) };
+    const { index = 0, moved_from: movedFrom } = response;
+    return { index: Number(index), ...(typeof movedFrom === "string" ? { movedFrom } : {}) };
   }
 
   /**

@@ -19,16 +19,12 @@ A dropped database can be recovered only from an archive (serve --archive) or a 
       output.stderr(`Drop the database ${database} at ${urls.join(", ")}? [y/N] `);
       if (!await isConfirmed(input)) throw new Error(`${database} was not dropped`);
     }
-    const { index } = await client.dropDatabase(database, { timeoutMs, signal });
+    const { index, movedFrom } = await client.dropDatabase(database, { timeoutMs, signal });
     output.stdout(`${database}: dropped, index ${index}\n`);
-    // The drop has succeeded, so a failed lookup must not fail the command. Older nodes lack the route.
-    const location = await client.locate(database, { timeoutMs, signal }).catch(() => undefined);
-    if (location?.arrival !== undefined) {
-      const { from, time } = location.arrival;
+    if (movedFrom !== undefined) {
       output.stderr(
-        `${database} was moved here from cluster ${from} at ${time.toISOString()}. The archives of its former ` +
-          "clusters keep their data until it expires, and an unreleased copy stays until the move is rerun; " +
-          "walraft fleet lists such copies\n",
+        `${database} was moved here from cluster ${movedFrom}. Its former clusters keep its data in their archives ` +
+          "until that expires, and in any unreleased copy, which walraft fleet lists\n",
       );
     }
     return EXIT.ok;

@@ -120,7 +120,12 @@ export const Database = z.strictObject({
 export const DatabaseList = z.strictObject({ databases: z.array(Database) });
 export const CreateDatabaseAnswer = z.strictObject({ name: z.string(), index: Index });
 export const ReadyJobsAnswer = z.strictObject({ databases: z.array(z.string()) });
-export const DropDatabaseAnswer = z.strictObject({ index: Index });
+export const DropDatabaseAnswer = z.strictObject({
+  index: Index,
+  moved_from: z.string().optional().describe(
+    "The cluster that had the database before, and may still have its data",
+  ),
+});
 /** A download link that needs no token and works on any node until `expires` (ISO 8601). */
 export const Link = z.strictObject({ path: z.string(), expires: z.string() });
 export const CheckpointAnswer = z.strictObject({

@@ -51,7 +51,13 @@ export async function describeDatabase(exchange: Exchange): Promise<HttpResponse
 export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { node, database, timeoutMs, adminKey: idempotencyKey } = exchange;
   const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
-  return exchange.respond(200, { index } satisfies ResponseBody<"DropDatabaseAnswer">, index);
+  const body: ResponseBody<"DropDatabaseAnswer"> = { index };
+  if (node.hasFleetStore()) {
+    // The drop has succeeded, so a failed lookup must not fail the request.
+    const location = await node.locate(database, timeoutMs).catch(() => undefined);
+    if (location?.state === "here" && location.arrival !== undefined) body.moved_from = location.arrival.from;
+  }
+  return exchange.respond(200, body, index);
 }
 
 /** `GET /v1/databases/{database}/backup` */

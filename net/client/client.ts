@@ -29,13 +29,14 @@ import {
   type FleetCluster,
   type FleetInfo,
   toDatabaseLocation,
-  toFleetInfo,
 } from "./cluster/fleet_types.ts";
 import { createFleetToken, ifFleet, listFleetTokens, revokeFleetToken } from "./cluster/fleet_tokens.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
+import { FleetListing, listQuery } from "./fleet/list_fleet.ts";
+import type { CallLimits } from "./fleet/router.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
-import { LiveConnection } from "./live/live_connection.ts";
+import { LiveRouter } from "./live/live_router.ts";
 import type { Migration } from "./migrate.ts";
 import { matchDatabases } from "./database_patterns.ts";
 import { type DatabaseMigration, migrateAll, type MigrateAllOptions } from "./migrate_all.ts";
@@ -145,7 +146,7 @@ export function clientDeps(
   return { topology, runner, defaults };
 }
 
-/** A client for one cluster. It keeps a connection open only while it has live queries. */
+/** A client for one cluster, or for its whole fleet. It keeps a connection open only while it has live queries. */
 export class Client {
   readonly #topology: Topology;
   readonly #runner: CallRunner;
@@ -170,7 +171,7 @@ export class Client {
   /**
    * The highest log index that this client has seen. By default, queries at level `index` see at least this
    * index, so the client reads its own writes on any node. To let another client see those writes, pass this
-   * value to its `sawIndex` method.
+   * value to its `sawIndex` method. In a fleet, pass `Database.lastIndex`, because each cluster has its own indexes.
    */
   get lastIndex(): number {
     return this.#runner.seenIndex;
@@ -183,7 +184,7 @@ export class Client {
 
   /** Ends all live queries and watched procedures. Other calls are unaffected, and the client remains usable. */
   close(): void {
-    LiveConnection.close(this.#runner);
+    LiveRouter.close(this.#runner);
   }
 
   /** The known node URLs and the last known leader. */
@@ -201,20 +202,20 @@ export class Client {
 
   /**
    * Lists databases, sorted by name. At level `stale`, any node responds from its local state, even if there
-   * is no leader.
+   * is no leader. In a fleet, the list covers all clusters, and the call fails if one is unavailable.
    */
   async databases(options: ListOptions = {}): Promise<DatabaseInfo[]> {
     checkOptions("databases", options);
     const { prefix, after, limit, level, ...call } = options;
     const isStale = level === "stale";
     const list = async (range: NameRange): Promise<DatabaseInfo[]> => {
-      // Omit unused parameters, because older nodes reject unknown ones.
-      const given = Object.entries({ level: isStale ? level : undefined, ...range })
-        .flatMap(([name, value]) => value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]);
-      const path = given.length === 0 ? "/v1/databases" : `/v1/databases?${given.join("&")}`;
+      const path = `/v1/databases${listQuery(range, isStale)}`;
       return toDatabaseInfos(await this.#read(path, call, isStale ? "any" : "leader"));
     };
     const found = await list({ prefix, after, limit }).catch((error) => {
+      if (isWalraftError(error, "fleet_refused")) {
+        return new FleetListing(this.#runner, isStale, this.#limitsOf(call)).list({ prefix, after, limit });
+      }
       const isOlder = isWalraftError(error) && lacksListRange(error);
       return isOlder ? list({}) : Promise.reject(error);
     });
@@ -260,22 +261,27 @@ export class Client {
     const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
     try {
       const repeat = ifNotExists || hasKey ? "always" : "if_refused";
-      const response = await this.#change("POST", "/v1/databases", { name, from }, options, repeat, key);
+      // A copy is created in its template's cluster.
+      const own = { idempotencyKey: key, database: from ?? name };
+      const response = await this.#change("POST", "/v1/databases", { name, from }, options, repeat, own);
       return { created: true, index: Number(response.index ?? 0) };
     } catch (error) {
       if (!ifNotExists || !isWalraftError(error, "database_exists")) throw error;
-      return { created: false, index: this.#runner.seenIndex };
+      return { created: false, index: this.#runner.seenIndexOf(name) };
     }
   }
 
-  /** Drops a database. In a fleet, `movedFrom` names a former cluster, whose archive may still have its data. */
+  /**
+   * Drops a database. In a fleet, the client must be connected to the database's cluster, and `movedFrom` names a
+   * former cluster, whose archive may still have its data.
+   */
   async dropDatabase(
     name: string,
     options: CallOptions = {},
   ): Promise<{ index: number; movedFrom?: string }> {
     checkOptions("dropDatabase", options);
     const path = `/v1/databases/${encodeURIComponent(name)}`;
-    const response = await this.#change("DELETE", path, undefined, options);
+    const response = await this.#change("DELETE", path, undefined, options, "if_refused", { destroys: true });
     const { index = 0, moved_from: movedFrom } = response;
     return { index: Number(index), ...(typeof movedFrom === "string" ? { movedFrom } : {}) };
   }
@@ -305,17 +311,15 @@ export class Client {
 
   /** Lists the clusters of the fleet. Returns undefined if the cluster belongs to no fleet. */
   async fleet(options: Pick<ListOptions, keyof CallOptions | "level"> = {}): Promise<FleetInfo | undefined> {
-    const response = options.level === "stale"
-      ? this.#read("/v1/fleet?level=stale", options, "any")
-      : this.#read("/v1/fleet", options);
-    return toFleetInfo(await response.catch((error) => isFromOlderNode(error) ? {} : Promise.reject(error)));
+    const level = options.level === "stale" ? "stale" : "linearizable";
+    return await this.#runner.router.readFleet(level, this.#limitsOf(options))
+      .catch((error) => isFromOlderNode(error) ? undefined : Promise.reject(error));
   }
 
   /** Asks this client's own cluster where a database is. During a move, the call waits for the outcome. */
   async locate(name: string, options: CallOptions = {}): Promise<DatabaseLocation> {
-    return toDatabaseLocation(
-      await this.#read(`/v1/databases/${encodeURIComponent(name)}/location`, options),
-    );
+    const call = this.#readOf(`/v1/databases/${encodeURIComponent(name)}/location`, options, "leader");
+    return toDatabaseLocation(await this.#runner.run({ ...call, cluster: this.#runner.router.routes.home }));
   }
 
   /**
@@ -361,12 +365,12 @@ export class Client {
     return new Client(toNodeUrl(address, this.#topology.urls[0]), options, this.#runtime);
   }
 
-  /** Returns the load on each node and database over the last 15 minutes. Any node can serve this call. */
+  /** Returns the load on each node and database of this cluster over the last 15 minutes. Any node can serve this call. */
   async traffic(options: CallOptions = {}): Promise<Traffic> {
     return toTraffic(await this.#runner.run(this.#readOf("/v1/cluster/traffic", options, "any")));
   }
 
-  /** Returns the top statements, and recent slow and failed ones, of all databases that the token may read. */
+  /** Returns the top statements, and recent slow and failed ones, of this cluster's databases that the token may read. */
   async statistics(options: StatisticsOptions = {}): Promise<Statistics> {
     return toStatistics(
       await this.#runner.run(this.#readOf(`/v1/cluster/statistics${periodQuery(options)}`, options, "any")),
@@ -522,9 +526,12 @@ export class Client {
       isWrite: false,
       repeat: "always",
       purpose,
-      timeoutMs: options.timeoutMs ?? this.#defaults.timeoutMs,
-      signal: options.signal,
+      ...this.#limitsOf(options),
     };
+  }
+
+  #limitsOf({ timeoutMs, signal }: CallOptions): CallLimits {
+    return { timeoutMs: timeoutMs ?? this.#defaults.timeoutMs, signal };
   }
 
   #change(
@@ -533,7 +540,7 @@ export class Client {
     body: object | undefined,
     options: CallOptions,
     repeat: Call["repeat"] = "if_refused",
-    idempotencyKey?: string,
+    own: Pick<Call, "idempotencyKey" | "database" | "destroys"> = {},
   ): Promise<Json> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
     const nodeTimeoutMs = toNodeTimeoutMs(timeoutMs);
@@ -542,7 +549,7 @@ export class Client {
       method,
       ...(body === undefined ? { path: `${path}?timeout_ms=${nodeTimeoutMs}` } : { path, body: () => text }),
       isWrite: true,
-      idempotencyKey,
+      ...own,
       repeat,
       purpose: "leader",
       timeoutMs,

@@ -42,7 +42,7 @@ import {
   toRestoreAsOfResult,
   toRollbackResult,
 } from "./values/past.ts";
-import { LiveConnection } from "./live/live_connection.ts";
+import { LiveRouter } from "./live/live_router.ts";
 import { LiveRows, type LiveTarget } from "./live/live_query.ts";
 import type { LiveOptions, LiveQuery, WatchableModule } from "./live/live_types.ts";
 import { query, queryInto, type QueryTarget } from "./query_calls.ts";
@@ -137,12 +137,12 @@ export class Database {
   }
 
   get #liveTarget(): LiveTarget {
-    return { connection: LiveConnection.of(this.#runner, this.#defaults.timeoutMs), owner: this };
+    return { router: LiveRouter.of(this.#runner, this.#defaults.timeoutMs), owner: this };
   }
 
-  /** The highest log index that this client has seen in any database. */
+  /** The highest log index that this client has seen in any database of this database's cluster. */
   get lastIndex(): number {
-    return this.#runner.seenIndex;
+    return this.#runner.seenIndexOf(this.name);
   }
 
   /** The job queue: `db.jobs.add("mail.receipt", data)` and `for await (const job of db.jobs("mail.*"))`. */
@@ -162,7 +162,7 @@ export class Database {
 
   /** Ends the live queries and watched procedures that were started through this handle. */
   close(): void {
-    LiveConnection.close(this.#runner, this);
+    LiveRouter.close(this.#runner, this);
   }
 
   /**
@@ -453,7 +453,7 @@ export class Database {
 
   /**
    * Creates a backup download link that needs no token, for use in a browser. The link works once and expires
-   * after a minute. Append `path` to any node's URL.
+   * after a minute. Append `path` to the URL of any node in the database's cluster.
    */
   async backupLink(options: BackupOptions = {}): Promise<{ path: string; expires: Date }> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
@@ -554,6 +554,7 @@ export class Database {
       path: `${this.#path}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${condition}${mark}`,
       body: () => typeof source === "function" ? source() : source,
       contentType: "application/vnd.sqlite3",
+      destroys: true,
       isWrite: true,
       // A retry after an unknown outcome could overwrite a write made in the meantime.
       repeat: source instanceof ReadableStream ? "never" : "if_refused",
@@ -611,6 +612,7 @@ export class Database {
       path: `${this.#path}/${route}`,
       body: () => JSON.stringify(fields),
       isWrite: true,
+      destroys: route === "restore",
       idempotencyKey: key,
       // Without an idempotency key, a retry could overwrite a write made in the meantime.
       repeat: key === undefined ? "if_refused" : "always",

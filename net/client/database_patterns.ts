@@ -14,7 +14,7 @@ export interface PatternMatch extends PatternReport {
 }
 
 /** The database that stores the cluster's tokens and quotas. */
-const SETTINGS_DATABASE = "_walraft";
+export const SETTINGS_DATABASE = "_walraft";
 
 /**
  * Selects databases by name or pattern. The settings database and the copies kept by a rollback can be

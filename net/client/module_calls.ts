@@ -100,15 +100,22 @@ export function databaseCalls<Deployed>(
 ): WatchableModule<Deployed> {
   checkOptions("module", options);
   const { idempotencyKey: chosen, signal, timeoutMs = defaults.timeoutMs } = options;
-  const level = levelOf(options, runner);
-  const isRead = level !== "";
+  const isRead = levelOf(options) !== "";
+  const usesOwnIndex = options.level === "index" && options.index === undefined;
   const makesKey = !isRead && chosen === undefined && defaults.idempotencyKeys;
   const call = async (procedure: string, input: string): Promise<CallAnswer> => {
     const key = makesKey ? runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
     const name = [module, procedure].map(encodeURIComponent).join("/");
+    const pathOf = (timeoutMs: number, own: ModuleCallOptions): string =>
+      `${path}/call/${name}?timeout_ms=${timeoutMs}${levelOf({ ...options, ...own })}`;
     const response = await runLongCall(runner, (toNodeMs) => ({
       method: "POST",
-      path: `${path}/call/${name}?timeout_ms=${toNodeMs(timeoutMs)}${level}`,
+      path: pathOf(toNodeMs(timeoutMs), {}),
+      atIndex: usesOwnIndex
+        ? (index) => ({
+          path: pathOf(toNodeMs(timeoutMs), index === undefined ? { level: "linearizable" } : { index }),
+        })
+        : undefined,
       body: () => input,
       isWrite: !isRead,
       idempotencyKey: key,
@@ -148,10 +155,10 @@ function watchCall(
 }
 
 /** Returns the query string parameters for the read level, or "" if none is set. */
-function levelOf({ level, index, maxAgeMs, asOf }: ModuleCallOptions, { seenIndex }: CallRunner): string {
+function levelOf({ level, index, maxAgeMs, asOf }: ModuleCallOptions): string {
   const fields = {
     level,
-    index: index ?? (level === "index" ? seenIndex : undefined),
+    index,
     max_age_ms: maxAgeMs === undefined ? undefined : Math.round(maxAgeMs),
     as_of: asOf === undefined ? undefined : toPointInTime(asOf),
   };

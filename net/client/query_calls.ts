@@ -83,9 +83,9 @@ function toCall(
   options: QueryOptions,
   toNodeMs: ToNodeMs,
 ): Call {
-  const { runner, defaults, path } = target;
+  const { defaults, path } = target;
   const level = levelOf(target, options);
-  const index = options.index ?? (level === "index" ? runner.seenIndex : undefined);
+  const { index } = options;
   const fields = {
     ...toStatementJson(statement, "params"),
     rows: "arrays",
@@ -94,10 +94,15 @@ function toCall(
     ...(options.maxAgeMs === undefined ? {} : { max_age_ms: Math.round(options.maxAgeMs) }),
     ...(options.asOf === undefined ? {} : { as_of: toPointInTime(options.asOf) }),
   };
+  const bodyOf = (own: object): NonNullable<Call["body"]> => (remainingMs) =>
+    JSON.stringify({ ...fields, ...own, timeout_ms: toNodeMs(remainingMs) });
   return {
     method: "POST",
     path: `${path}/query`,
-    body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeMs(remainingMs) }),
+    body: bodyOf({}),
+    atIndex: level === "index" && index === undefined
+      ? (index) => ({ body: bodyOf(index === undefined ? { level: "linearizable" } : { index }) })
+      : undefined,
     marksReals: options.integers === "bigint",
     isWrite: false,
     repeat: "always",

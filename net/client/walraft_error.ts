@@ -89,6 +89,11 @@ export function invalidArgument(message: string, cause?: unknown): WalraftError 
   });
 }
 
+/** Returns a copy of an error with some fields replaced. */
+export function amended(error: WalraftError, fields: Partial<WalraftErrorFields>): WalraftError {
+  return new WalraftError({ ...error, message: error.message, cause: error.cause, ...fields });
+}
+
 function toRetry(value: unknown): Retry {
   return value === "safe" || value === "with_key" ? value : "never";
 }

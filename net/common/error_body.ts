@@ -1,4 +1,10 @@
-import type { ErrorCode, ErrorDetails, NodeError, Retry } from "../../core/base/errors.ts";
+import {
+  ERROR_CODES,
+  type ErrorCode,
+  type ErrorDetails,
+  type NodeError,
+  type Retry,
+} from "../../core/base/errors.ts";
 import { constraintOf } from "./constraint.ts";
 
 /**
@@ -68,6 +74,14 @@ export interface ErrorBody {
   };
 }
 
+/**
+ * Returns the `retry` field for clients. Inside a node, `database_moved` is as harmless as any temporary error. But
+ * the same cluster would reject a retry, and clients before 0.7 would retry their streams and long polls forever.
+ */
+export function retryAdviceOf(code: ErrorCode): Retry {
+  return code === "database_moved" ? "never" : ERROR_CODES[code].retry;
+}
+
 export function toErrorBody(error: NodeError): ErrorBody {
   const constraint = constraintOf(error.details.sqlite_code, withoutPlace(error));
   const { counters, ...details } = error.details;
@@ -76,7 +90,7 @@ export function toErrorBody(error: NodeError): ErrorBody {
     error: {
       code: error.code,
       message: error.message,
-      retry: error.retry,
+      retry: retryAdviceOf(error.code),
       may_have_committed: error.mayHaveCommitted,
       ...details,
       ...(counters !== undefined && counters.rowid !== "0" && details.thrown === undefined &&

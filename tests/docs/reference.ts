@@ -6,7 +6,7 @@ import { LIMITS } from "../../core/base/limits.ts";
 import { BUILT_IN, type BuiltInProcedure } from "../../core/sql/procedures/built_in/built_in.ts";
 import { COMMANDS } from "../../net/cli/commands.ts";
 import { formatDuration, formatSize } from "../../net/cli/options/amount.ts";
-import { HTTP_STATUS } from "../../net/common/error_body.ts";
+import { HTTP_STATUS, retryAdviceOf } from "../../net/common/error_body.ts";
 import { ROUTES } from "../../net/server/api/routes.ts";
 import { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "../../net/server/api/schemas.ts";
 import { temporaryDirectory } from "../archive/restore_command.ts";
@@ -182,10 +182,10 @@ function inputFields(procedure: BuiltInProcedure): string[] {
 }
 
 function errorsPage(): string {
-  const rows = Object.entries(ERROR_CODES).map(([name, { retry, mayHaveCommitted, meaning }]) => [
+  const rows = Object.entries(ERROR_CODES).map(([name, { mayHaveCommitted, meaning }]) => [
     code(name),
     String(HTTP_STATUS[name as ErrorCode]),
-    code(retry),
+    code(retryAdviceOf(name as ErrorCode)),
     mayHaveCommitted ? "yes" : "no",
     meaning,
   ]);

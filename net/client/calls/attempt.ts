@@ -1,6 +1,7 @@
 /** Sends one HTTP request to one node, enforces its deadline and parses the response. */
 import { type ChunkSink, readBounded, readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
+import type { ClusterLink } from "./cluster_link.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
 import { isRedirect, PermanentFailure, redirectFailure, rejectionFailure } from "./permanent_failures.ts";
 import { type ProbeOptions, type Probes, respondsWithoutCors } from "./probe.ts";
@@ -43,7 +44,20 @@ export interface Call {
   /** The node to try first, regardless of `purpose`. */
   readonly preferred?: string | undefined;
   /** Receives the node that responded successfully. */
-  readonly onNode?: (url: string) => void;
+  readonly onNode?: (url: string, cluster: ClusterLink) => void;
+  /** The cluster that must receive the call. By default, a call follows its database. */
+  readonly cluster?: ClusterLink | undefined;
+  /** Whether a call that could cover a whole fleet is meant for one cluster. */
+  readonly isScoped?: boolean;
+  /** The database that decides the cluster, if the path names none. */
+  readonly database?: string | undefined;
+  /** Whether the call drops or replaces its database. It then goes only to the cluster that the user configured. */
+  readonly destroys?: boolean;
+  /**
+   * Set for a read at the client's own index, which depends on the cluster. Returns the request for that index, or
+   * for a linearizable read if the index is undefined.
+   */
+  readonly atIndex?: ((index: number | undefined) => Partial<Pick<Call, "path" | "body">>) | undefined;
   /** The timeout for the whole call, including retries and backoff. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -163,7 +177,7 @@ function toInit(
   headers["content-type"] = call.contentType ?? "application/json";
   // A resent write would run twice if another process of the node accepted it. Until a node has responded, a
   // connection error is likely, and `isUnsent` needs a body that cannot have been resent.
-  const isSentOnce = call.isWrite && (call.repeat !== "always" || !cluster.isKnown);
+  const isSentOnce = call.isWrite && (call.repeat !== "always" || !cluster.hasResponded);
   if (runtime.resendsStrings && isSentOnce && typeof body === "string") {
     return { ...init, body: new Blob([body]) };
   }
@@ -269,7 +283,7 @@ async function asBrowserFailure(
   { message, retry, mayHaveCommitted, cause }: WalraftError,
 ): Promise<WalraftError> {
   const fields = { retry, mayHaveCommitted, cause };
-  const isRejected = !cluster.isKnown && await respondsWithoutCors(runtime, url);
+  const isRejected = !cluster.hasResponded && await respondsWithoutCors(runtime, url);
   return isRejected
     ? new WalraftError({
       code: "origin_refused",

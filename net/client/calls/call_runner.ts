@@ -7,13 +7,14 @@ import { noteWrite } from "./awaited_writes.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
-import { KnownCluster } from "./known_cluster.ts";
+import { ClusterLink } from "./cluster_link.ts";
+import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
 import { keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
 import type { Topology } from "./topology.ts";
-import { isWalraftError, WalraftError } from "../walraft_error.ts";
+import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
 
 export interface CallRunnerOptions {
   readonly attemptsMax: number;
@@ -40,6 +41,17 @@ const DISCOVERY_REFRESH_MS = 30_000;
 /** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */
 const DISCOVERY_MS_MAX = 2_000;
 
+/** The errors of a cluster that may have been shut down after its databases moved. */
+const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  "network_error",
+  "tls_error",
+  "invalid_answer",
+  "timeout",
+  "no_leader",
+  "no_quorum",
+  "fleet_unavailable",
+]);
+
 const EVENTS = "text/event-stream";
 
 const DISCOVERY: Call = {
@@ -57,6 +69,10 @@ interface Progress {
   /** The caller's signal, or one that never aborts. */
   readonly signal: AbortSignal;
   readonly startMs: number;
+  /** The cluster of the current attempt. */
+  cluster: ClusterLink;
+  /** The number of redirects to another cluster. They do not count as attempts. */
+  hops: number;
   /** The nodes tried since the last backoff. */
   readonly tried: Set<string>;
   /** The URLs that failed permanently. */
@@ -69,29 +85,33 @@ interface Progress {
   isTokenRefreshed: boolean;
 }
 
+interface Outcome {
+  readonly url: string;
+  readonly cluster: ClusterLink;
+  readonly response: Json | Response;
+  /** Set if the call was made linearizable. See `SessionIndex.renew`. */
+  readonly renew: ((index: number) => void) | undefined;
+}
+
 export class CallRunner {
   readonly runtime: Runtime;
-  readonly #topology: Topology;
+  readonly router: Router;
   readonly #options: CallRunnerOptions;
-  readonly #cluster: KnownCluster;
   readonly #probes: Probes;
   #seenIndex = 0;
-  /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
-  #streamUrl: string | undefined;
-  #lastDiscoveryMs = Number.NEGATIVE_INFINITY;
   /** Set if the token may not list the nodes, as with an end user's token. */
   #isDiscoveryForbidden = false;
 
   constructor(topology: Topology, runtime: Runtime, options: CallRunnerOptions) {
-    this.#topology = topology;
     this.runtime = runtime;
     this.#options = options;
-    this.#cluster = new KnownCluster(options.pin?.clusterId);
+    const home = new ClusterLink(topology, options.pin?.clusterId);
+    this.router = new Router(home, options.pin !== undefined, (call) => this.run(call));
     this.#probes = new Probes(runtime);
   }
 
   get clusterId(): string | undefined {
-    return this.#cluster.id;
+    return this.router.routes.home.known.id;
   }
 
   /** The highest log index seen in any response. */
@@ -104,15 +124,27 @@ export class CallRunner {
     return typeof this.#options.token === "function";
   }
 
-  sawIndex(index: number): void {
+  /** The highest log index seen in a database's cluster. */
+  seenIndexOf(database: string): number {
+    const { routes } = this.router;
+    return (routes.isFleet && routes.of(database).session.highest) || this.#seenIndex;
+  }
+
+  /** @param cluster the cluster that returned the index, if that is known */
+  sawIndex(index: number, cluster?: ClusterLink): void {
     if (index > this.#seenIndex) this.#seenIndex = index;
+    if (cluster !== undefined) cluster.session.onResponse(index);
+    else for (const { session } of this.router.routes.links) session.onBookmark(index);
   }
 
   /** @throws WalraftError for every failure */
   async run(call: Call): Promise<Json> {
-    const response = (await this.#run(call, false)).response as Json;
+    const outcome = await this.#run(call, false);
+    const response = outcome.response as Json;
     if (call.isWrite) noteWrite(call.path);
-    if (typeof response.index === "number") this.sawIndex(response.index);
+    if (typeof response.index !== "number") return response;
+    outcome.renew?.(response.index);
+    this.sawIndex(response.index, outcome.cluster);
     return response;
   }
 
@@ -130,10 +162,14 @@ export class CallRunner {
    * @throws WalraftError for every failure
    */
   async *events(call: Call, staysOnNode = false): AsyncGenerator<ReceivedEvent, void, undefined> {
-    const preferred = staysOnNode ? this.#streamUrl : undefined;
-    this.#streamUrl = undefined;
-    const { url, response } = await this.#run({ ...call, accept: EVENTS, waits: true, preferred }, true);
-    this.#streamUrl = url;
+    const first = this.router.clusterOf(call);
+    const preferred = staysOnNode ? first.streamUrl : undefined;
+    first.streamUrl = undefined;
+    const { url, cluster, response } = await this.#run(
+      { ...call, accept: EVENTS, waits: true, preferred },
+      true,
+    );
+    cluster.streamUrl = url;
     const { runtime } = this;
     try {
       yield* readEvents(response as Response, {
@@ -142,19 +178,21 @@ export class CallRunner {
         startTimer: (ms, callback) => runtime.startTimer(ms, callback),
       });
     } catch (error) {
-      this.#streamUrl = undefined;
-      this.#learnFrom(url, error as WalraftError);
+      cluster.streamUrl = undefined;
+      this.#learnFrom(cluster, url, error as WalraftError);
       throw error;
     }
   }
 
-  async #run(call: Call, wantsStream: boolean): Promise<{ url: string; response: Json | Response }> {
+  async #run(call: Call, wantsStream: boolean): Promise<Outcome> {
     const signal = call.signal ?? new AbortController().signal;
     const startMs = this.runtime.nowMs();
     const progress: Progress = {
       call,
       signal,
       startMs,
+      cluster: this.router.clusterOf(call),
+      hops: 0,
       tried: new Set(),
       unusable: new Set(),
       attempts: 0,
@@ -166,32 +204,61 @@ export class CallRunner {
     progress.token = typeof token === "function" ? await this.#requestToken(token, progress) : token;
     for (;;) {
       if (signal.aborted) throw cancelled(progress);
-      // A stream must know the other nodes before its own node fails.
-      if ((call.purpose === "leader" && call.preferred === undefined) || call.accept === EVENTS) {
-        await this.#maybeDiscover(progress);
-      }
+      const cluster = progress.cluster = this.router.clusterOf(call);
+      // A stream must know the other nodes before its own node fails. A call that waited for a move must not wait
+      // for discovery too.
+      const seeksLeader = call.purpose === "leader" && call.preferred === undefined && progress.hops === 0;
+      if (seeksLeader || call.accept === EVENTS) await this.#maybeDiscover(progress);
       const remainingMs = this.#remainingMs(progress);
-      if (remainingMs <= 0) throw timedOut(progress, this.#topology.urls, connectionLimitHint(this.runtime));
+      if (remainingMs <= 0) {
+        throw timedOut(progress, cluster.topology.urls, connectionLimitHint(this.runtime));
+      }
       const url = this.#nextNode(progress);
       progress.attempts++;
       progress.tried.add(url);
       const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
+      const { required } = cluster.session;
+      const renew = call.atIndex !== undefined && required === undefined
+        ? cluster.session.renew()
+        : undefined;
+      const sent = call.atIndex === undefined ? call : { ...call, ...call.atIndex(required) };
       try {
-        const response = await this.#send(url, call, {
-          timeoutMs,
-          remainingMs,
-          signal,
-          wantsStream,
-          token: progress.token,
-        });
-        this.#topology.onResponse(url);
-        call.onNode?.(url);
-        return { url, response };
+        const limits = { timeoutMs, remainingMs, signal, wantsStream, token: progress.token };
+        const response = await this.#send(cluster, url, sent, limits);
+        cluster.topology.onResponse(url);
+        call.onNode?.(url, cluster);
+        return { url, cluster, response, renew };
       } catch (error) {
         if (isWalraftError(error, "unauthorized") && await this.#refreshToken(progress)) continue;
-        await this.#afterFailure(url, error as WalraftError, progress);
+        const failure = await this.#reroute(error as WalraftError, progress);
+        if (failure !== undefined) await this.#afterFailure(url, failure, progress);
       }
     }
+  }
+
+  /** Updates a database's route from an error. Returns the error to handle, or undefined to retry immediately. */
+  async #reroute(error: WalraftError, progress: Progress): Promise<WalraftError | undefined> {
+    const { router } = this;
+    const { call, cluster, signal } = progress;
+    const database = databaseOf(call);
+    // The error can also concern a second database, such as the other side of a diff.
+    const isMoved = error.code === "database_moved" && error.details.database === database;
+    if (isMoved && call.destroys === true) return notFollowed(error);
+    if (database === undefined || !router.follows(call)) return error;
+    if (isMoved) {
+      const limits = { timeoutMs: this.#remainingMs(progress), signal };
+      const failure = await router.follow(error, limits).catch((thrown: WalraftError) => thrown);
+      if (failure !== undefined) return failure;
+    } else if (cluster === router.routes.home) return error;
+    else if (error.code === "wrong_cluster" && !error.mayHaveCommitted) router.routes.forget(cluster);
+    else {
+      if (UNAVAILABLE_CODES.has(error.code)) void router.recheck(database);
+      return error;
+    }
+    if (++progress.hops > FREE_HOPS) return amended(error, { retry: "safe" });
+    progress.attempts--;
+    progress.tried.clear();
+    return undefined;
   }
 
   async #requestToken(source: TokenFunction, progress: Progress): Promise<string | undefined> {
@@ -215,30 +282,32 @@ export class CallRunner {
   }
 
   #send(
+    cluster: ClusterLink,
     url: string,
     call: Call,
     limits: Pick<Attempt, "timeoutMs" | "remainingMs" | "signal" | "wantsStream" | "token">,
   ): Promise<Json | Response> {
     const { answerBytesMax } = this.#options;
-    const isReplaced = call !== DISCOVERY && this.#options.discover && this.#topology.leader === url
-      ? (signal: AbortSignal) => this.#isReplaced(url, limits.token, signal)
+    const isReplaced = call !== DISCOVERY && this.#options.discover && cluster.topology.leader === url
+      ? (signal: AbortSignal) => this.#isReplaced(cluster, url, limits.token, signal)
       : undefined;
     const probes = this.runtime.isolatesRequests ? new Probes(this.runtime) : this.#probes;
-    const shared = {
-      answerBytesMax,
-      cluster: this.#cluster,
-      probes,
-      isScoped: this.#options.pin !== undefined,
-    };
+    const isScoped = this.router.isPinned || call.isScoped === true;
+    const shared = { answerBytesMax, cluster: cluster.known, probes, isScoped };
     return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 
   /** Whether another node reports that the node at `url` has been replaced as leader. */
-  async #isReplaced(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
-    for (const other of this.#topology.urls) {
+  async #isReplaced(
+    cluster: ClusterLink,
+    url: string,
+    token: string | undefined,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    for (const other of cluster.topology.urls) {
       if (other === url || signal.aborted) continue;
-      await this.#discoverFrom(other, token, DISCOVERY_MS_MAX, signal).catch(() => {});
-      const { leader } = this.#topology;
+      await this.#discoverFrom(cluster, other, token, DISCOVERY_MS_MAX, signal).catch(() => {});
+      const { leader } = cluster.topology;
       if (leader !== undefined && leader !== url) return true;
     }
     return false;
@@ -246,12 +315,12 @@ export class CallRunner {
 
   /** Records a failure, then either waits until the next attempt is due or throws the final error. */
   async #afterFailure(url: string, error: WalraftError, progress: Progress): Promise<void> {
-    const { call, signal } = progress;
+    const { call, cluster, signal } = progress;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     if (signal.aborted) throw cancelled(progress);
-    const namedNewLeader = this.#learnFrom(url, error);
+    const namedNewLeader = this.#learnFrom(cluster, url, error);
     if (error instanceof PermanentFailure) progress.unusable.add(url);
-    if (this.#topology.urls.every((each) => progress.unusable.has(each))) {
+    if (cluster.topology.urls.every((each) => progress.unusable.has(each))) {
       throw finalError(error, progress, error.message, "never");
     }
     const nowMs = this.runtime.nowMs();
@@ -277,23 +346,23 @@ export class CallRunner {
   }
 
   /** Updates the topology from an error. Returns whether the error named a new leader. */
-  #learnFrom(url: string, error: WalraftError): boolean {
+  #learnFrom(cluster: ClusterLink, url: string, error: WalraftError): boolean {
     const { leader } = error.details;
     // Without discovery, the client would keep returning to a node that is down or cut off from the leader.
-    if (this.#isDiscoveryForbidden && error.retry !== "never") this.#topology.moveToEnd(url);
+    if (this.#isDiscoveryForbidden && error.retry !== "never") cluster.topology.moveToEnd(url);
     // Status 0 means that the node did not respond.
     if (error.status === 0 || (isNodeSpecific(error.code) && !isHealthy(error.code))) {
-      this.#topology.onFailure(url, this.runtime.nowMs());
+      cluster.topology.onFailure(url, this.runtime.nowMs());
     } else {
-      this.#topology.onResponse(url);
+      cluster.topology.onResponse(url);
     }
     if (error.code !== "not_leader" && typeof leader !== "string") return false;
-    return this.#topology.onLeaderHint(url, typeof leader === "string" ? leader : undefined);
+    return cluster.topology.onLeaderHint(url, typeof leader === "string" ? leader : undefined);
   }
 
-  #freshNodes({ tried, unusable }: Progress, nowMs: number): number {
-    return this.#topology.urls.filter((url) =>
-      !tried.has(url) && !unusable.has(url) && !this.#topology.isPaused(url, nowMs)
+  #freshNodes({ cluster, tried, unusable }: Progress, nowMs: number): number {
+    return cluster.topology.urls.filter((url) =>
+      !tried.has(url) && !unusable.has(url) && !cluster.topology.isPaused(url, nowMs)
     )
       .length;
   }
@@ -302,9 +371,9 @@ export class CallRunner {
    * Returns the best node that has not been tried since the last backoff. If all nodes have been tried,
    * returns the best of them.
    */
-  #nextNode({ call, tried, unusable, attempts }: Progress): string {
+  #nextNode({ call, cluster, tried, unusable, attempts }: Progress): string {
     if (call.preferred !== undefined && attempts === 0) return call.preferred;
-    const order = this.#topology.order(call.purpose, this.runtime.nowMs());
+    const order = cluster.topology.order(call.purpose, this.runtime.nowMs());
     const usable = order.filter((url) => !unusable.has(url));
     return (usable.find((url) => !tried.has(url)) ?? usable[0] ?? order[0]) as string;
   }
@@ -318,25 +387,25 @@ export class CallRunner {
    * leader only saves a network hop.
    */
   async #maybeDiscover(progress: Progress): Promise<void> {
-    const { signal, token } = progress;
+    const { cluster, signal, token } = progress;
     if (this.#isDiscoveryForbidden) return;
     const nowMs = this.runtime.nowMs();
-    const pauseMs = this.#topology.leader === undefined ? DISCOVERY_PAUSE_MS : DISCOVERY_REFRESH_MS;
-    if (!this.#options.discover || nowMs - this.#lastDiscoveryMs < pauseMs) return;
-    this.#lastDiscoveryMs = nowMs;
+    const pauseMs = cluster.topology.leader === undefined ? DISCOVERY_PAUSE_MS : DISCOVERY_REFRESH_MS;
+    if (!this.#options.discover || nowMs - cluster.lastDiscoveryMs < pauseMs) return;
+    cluster.lastDiscoveryMs = nowMs;
     // Browsers log every rejected request as an error, so skip one that cannot succeed.
     this.#isDiscoveryForbidden = isProviderToken(token);
     if (this.#isDiscoveryForbidden) return;
-    for (const url of this.#topology.order("leader", nowMs)) {
+    for (const url of cluster.topology.order("leader", nowMs)) {
       const timeoutMs = Math.min(DISCOVERY_MS_MAX, this.#remainingMs(progress));
       if (timeoutMs <= 0 || signal.aborted) return;
       try {
-        await this.#discoverFrom(url, token, timeoutMs, signal);
-        if (this.#topology.leader !== undefined) return;
+        await this.#discoverFrom(cluster, url, token, timeoutMs, signal);
+        if (cluster.topology.leader !== undefined) return;
       } catch (error) {
         if (isWalraftError(error, "forbidden")) this.#isDiscoveryForbidden = true;
         if (error instanceof PermanentFailure || isWalraftError(error, "network_error")) {
-          this.#topology.onFailure(url, this.runtime.nowMs());
+          cluster.topology.onFailure(url, this.runtime.nowMs());
         } else if ((error as WalraftError).retry === "never") return;
       }
     }
@@ -344,15 +413,16 @@ export class CallRunner {
 
   /** @throws WalraftError */
   async #discoverFrom(
+    cluster: ClusterLink,
     url: string,
     token: string | undefined,
     timeoutMs: number,
     signal: AbortSignal,
   ): Promise<void> {
     const limits = { timeoutMs, remainingMs: timeoutMs, signal, wantsStream: false, token };
-    const { members, leaderHttpAddress } = toClusterInfo(await this.#send(url, DISCOVERY, limits));
-    this.#topology.onResponse(url);
-    this.#topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
+    const { members, leaderHttpAddress } = toClusterInfo(await this.#send(cluster, url, DISCOVERY, limits));
+    cluster.topology.onResponse(url);
+    cluster.topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
   }
 }
 

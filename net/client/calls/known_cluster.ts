@@ -8,6 +8,7 @@ const HEADER = "walraft-cluster";
  */
 export class KnownCluster {
   #id: string | undefined;
+  #hasResponded = false;
 
   constructor(id?: string) {
     this.#id = id;
@@ -17,8 +18,8 @@ export class KnownCluster {
     return this.#id;
   }
 
-  get isKnown(): boolean {
-    return this.#id !== undefined;
+  get hasResponded(): boolean {
+    return this.#hasResponded;
   }
 
   /**
@@ -36,6 +37,7 @@ export class KnownCluster {
   check(url: string, response: Response): void {
     const id = response.headers.get(HEADER) ?? this.#id;
     this.#id ??= id;
+    this.#hasResponded ||= id !== undefined;
     if (id === this.#id) return;
     void response.body?.cancel();
     throw wrongCluster(url, `cluster ${id}, but earlier responses came from cluster ${this.#id}`);

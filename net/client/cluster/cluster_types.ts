@@ -3,6 +3,8 @@ import { compatibilityOf, type DatabaseCompatibility } from "../../common/compat
 
 export interface DatabaseInfo {
   readonly name: string;
+  /** The name of the database's cluster. It is set only in a listing of several clusters. */
+  readonly cluster?: string | undefined;
   readonly id: number;
   readonly pageSize: number;
   readonly pages: number;

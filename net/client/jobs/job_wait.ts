@@ -1,4 +1,6 @@
 import type { CallRunner } from "../calls/call_runner.ts";
+import type { ClusterLink } from "../calls/cluster_link.ts";
+import { FleetPolls } from "../fleet/fleet_polls.ts";
 import { isWalraftError } from "../walraft_error.ts";
 
 /** Resolves when a job may be available, the long poll times out or the signal aborts. */
@@ -46,22 +48,34 @@ export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
 
 /**
  * Returns a function that waits for jobs in any database that matches the patterns. Any node can serve the
- * poll. The client prefers the leader, so that only one node has to track the databases.
+ * poll. The client prefers the leader, so that only one node has to track the databases. The function serves one
+ * worker, and must always get the same signal.
  */
 export function waitingAcross(runner: CallRunner, databases: readonly string[]): WaitForDatabases {
+  let fleet: FleetPolls | undefined;
   return async (names, limit, signal) => {
-    const response = await runner.run({
-      method: "POST",
-      path: "/v1/jobs/ready",
-      body: () => JSON.stringify({ names: [names].flat(), databases, limit, wait_ms: WAIT_MS }),
-      isWrite: false,
-      repeat: "always",
-      purpose: "leader",
-      timeoutMs: WAIT_MS + RESPONSE_MS,
-      patienceMs: PATIENCE_MS,
-      waits: true,
-      signal,
-    });
-    return response.databases as string[];
+    const poll = async (cluster?: ClusterLink): Promise<string[]> => {
+      const response = await runner.run({
+        method: "POST",
+        path: "/v1/jobs/ready",
+        body: () => JSON.stringify({ names: [names].flat(), databases, limit, wait_ms: WAIT_MS }),
+        isWrite: false,
+        repeat: "always",
+        purpose: "leader",
+        cluster,
+        isScoped: cluster !== undefined,
+        timeoutMs: WAIT_MS + RESPONSE_MS,
+        patienceMs: PATIENCE_MS,
+        waits: true,
+        signal,
+      });
+      return response.databases as string[];
+    };
+    try {
+      if (fleet === undefined) return await poll();
+    } catch (error) {
+      if (!isWalraftError(error, "fleet_refused")) throw error;
+    }
+    return await (fleet ??= new FleetPolls(runner, signal)).next(poll);
   };
 }

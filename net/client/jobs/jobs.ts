@@ -152,10 +152,10 @@ export function patternWorker<Data>(
   if (typeof onError !== "function") {
     throw invalidArgument("Cannot start a worker: onError must be a function");
   }
-  const wait = waitingAcross(runner, [options.databases].flat());
+  const databases = [options.databases].flat();
   const callsOf = (name: string): JobCalls => jobCallsOf(runner, databaseOf(name), true);
   const sourceOf = (settings: WorkerSettings): JobSource<Data> =>
-    new PatternSource(callsOf, wait, onError, settings);
+    new PatternSource(callsOf, waitingAcross(runner, databases), onError, settings);
   return new JobWorker<Data>(sourceOf, runner.runtime, names, options, ["databases", "onError"]);
 }
 

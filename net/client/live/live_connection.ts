@@ -1,20 +1,21 @@
-/** Carries all of a client's subscriptions on one `POST /v1/live` stream. */
+/** Carries all of a client's subscriptions in one cluster on one `POST /v1/live` stream. */
 import type { Call, Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
+import type { ClusterLink } from "../calls/cluster_link.ts";
 import { parseEventData, streamLost, toEventError } from "../calls/event_reader.ts";
 import { isFromOlderNode, pauseMs } from "../calls/retry.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
-import { invalidArgument, type WalraftError } from "../walraft_error.ts";
+import type { WalraftError } from "../walraft_error.ts";
 
 export interface Subscription {
   /** The database and the query or call, as fields of the request. */
   readonly fields: Json;
-  /** The handle whose `close` ends this subscription. */
-  readonly owner: object;
   /** @param text the JSON text of `result`, for callers that must parse it differently */
   onResult(result: Json, text: string): void;
-  /** Called once, unless the caller ended the subscription. There is no error if it was ended by `close`. */
-  onEnd(error?: WalraftError): void;
+  /** Called once, unless the caller ended the subscription. */
+  onEnd(error: WalraftError): void;
+  /** Called when a stream has failed. The subscription continues. */
+  onOutage(): void;
 }
 
 interface Progress {
@@ -37,8 +38,6 @@ interface Stream {
   needsRetry: boolean;
 }
 
-/** The most that a node accepts on one stream. */
-const SUBSCRIPTIONS_MAX = 1_000;
 /** The delay before the stream is reopened for a new subscription. It combines those that start together. */
 const ADD_DELAY_MS = 1;
 /**
@@ -52,8 +51,6 @@ const STABLE_MS = 5_000;
 /** Errors that only a change of configuration can fix. */
 const MISCONFIGURED: ReadonlySet<string> = new Set(["tls_error", "origin_refused"]);
 
-const CONNECTIONS = new WeakMap<CallRunner, LiveConnection>();
-
 /**
  * The node keeps no state between streams. When the set of subscriptions changes or the stream fails, this
  * class opens a new stream that lists every subscription with the hash and index of its last result, so
@@ -61,6 +58,7 @@ const CONNECTIONS = new WeakMap<CallRunner, LiveConnection>();
  */
 export class LiveConnection {
   readonly #runner: CallRunner;
+  readonly #cluster: ClusterLink;
   readonly #timeoutMs: number;
   readonly #subscriptions = new Map<Subscription, Progress>();
   #stream: Stream | undefined;
@@ -68,37 +66,14 @@ export class LiveConnection {
   /** The number of recent failures, which determines the backoff. */
   #failures = 0;
 
-  constructor(runner: CallRunner, timeoutMs: number) {
+  constructor(runner: CallRunner, cluster: ClusterLink, timeoutMs: number) {
+    this.#cluster = cluster;
     this.#runner = runner;
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Returns the connection of the client that owns `runner`. */
-  static of(runner: CallRunner, timeoutMs: number): LiveConnection {
-    const connection = CONNECTIONS.get(runner) ?? new LiveConnection(runner, timeoutMs);
-    CONNECTIONS.set(runner, connection);
-    return connection;
-  }
-
-  /** Ends the subscriptions of one owner, or all of the client's subscriptions. */
-  static close(runner: CallRunner, owner?: object): void {
-    const connection = CONNECTIONS.get(runner);
-    if (connection === undefined) return;
-    for (const subscription of [...connection.#subscriptions.keys()]) {
-      if (owner === undefined || subscription.owner === owner) connection.#end(subscription);
-    }
-  }
-
-  /**
-   * Starts a subscription and returns a function that ends it.
-   * @throws WalraftError invalid_argument if the client has too many subscriptions
-   */
+  /** Starts a subscription and returns a function that ends it. */
   subscribe(subscription: Subscription): () => void {
-    if (this.#subscriptions.size >= SUBSCRIPTIONS_MAX) {
-      throw invalidArgument(
-        `Cannot subscribe: this client already has ${SUBSCRIPTIONS_MAX} subscriptions; end some, or create another client`,
-      );
-    }
     this.#subscriptions.set(subscription, { startMs: this.#nowMs, hash: undefined, index: undefined });
     this.#reopenIn(ADD_DELAY_MS);
     return () => {
@@ -121,8 +96,8 @@ export class LiveConnection {
     return true;
   }
 
-  #end(subscription: Subscription, error?: WalraftError): void {
-    if (this.#remove(subscription)) isolated(() => subscription.onEnd(error));
+  #end(subscription: Subscription, error: WalraftError): void {
+    if (this.#remove(subscription)) subscription.onEnd(error);
   }
 
   #disconnect(): void {
@@ -174,6 +149,7 @@ export class LiveConnection {
       isWrite: false,
       repeat: "always",
       purpose: "any",
+      cluster: this.#cluster,
       timeoutMs: this.#timeoutMs,
       signal: stream.end.signal,
     };
@@ -190,6 +166,7 @@ export class LiveConnection {
     this.#stream = undefined;
     this.#onStreamFailure(stream, failure);
     this.#retry(stream);
+    for (const subscription of this.#subscriptions.keys()) subscription.onOutage();
   }
 
   /** Builds the request body. Each attempt lists the subscriptions that are active at that time. */
@@ -202,7 +179,7 @@ export class LiveConnection {
     }));
     // The time limit applies to every run of a query, so it is not the request's remaining time.
     const timeoutMs = toNodeTimeoutMs(this.#timeoutMs);
-    return JSON.stringify({ index: this.#runner.seenIndex, subscriptions, timeout_ms: timeoutMs });
+    return JSON.stringify({ index: this.#cluster.session.highest, subscriptions, timeout_ms: timeoutMs });
   }
 
   #receive(stream: Stream, text: string): void {
@@ -212,7 +189,7 @@ export class LiveConnection {
     if (subscription === undefined || progress === undefined) return;
     if (event.error === undefined) {
       const index = event.index as number;
-      this.#runner.sawIndex(index);
+      this.#runner.sawIndex(index, this.#cluster);
       if (progress.index === undefined) this.#shareFirstIndex(stream, index);
       progress.index = index;
       // A result can change and change back before the node sends it.
@@ -271,7 +248,7 @@ export class LiveConnection {
 }
 
 /** Runs application code. An exception becomes an unhandled rejection and does not affect other subscriptions. */
-function isolated(callback: () => void): void {
+export function isolated(callback: () => void): void {
   try {
     callback();
   } catch (error) {

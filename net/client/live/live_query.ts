@@ -4,19 +4,19 @@ import { markReals, toStatementJson } from "../values/json_values.ts";
 import { toColumns, toNumber, toRows } from "../values/results.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import type { WalraftError } from "../walraft_error.ts";
-import type { LiveConnection, Subscription } from "./live_connection.ts";
+import type { LiveRouter, OwnedSubscription } from "./live_router.ts";
 import type { LiveOptions, LiveQuery } from "./live_types.ts";
 
-/** A database handle and its client's connection. */
+/** A database handle and its client's subscriptions. */
 export interface LiveTarget {
-  readonly connection: LiveConnection;
+  readonly router: LiveRouter;
   readonly owner: { readonly name: string };
 }
 
 /** Starts a subscription that also ends, without an error, when any of the signals aborts. */
 export function subscribe(
-  { connection, owner }: LiveTarget,
-  { fields, onResult, onEnd }: Omit<Subscription, "owner">,
+  { router, owner }: LiveTarget,
+  { fields, onResult, onEnd }: Omit<OwnedSubscription, "owner">,
   signals: readonly (AbortSignal | undefined)[],
 ): () => void {
   const end = (error?: WalraftError): void => {
@@ -24,7 +24,7 @@ export function subscribe(
     onEnd(error);
   };
   const onAbort = (): void => end();
-  const unsubscribe = connection.subscribe({
+  const unsubscribe = router.subscribe({
     fields: { database: owner.name, ...fields },
     owner,
     onResult,

@@ -2,8 +2,10 @@
 import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Json } from "../calls/attempt.ts";
+import type { ClusterLink } from "../calls/cluster_link.ts";
 import { Database } from "../database.ts";
-import type { WalraftError } from "../walraft_error.ts";
+import { FREE_HOPS } from "../fleet/router.ts";
+import { isWalraftError, type WalraftError } from "../walraft_error.ts";
 import type { QueryTarget } from "../query_calls.ts";
 import { withMessage } from "../tabular/rejected_row.ts";
 import {
@@ -51,7 +53,7 @@ const IN_TRANSACTION = { type: "not", cond: { type: "is_autocommit" } };
 /** The HTTP statuses of a node or proxy that serves only the HTTP API. */
 const NO_PIPELINE = [403, 404, 405];
 /** The server may keep the transaction after these errors, but it would then lack a valid statement. */
-const ENDING_CODES = /^(?:timeout|cancelled|view_expired|transaction_conflict)$/;
+const ENDING_CODES = /^(?:timeout|cancelled|view_expired|transaction_conflict|database_moved)$/;
 /** Matches the queries whose result can depend on the foreign key setting. */
 const USES_SETTING = /foreign_keys\b|\bcall\s*\(/i;
 
@@ -73,6 +75,8 @@ export class ServerTransaction implements OpenTransaction {
   #baton: string | undefined;
   /** The node that responded last. */
   #url: string | undefined;
+  /** The cluster that issued the baton. */
+  #cluster: ClusterLink | undefined;
   #timeoutMs: number = LIMITS.requestMsDefault;
   /** Each request waits for the previous one, whose response has the next baton. */
   #previous: Promise<unknown> = Promise.resolve();
@@ -121,7 +125,7 @@ export class ServerTransaction implements OpenTransaction {
    * @throws NoStreams
    */
   async begin(statements: readonly string[], options: SendOptions): Promise<void> {
-    await this.#batch(statements.map((sql) => ({ stmt: { sql } })), options).catch((error) => {
+    await this.#open(statements.map((sql) => ({ stmt: { sql } })), options).catch((error) => {
       if (!NO_PIPELINE.includes(error.status)) throw error;
     });
     if (this.#holdsLock !== undefined) return;
@@ -130,6 +134,23 @@ export class ServerTransaction implements OpenTransaction {
       "Cannot run a transaction that is partly rolled back or needs several requests: " +
         "that needs walraft 0.5 or later, and access to its libSQL routes",
     );
+  }
+
+  /** Sends the first request. If one of its statements meets a move, starts again in the new cluster. */
+  async #open(steps: readonly Json[], options: SendOptions): Promise<unknown> {
+    const { runner: { router }, defaults: { timeoutMs } } = this.#target;
+    for (let hops = 0;; hops++) {
+      try {
+        return await this.#batch(steps, options);
+      } catch (error) {
+        const follows = this.#cluster !== undefined && !router.isPinned && hops < FREE_HOPS;
+        if (!follows || !isWalraftError(error, "database_moved")) throw error;
+        await router.follow(error, { timeoutMs, signal: options.signal });
+      }
+      this.#hasEnded = false;
+      this.#url = this.#cluster = this.#holdsLock = undefined;
+      this.#timeoutMs = LIMITS.requestMsDefault;
+    }
   }
 
   /** Takes the write lock first if the statements write, because a script cannot retry after a conflict. */
@@ -255,7 +276,8 @@ export class ServerTransaction implements OpenTransaction {
         repeat: baton === undefined ? "always" : "if_unsent",
         purpose: "leader",
         preferred: this.#url,
-        onNode: (url) => this.#url = url,
+        cluster: this.#cluster,
+        onNode: (url, cluster) => [this.#url, this.#cluster] = [url, cluster],
         timeoutMs: (options?.timeoutMs ?? 0) + ROUND_TRIP_MS,
         signal: options?.signal,
       });

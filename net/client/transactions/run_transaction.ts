@@ -3,10 +3,10 @@ import { watchWrites } from "../calls/awaited_writes.ts";
 import { planRetry } from "../calls/retry.ts";
 import type { QueryTarget } from "../query_calls.ts";
 import type { CallOptions } from "../values/row_types.ts";
-import { isWalraftError } from "../walraft_error.ts";
+import { amended, isWalraftError } from "../walraft_error.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
 import { Transaction } from "./transaction.ts";
-import { amended, TransactionStream } from "./transaction_stream.ts";
+import { TransactionStream } from "./transaction_stream.ts";
 
 /** The maximum number of attempts per transaction. The timeout is usually reached first. */
 const ATTEMPTS_MAX = 8;
@@ -67,7 +67,8 @@ export async function runTransaction<T>(
         random: runtime.random(),
       });
       if (!plan.again) throw error;
-      await runtime.sleep(plan.pauseMs, signal);
+      // The new cluster is ready as soon as the old one reports the move.
+      if (!isWalraftError(error, "database_moved")) await runtime.sleep(plan.pauseMs, signal);
     }
   }
 }

@@ -1,9 +1,11 @@
 /** Runs a multi-request transaction as a stream in libSQL's pipeline protocol (`net/protocols/hrana`). */
 import type { Json } from "../calls/attempt.ts";
+import type { ClusterLink } from "../calls/cluster_link.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
+import { FREE_HOPS } from "../fleet/router.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
 import { hasCommitted, type TransactionTarget } from "./commit_outcome.ts";
-import { toWalraftError, WalraftError, type WalraftErrorFields } from "../walraft_error.ts";
+import { amended, toWalraftError, WalraftError } from "../walraft_error.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 
 export interface StreamOptions extends TransactionTarget {
@@ -35,6 +37,8 @@ export class TransactionStream {
   #baton: string | undefined;
   /** The node that responded last. Any node can forward a request, but others may be down. */
   #url: string | undefined;
+  /** The cluster that issued the baton. The stream stays there even if its database moves. */
+  #cluster: ClusterLink | undefined;
   /** What COMMIT would do: store the key, or nothing. Undefined without a key, or if an older node ignored it. */
   #commitKind: "keyed" | "empty" | undefined;
   #failure: WalraftError | undefined;
@@ -61,8 +65,9 @@ export class TransactionStream {
   /**
    * Runs the statements atomically. If one fails, the earlier ones in the list are undone and a WalraftError
    * is thrown.
+   * @param hops the number of clusters that have already reported a move
    */
-  async run(statements: readonly HranaStatement[]): Promise<HranaResult[]> {
+  async run(statements: readonly HranaStatement[], hops = 0): Promise<HranaResult[]> {
     const isList = statements.length > 1;
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
     const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
@@ -81,7 +86,25 @@ export class TransactionStream {
     const index = failed - before.length;
     const place = isList && index >= 0 && index < statements.length ? { statement_index: index } : {};
     const error = toError({ ...errors[failed]?.error, ...place });
-    throw error.retry === "safe" || failed < first.length ? this.#end(error, error.retry === "safe") : error;
+    if (first.length > 0 && this.#wasMoved(error) && hops < FREE_HOPS) {
+      await this.#follow(error);
+      return await this.run(statements, hops + 1);
+    }
+    const isLost = error.retry === "safe" || this.#wasMoved(error);
+    throw isLost || failed < first.length ? this.#end(error, isLost) : error;
+  }
+
+  /** Abandons a stream whose first request met a move, so that the next request goes to the new cluster. */
+  async #follow(error: WalraftError): Promise<void> {
+    const { runner, deadlineMs, signal } = this.#options;
+    this.#hasChanges = false;
+    await this.rollback();
+    this.#url = this.#cluster = undefined;
+    await runner.router.follow(error, { timeoutMs: deadlineMs - runner.runtime.nowMs(), signal }).catch(
+      (failure) => {
+        throw this.#end(failure, failure.retry === "safe");
+      },
+    );
   }
 
   /** @throws WalraftError with `mayHaveCommitted` set if the outcome is unknown */
@@ -93,7 +116,7 @@ export class TransactionStream {
       const { step_errors: [failed] } = await this.#send([{ stmt: { sql: "COMMIT" } }], true);
       if (failed === null || failed === undefined) return;
       const error = toError(failed.error);
-      throw this.#end(error, error.retry === "safe");
+      throw this.#end(error, error.retry === "safe" || this.#wasMoved(error));
     } catch (thrown) {
       const error = thrown as WalraftError;
       if (!error.mayHaveCommitted) throw error;
@@ -157,7 +180,10 @@ export class TransactionStream {
       const isBatonRejected = (thrown as WalraftError).details.field === "baton";
       const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
       const isUndone = !isLast || !error.mayHaveCommitted;
-      throw this.#end(error, isUndone && (error.retry !== "never" || isBatonRejected));
+      throw this.#end(
+        error,
+        isUndone && (error.retry !== "never" || isBatonRejected || this.#wasMoved(error)),
+      );
     }
   }
 
@@ -188,7 +214,8 @@ export class TransactionStream {
       repeat: baton === undefined ? "always" : "if_unsent",
       purpose: "leader",
       preferred,
-      onNode: (url) => this.#url = url,
+      cluster: this.#cluster,
+      onNode: (url, cluster) => [this.#url, this.#cluster] = [url, cluster],
       timeoutMs,
       signal,
     });
@@ -197,15 +224,16 @@ export class TransactionStream {
     return response.results as [];
   }
 
+  /** Whether a move interrupted an open stream. If a request without a baton fails, the move cannot be followed. */
+  #wasMoved({ code }: WalraftError): boolean {
+    return code === "database_moved" && this.#cluster !== undefined && !this.#options.runner.router.isPinned;
+  }
+
   /** Returns the error for this and all further calls. */
   #end(failure: WalraftError, isLost: boolean): WalraftError {
     this.#isLost = isLost;
     return this.#failure = isLost ? amended(failure, { retry: "safe", mayHaveCommitted: false }) : failure;
   }
-}
-
-export function amended(error: WalraftError, fields: Partial<WalraftErrorFields>): WalraftError {
-  return new WalraftError({ ...error, message: error.message, cause: error.cause, ...fields });
 }
 
 /**

@@ -43,11 +43,9 @@ export class WireDatabase extends Database {
     const { database, dial = dialDeno, connectionsMax = CONNECTIONS_MAX, ...others } = options;
     const sockets = new WireSockets(dial, connectionsMax);
     const list = typeof addresses === "string" ? addresses.split(",") : addresses;
-    const { runner, defaults } = clientDeps(list.map(toUrl), {
-      answerBytesMax: RESPONSE_BYTES_MAX,
-      ...others,
-      fetch: fetchOver(sockets),
-    });
+    const own = { answerBytesMax: RESPONSE_BYTES_MAX, ...others, fetch: fetchOver(sockets) };
+    // A fleet lists only HTTP URLs, so this client cannot follow a move.
+    const { runner, defaults } = clientDeps(list.map(toUrl), own, undefined, { clusterId: undefined });
     super(database, runner, defaults);
     this.#sockets = sockets;
     this.#sawIndex = (index) => runner.sawIndex(index);

@@ -1,5 +1,6 @@
-import { ERROR_CODES, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
+import { NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
+import { retryAdviceOf } from "../../common/error_body.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { QueryRequest, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
@@ -96,7 +97,7 @@ export class CallRequests {
       if (!(error instanceof NodeError)) throw error;
       // Omit the leader's HTTP address. The client can get the dqlite address with a Leader request.
       const { leader: _, ...details } = error.details;
-      const { retry, mayHaveCommitted } = ERROR_CODES[error.code];
+      const [retry, { mayHaveCommitted }] = [retryAdviceOf(error.code), error];
       return respond({ kind: "error", error: { ...toErrorRecord(error), details }, retry, mayHaveCommitted });
     }
   }

@@ -105,7 +105,7 @@ Deno.test("end users", async (t) => {
     for (const [request, body] of requests) {
       assert.equal((await send(ann, request, body, "forbidden")).status, 403, request);
     }
-    const allowed = ["root", "live", "ready", "openapi", "me", "outcome", "open_link"];
+    const allowed = ["root", "live", "ready", "openapi", "me", "outcome", "open_link", "fleet", "locate"];
     for (const { id, path } of ROUTES.filter(({ id, method }) => method === "GET" && !allowed.includes(id))) {
       const query = id.startsWith("diff") ? "?from_as_of=1" : "";
       const { error } = await send(ann, `GET ${path.replace(/\{\w+\}/g, "main")}${query}`);

@@ -155,6 +155,11 @@ const OVERRIDES: {
     );
     return [...known.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
   },
+  async fleetView({ node, principal }, level) {
+    const view = await node.fleetView(level);
+    // The problem may name the fleet's store.
+    return view !== undefined && principal.isEndUser === true ? { ...view, problem: undefined } : view;
+  },
   async listMoved(client, range = {}) {
     const names = await client.node.listMoved({ ...range, limit: undefined });
     return names.filter((name) => client.principal.role !== "client" || client.knows(name)).slice(
@@ -382,7 +387,9 @@ class Client {
 
   #checkAndRun(name: keyof NodeService, need: Exclude<Need, "nothing">, given: readonly unknown[]): unknown {
     try {
-      if (need !== "statement") rejectEndUser(this.principal, "serve the request");
+      // An end user's client needs these two to follow a move.
+      const isForRouting = name === "fleetView" || name === "locate";
+      if (need !== "statement" && !isForRouting) rejectEndUser(this.principal, "serve the request");
       this.#authorize(need, given[0]);
       const checked = this.checkToken();
       return checked === undefined ? this.#run(name, given) : checked.then(() => this.#run(name, given));

@@ -89,10 +89,25 @@ export class TenantCreation {
       // The call's own timeout does not apply. A short one would abort every attempt.
       await this.#node.branch(from, { name, isTemplate: true, firstUse, timeoutMs: LIMITS.requestMsDefault });
     } catch (error) {
-      if (!(error instanceof NodeError) || error.code !== "database_exists") throw this.#failed(name, error);
+      if (error instanceof NodeError && error.code === "database_moved") await this.#redirect(name, error);
+      else if (!(error instanceof NodeError) || error.code !== "database_exists") {
+        throw this.#failed(name, error);
+      }
     }
     // This waits until the database is visible on this node, so that even a stale read finds it.
     await this.#node.describeDatabase(name);
+  }
+
+  /**
+   * Sends the call to the template's cluster, which alone can create the database. Returns if the name already has
+   * an owner, because that cluster would send the call back.
+   */
+  async #redirect(name: string, { details }: NodeError): Promise<void> {
+    if ((await this.#node.locate(name, LIMITS.moveHoldMsMax)).state !== "unowned") return;
+    const message =
+      `Database ${name} must be created in cluster ${details.cluster}, which has its template; ` +
+      `send the request to ${details.location}`;
+    throw new NodeError("database_moved", message, { ...details, database: name });
   }
 
   #failed(database: string, error: unknown): unknown {

@@ -25,7 +25,7 @@ import type { AppDeps } from "./exchange.ts";
 
 const WAITING_PATH = /^\/v1\/(live|jobs\/ready|databases\/[^/]+\/(changes|call\/jobs\/next))$/;
 /** All other headers come from the handshake, so that a page cannot choose its `origin` or `host`. */
-const MESSAGE_HEADERS = ["accept", "authorization", "content-type", "walraft-cluster"];
+const MESSAGE_HEADERS = ["accept", "authorization", "content-type", "walraft-cluster", "walraft-scope"];
 const Message = z.object({
   method: z.enum(["GET", "POST"]),
   query: z.string(),

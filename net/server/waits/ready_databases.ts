@@ -166,7 +166,7 @@ export class ReadyDatabases {
     } catch (error) {
       const code = error instanceof NodeError ? error.code : undefined;
       if (code === "unauthorized") this.stop();
-      return code === "database_not_found" ? null : RETRY_MS;
+      return code === "database_not_found" || code === "database_moved" ? null : RETRY_MS;
     }
   }
 

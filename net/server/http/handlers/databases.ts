@@ -22,6 +22,8 @@ const UPLOAD_TYPES = new Set(["", FILE_TYPE, "application/x-sqlite3", "applicati
 /** `GET /v1/databases` */
 export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
   const { level, ...range } = exchange.query(ListQuery);
+  // A cluster that has left its fleet cannot list, and another cluster can join during the listing.
+  await exchange.requireClusterScope("list the databases", "stale");
   const databases = await exchange.node.listDatabases(level, range);
   await exchange.requireClusterScope("list the databases", "stale");
   return await exchange.respondWithList(

@@ -1,0 +1,18 @@
+import { KnownCluster } from "./known_cluster.ts";
+import { SessionIndex } from "./session_index.ts";
+import type { Topology } from "./topology.ts";
+
+/** What a client knows about one cluster. It has several of these only in a fleet. */
+export class ClusterLink {
+  readonly topology: Topology;
+  readonly known: KnownCluster;
+  readonly session: SessionIndex = new SessionIndex();
+  /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
+  streamUrl: string | undefined;
+  lastDiscoveryMs: number = Number.NEGATIVE_INFINITY;
+
+  constructor(topology: Topology, clusterId?: string) {
+    this.topology = topology;
+    this.known = new KnownCluster(clusterId);
+  }
+}

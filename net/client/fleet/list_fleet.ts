@@ -1,0 +1,128 @@
+/** Lists the databases of all clusters in a fleet. */
+import type { NameRange } from "../../../core/base/name_range.ts";
+import type { Json } from "../calls/attempt.ts";
+import type { CallRunner } from "../calls/call_runner.ts";
+import type { ClusterLink } from "../calls/cluster_link.ts";
+import { type DatabaseInfo, toDatabaseInfo, toDatabaseInfos } from "../cluster/cluster_types.ts";
+import { SETTINGS_DATABASE } from "../database_patterns.ts";
+import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
+import type { CallLimits } from "./router.ts";
+
+/** One cluster's part of a page. */
+interface Part {
+  readonly databases: readonly DatabaseInfo[];
+  /** The names that have moved to or from the cluster, or are moving. */
+  readonly moved: readonly string[];
+}
+
+/** The maximum number of concurrent requests for single databases. */
+const LOOKUPS_MAX = 16;
+
+/** Omits unused parameters, because older nodes reject unknown ones. */
+export function listQuery(range: NameRange, isStale = false): string {
+  const given = Object.entries({ level: isStale ? "stale" : undefined, ...range })
+    .flatMap(([name, value]) => value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]);
+  return given.length === 0 ? "" : `?${given.join("&")}`;
+}
+
+/**
+ * The clusters respond at different times, so a database that moves can be in two of their lists, or in none. Each
+ * cluster is therefore asked for its moved names afterward, and such a database is looked up by name.
+ */
+export class FleetListing {
+  readonly #runner: CallRunner;
+  readonly #isStale: boolean;
+  readonly #signal: AbortSignal | undefined;
+  readonly #deadlineMs: number;
+
+  constructor(runner: CallRunner, isStale: boolean, { timeoutMs, signal }: CallLimits) {
+    this.#runner = runner;
+    this.#isStale = isStale;
+    this.#signal = signal;
+    this.#deadlineMs = runner.runtime.nowMs() + timeoutMs;
+  }
+
+  /** @throws WalraftError if a cluster is unavailable, or has lost a database in the range */
+  async list({ prefix, after, limit }: NameRange): Promise<DatabaseInfo[]> {
+    const clusters = await this.#clusters();
+    let found: DatabaseInfo[] = [];
+    do {
+      const range = { prefix, after, limit };
+      const parts = await Promise.all(clusters.map(([name, cluster]) => this.#partOf(name, cluster, range)));
+      const lists = parts.flatMap(({ databases, moved }) => [databases.map(({ name }) => name), moved]);
+      // A full list may continue, so the page is complete only up to the earliest end of such a list.
+      after = lists.flatMap((list) => list.length === limit ? list.slice(-1) : []).sort()[0];
+      const page = [...new Set(lists.flat())].filter((name) => after === undefined || name <= after).sort();
+      found = found.concat(await this.#describeAll(page, parts));
+    } while (after !== undefined && found.length < limit!);
+    return found.slice(0, limit);
+  }
+
+  /** Returns the clusters that have not left. */
+  async #clusters(): Promise<[string, ClusterLink][]> {
+    const fleet = await this.#runner.router.readFleet(this.#isStale ? "stale" : "linearizable", this.#limits);
+    return fleet!.clusters.filter(({ state }) => state !== "left")
+      .map(({ name }) => [name, this.#runner.router.routes.named(name) ?? changed(name)]);
+  }
+
+  async #partOf(name: string, cluster: ClusterLink, range: NameRange): Promise<Part> {
+    const { routes } = this.#runner.router;
+    try {
+      const listed = toDatabaseInfos(
+        await this.#read(`/v1/databases${listQuery(range, this.#isStale)}`, cluster),
+      );
+      // The moved names need a leader, and a stale listing may be incomplete anyway.
+      const { names = [] } = this.#isStale
+        ? {}
+        : await this.#read(`/v1/fleet/moved${listQuery(range)}`, cluster);
+      for (const each of listed) if (each.name !== SETTINGS_DATABASE) routes.set(each.name, name);
+      return { databases: listed.map((each) => ({ ...each, cluster: name })), moved: names as string[] };
+    } catch (thrown) {
+      const error = thrown as WalraftError;
+      throw amended(error, { message: `Cannot list the databases of cluster ${name}: ${error.message}` });
+    }
+  }
+
+  async #describeAll(names: readonly string[], parts: readonly Part[]): Promise<DatabaseInfo[]> {
+    const { routes } = this.#runner.router;
+    const listed = new Map<string, DatabaseInfo | undefined>();
+    for (const each of parts.flatMap(({ databases }) => databases)) {
+      // Every cluster has its own settings database, and the client's calls reach only the home cluster's.
+      if (each.name === SETTINGS_DATABASE && routes.named(each.cluster!) !== routes.home) continue;
+      listed.set(each.name, listed.has(each.name) && !this.#isStale ? undefined : each);
+    }
+    const unsure = names.filter((name) => listed.get(name) === undefined && name !== SETTINGS_DATABASE);
+    while (unsure.length > 0) {
+      const lookups = unsure.splice(0, LOOKUPS_MAX);
+      await Promise.all(lookups.map(async (name) => listed.set(name, await this.#describe(name))));
+    }
+    return names.flatMap((name) => listed.get(name) ?? []);
+  }
+
+  /** Returns undefined if the database was dropped. */
+  async #describe(name: string): Promise<DatabaseInfo | undefined> {
+    try {
+      const info = toDatabaseInfo(await this.#read(`/v1/databases/${encodeURIComponent(name)}`));
+      return { ...info, cluster: this.#runner.router.routes.nameOf(name) };
+    } catch (error) {
+      if (isWalraftError(error, "database_not_found")) return undefined;
+      throw error;
+    }
+  }
+
+  #read(path: string, cluster?: ClusterLink): Promise<Json> {
+    const purpose = this.#isStale ? "any" : "leader";
+    const call = { method: "GET", path, isWrite: false, repeat: "always", purpose } as const;
+    return this.#runner.run({ ...call, cluster, isScoped: cluster !== undefined, ...this.#limits });
+  }
+
+  get #limits(): CallLimits {
+    return { timeoutMs: Math.ceil(this.#deadlineMs - this.#runner.runtime.nowMs()), signal: this.#signal };
+  }
+}
+
+/** A concurrent call has read a newer list of clusters. */
+function changed(name: string): never {
+  const message = `Cannot list the databases: cluster ${name} has just left the fleet or changed; try again`;
+  throw new WalraftError({ code: "fleet_unavailable", message, retry: "safe", mayHaveCommitted: false });
+}

@@ -1,0 +1,58 @@
+import { deepStrictEqual, rejects } from "node:assert/strict";
+import { ClientFleet } from "../../../tests/support/client_fleet.ts";
+import type { ListOptions } from "../values/row_types.ts";
+
+async function withTeams(): Promise<ClientFleet> {
+  const fixture = await ClientFleet.start({ a: 1, b: 1 });
+  for (const [at, cluster] of [..."aababa"].entries()) {
+    await fixture.fleet.execute(cluster, `team-${at}`, "CREATE TABLE t (a)");
+  }
+  return fixture;
+}
+
+async function list(fixture: ClientFleet, options: ListOptions = {}): Promise<string> {
+  const listed = await fixture.client("a").databases({ prefix: "team-", ...options });
+  return listed.map(({ name, cluster }) => name.slice("team-".length) + cluster).join(" ");
+}
+
+Deno.test("a listing covers the fleet in pages, and fails if a cluster is down", async () => {
+  await using fixture = await withTeams();
+  const { fleet } = fixture;
+  for (const name of ["team-0", "team-1"]) await fleet.move(name, "a", "b");
+  deepStrictEqual(await fleet.finish(list(fixture)), "0b 1b 2b 3a 4b 5a");
+  for (const name of ["team-0", "team-1"]) await fleet.finish(fixture.client("b").dropDatabase(name));
+  deepStrictEqual(await fleet.finish(list(fixture, { limit: 2 })), "2b 3a");
+  deepStrictEqual(await fleet.finish(list(fixture, { limit: 3, after: "team-3", level: "stale" })), "4b 5a");
+  fixture.unreachable.add("b");
+  await rejects(fleet.finish(list(fixture)), { code: "network_error", message: /of cluster b/ });
+});
+
+Deno.test("a database that moves between the responses of two clusters is listed once", async () => {
+  await using fixture = await withTeams();
+  const { fleet } = fixture;
+  // Cluster a responds after the move, so the database is first in neither list, and then in both.
+  for (const [from, to] of ["ab", "ba"]) {
+    const moved = Promise.withResolvers<void>();
+    let hasListed = false;
+    fixture.intercept = async (url, { headers }, send) => {
+      if (url.includes("8001/v1/databases?") && "walraft-scope" in headers!) await moved.promise;
+      const response = await send();
+      hasListed ||= url.includes("8101/v1/fleet/moved");
+      return response;
+    };
+    const listing = list(fixture);
+    await fleet.until(() => hasListed);
+    await fleet.move("team-0", from!, to!);
+    moved.resolve();
+    deepStrictEqual(await fleet.finish(listing), `0${to} 1a 2b 3a 4b 5a`);
+  }
+});
+
+Deno.test("migrateAll() reaches every tenant while tenants move", async () => {
+  await using fixture = await withTeams();
+  const { fleet } = fixture;
+  const migrations = ["ALTER TABLE t ADD b", "INSERT INTO t VALUES (1, 2)"];
+  const migrating = fixture.client("a").migrateAll("team-*", migrations, { concurrency: 1 });
+  for (const name of ["team-0", "team-5", "team-3"]) await fleet.move(name, "a", "b");
+  deepStrictEqual((await fleet.finish(migrating)).map(({ applied }) => applied), [2, 2, 2, 2, 2, 2]);
+});

@@ -7,8 +7,11 @@ const ROWS_MAX = 10;
 const FIGURES = ["total ms", "calls", "errors", "rows", "read", "written", "scanned"];
 
 /** Formats statistics for a terminal. Each statement is on its own line, because it is too long for a column. */
-export function formatStatistics({ statements, databases, slow, failed, silentMembers }: Statistics): string {
+export function formatStatistics(
+  { cluster, statements, databases, slow, failed, silentMembers }: Statistics,
+): string {
   const sections = [
+    cluster === undefined ? "" : `These statistics cover only cluster ${cluster} of the fleet\n`,
     silentMembers.map((id) => `node ${id} is unreachable or runs an older release, so it is not included\n`)
       .join(""),
     section("Databases", ["database", ...FIGURES], databases, (each) => [each.name, ...figuresOf(each)]),

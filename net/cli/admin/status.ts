@@ -165,14 +165,24 @@ export function formatDatabases(
   if (typeof databases === "string") return `databases unknown: ${databases}\n`;
   if (databases.length === 0) return "no databases\n";
   const hasNotes = databases.some(({ undone }) => undone);
+  const hasClusters = databases.some(({ cluster }) => cluster !== undefined);
   return alignTable(
-    ["database", "pages", "size", "index", "checkpoint", ...hasNotes ? ["note"] : []],
+    [
+      "database",
+      "pages",
+      "size",
+      "index",
+      "checkpoint",
+      ...hasClusters ? ["cluster"] : [],
+      ...hasNotes ? ["note"] : [],
+    ],
     databases.map((database) => [
       database.name,
       String(database.pages),
       formatBytes(database.bytes),
       String(database.index),
       String(database.checkpointIndex),
+      ...hasClusters ? [database.cluster ?? ""] : [],
       ...hasNotes ? [database.undone ? "kept by a rollback" : ""] : [],
     ]),
     [false, true, true, true, true],

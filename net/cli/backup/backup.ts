@@ -21,7 +21,8 @@ file is complete and synced to disk. With --all, a failed database does not stop
 lists the failures and the exit code is 1. When writing to standard output, only the exit code shows whether
 the backup is complete, so use set -o pipefail in scripts.
 
-Tokens, quotas and change feed consumers are saved only by --all with an admin token.
+Tokens, quotas and change feed consumers are saved only by --all with an admin token. In a fleet, --all saves
+the databases of all clusters, and fails if one is unavailable.
 
 To recover deleted rows, back up the database with --as-of and restore the file under another name.
 

@@ -2,13 +2,14 @@
 import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
-import { isWalraftError } from "../../client/mod.ts";
+import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { CopyOptions, StateOptions } from "./file_options.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { savedOrigin, saveOrigin } from "./backup_origin.ts";
+import { inClusterOf, saveOtherSettings } from "./fleet_backup.ts";
 import { leaveUsedIndexes } from "./index_range.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
@@ -34,7 +35,10 @@ export async function runBackup(
 ): Promise<number> {
   const { database, path, replace, level, asOf } = options;
   const { client, signal, output } = context;
-  const present = new Map((await client.databases({ level, signal })).map((each) => [each.name, each]));
+  const listed = await findDatabases(options, context);
+  const present = new Map(listed.map((each) => [each.name, each]));
+  const pointInTime = asOf === undefined ? {} : { asOf };
+  const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...pointInTime };
   if (present.size === 0 && asOf === undefined) {
     throw new Error("Nothing to back up: the cluster has no databases");
   }
@@ -50,22 +54,38 @@ export async function runBackup(
   const code = await copyEach(copies, context, async ({ name }) => {
     const file = entries === undefined ? path : await pathForName(path, entries, name, ".db");
     using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name)?.bytes : undefined);
-    const pointInTime = asOf === undefined ? {} : { asOf };
-    const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...pointInTime };
     const bytes = await saveDatabase(client.database(name), file, call, output, (n) => bar.update(n));
     if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
-    if (!isStandardOutput(file)) await saveRelease(name, file, { level, ...pointInTime }, context);
+    if (!isStandardOutput(file)) {
+      await saveRelease(name, file, { level, ...pointInTime }, await inClusterOf(name, context));
+    }
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   });
-  if (database === undefined) await saveOrigin(path, context);
+  if (database === undefined) {
+    await saveOrigin(path, context);
+    const note = await saveOtherSettings(path, listed, call, context);
+    if (note !== undefined) output.stdout(`${note}\n`);
+  }
   // Reading the settings needs a leader, which a stale backup must not wait for.
   const note = database === undefined
     ? await omittedWithAll(context)
     : level === "stale"
     ? undefined
-    : await omittedWith(database, context);
+    : await omittedWith(database, await inClusterOf(database, context));
   if (note !== undefined) output[isStandardOutput(path) ? "stderr" : "stdout"](`${note}\n`);
   return code;
+}
+
+/** The backup of one database avoids a listing if it can, because that needs every cluster of a fleet. */
+async function findDatabases(
+  { database, level }: CopyOptions & StateOptions,
+  { client, signal }: ClientContext,
+): Promise<DatabaseInfo[]> {
+  if (database === undefined || level === "stale") return await client.databases({ level, signal });
+  return await client.describeDatabase(database, { signal }).then((found) => [found], (error) => {
+    if (!isWalraftError(error) || error.retry !== "never") throw error;
+    return client.databases({ signal });
+  });
 }
 
 export async function runRestore(options: Connected<CopyOptions>, context: ClientContext): Promise<number> {

@@ -4,7 +4,7 @@
  */
 import { messageOf } from "../../../core/base/thrown.ts";
 import { undoneName } from "../../../core/service/undone_name.ts";
-import { isWalraftError } from "../../client/mod.ts";
+import { Client, isWalraftError } from "../../client/mod.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { saveDatabase } from "./save_database.ts";
@@ -32,6 +32,9 @@ export async function replaceDatabase<Result>(
   const { database, hasTables, timeoutMs, send } = replacement;
   if (!hasTables || !lacksTables(replacement.source.header)) return await send(database, replacement.source);
   const { client, output, signal } = context;
+  // An upload never follows a move, so this fails before a copy is left in the wrong cluster.
+  const { routes } = Client.depsOf(client).runner.router;
+  if (routes.of(database) !== routes.home) return await send(database, replacement.source);
   const warn = (where: string, undo: string): void =>
     output.stderr(
       `Warning: the source has no tables, so the previous contents of ${database} were kept ${where}. ` +

@@ -67,6 +67,8 @@ export interface DatabaseStatistics extends StatementTotals {
 }
 
 export interface Statistics {
+  /** In a fleet, the name of the only cluster that `Client.statistics` covers. */
+  readonly cluster?: string | undefined;
   /** Sorted by total time, highest first. */
   readonly statements: readonly StatementStatistics[];
   /** Sorted by total time, highest first. */
@@ -84,8 +86,11 @@ export function periodQuery({ period = "all" }: StatisticsOptions): string {
   return period === "all" ? "" : `?period=${encodeURIComponent(period)}`;
 }
 
-export function toStatistics({ statements, databases, slow, failed, silent_members }: Json): Statistics {
+export function toStatistics(
+  { cluster, statements, databases, slow, failed, silent_members }: Json,
+): Statistics {
   return {
+    ...typeof cluster === "string" && { cluster },
     statements: (statements as Json[]).map(inCamelCase<StatementStatistics>),
     databases: (databases as Json[]).map(inCamelCase<DatabaseStatistics>),
     slow: (slow as Json[]).map(inCamelCase<RecentStatement>),

@@ -40,6 +40,8 @@ export interface DatabaseTraffic {
 }
 
 export interface Traffic {
+  /** In a fleet, the name of the only cluster that the figures cover. */
+  readonly cluster?: string | undefined;
   readonly stepMs: number;
   /** The traffic of each node. The list is empty if the token has the role `client`. */
   readonly members: readonly MemberTraffic[];
@@ -75,8 +77,9 @@ interface MemberJson {
   readonly age_ms: number | null;
 }
 
-export function toTraffic({ step_ms, members, databases, silent_members }: Json): Traffic {
+export function toTraffic({ cluster, step_ms, members, databases, silent_members }: Json): Traffic {
   return {
+    ...typeof cluster === "string" && { cluster },
     stepMs: step_ms as number,
     members: (members as readonly MemberJson[]).map((member) => ({
       id: member.id,

@@ -376,6 +376,7 @@ const Calls = z.strictObject({
 });
 
 export const Traffic = z.strictObject({
+  cluster: z.string().optional().describe("In a fleet, the name of the only cluster that the figures cover"),
   step_ms: z.number(),
   /** Empty for tokens with the role `client`. */
   members: z.array(z.strictObject({

@@ -35,6 +35,7 @@ const RecentRuns = z.array(z.strictObject({
 })).describe("Up to 100 runs, newest first");
 
 export const Statistics = z.strictObject({
+  cluster: z.string().optional().describe("In a fleet, the name of the only cluster that the figures cover"),
   statements: z.array(z.strictObject({ ...IDENTITY, ...TOTALS, p99_ms: z.number() }))
     .describe("The top 300 by total time"),
   databases: z.array(z.strictObject({ name: z.string(), ...TOTALS })).describe("The top 100 by total time"),

@@ -317,6 +317,12 @@ export class Exchange {
     return headers;
   }
 
+  /** Returns the field that labels a report about one cluster of a fleet. */
+  async clusterLabel(): Promise<{ readonly cluster?: string }> {
+    const view = this.node.hasFleetStore() ? await this.node.fleetView("stale") : undefined;
+    return view === undefined ? {} : { cluster: view.cluster };
+  }
+
   /**
    * Rejects a request that would silently cover only one of a fleet's clusters, unless the caller asked for that
    * with the header `walraft-scope: cluster`.

@@ -41,6 +41,7 @@ export async function traffic(exchange: Exchange): Promise<HttpResponse> {
   return exchange.respond(
     200,
     {
+      ...await exchange.clusterLabel(),
       step_ms: stepMs,
       members: members.map((member) => toMemberTrafficBody(member, nowMs)),
       databases: databases.map(({ name, reads, writes }) => ({

@@ -16,7 +16,8 @@ export async function statistics(exchange: Exchange): Promise<HttpResponse> {
 /** `GET /v1/cluster/statistics` */
 export async function clusterStatistics(exchange: Exchange): Promise<HttpResponse> {
   const { period } = exchange.query(StatisticsQuery);
-  return exchange.respond(200, toBody(await exchange.node.clusterStatistics(undefined, period)));
+  const report = await exchange.node.clusterStatistics(undefined, period);
+  return exchange.respond(200, { ...await exchange.clusterLabel(), ...toBody(report) } satisfies Body);
 }
 
 function toBody({ statements, databases, slow, failed, unreachable }: StatisticsReport): Body {

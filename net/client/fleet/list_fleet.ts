@@ -17,6 +17,8 @@ interface Part {
 
 /** The maximum number of concurrent requests for single databases. */
 const LOOKUPS_MAX = 16;
+/** How long a stale listing waits for a leader. */
+const LEADER_MS_MAX = 2_000;
 
 /** Omits unused parameters, because older nodes reject unknown ones. */
 export function listQuery(range: NameRange, isStale = false): string {
@@ -71,16 +73,20 @@ export class FleetListing {
       const listed = toDatabaseInfos(
         await this.#read(`/v1/databases${listQuery(range, this.#isStale)}`, cluster),
       );
-      // The moved names need a leader, and a stale listing may be incomplete anyway.
-      const { names = [] } = this.#isStale
-        ? {}
-        : await this.#read(`/v1/fleet/moved${listQuery(range)}`, cluster);
+      const moved = await this.#movedNames(cluster, range);
       for (const each of listed) if (each.name !== SETTINGS_DATABASE) routes.set(each.name, name);
-      return { databases: listed.map((each) => ({ ...each, cluster: name })), moved: names as string[] };
+      return { databases: listed.map((each) => ({ ...each, cluster: name })), moved };
     } catch (thrown) {
       const error = thrown as WalraftError;
       throw amended(error, { message: `Cannot list the databases of cluster ${name}: ${error.message}` });
     }
+  }
+
+  async #movedNames(cluster: ClusterLink, range: NameRange): Promise<string[]> {
+    const path = `/v1/fleet/moved${listQuery(range)}`;
+    if (!this.#isStale) return (await this.#read(path, cluster)).names as string[];
+    // This needs a leader, and a stale listing must work without one.
+    return await this.#read(path, cluster, LEADER_MS_MAX).then(({ names }) => names as string[], () => []);
   }
 
   async #describeAll(names: readonly string[], parts: readonly Part[]): Promise<DatabaseInfo[]> {
@@ -110,10 +116,12 @@ export class FleetListing {
     }
   }
 
-  #read(path: string, cluster?: ClusterLink): Promise<Json> {
+  #read(path: string, cluster?: ClusterLink, timeoutMsMax = Infinity): Promise<Json> {
     const purpose = this.#isStale ? "any" : "leader";
     const call = { method: "GET", path, isWrite: false, repeat: "always", purpose } as const;
-    return this.#runner.run({ ...call, cluster, isScoped: cluster !== undefined, ...this.#limits });
+    const { timeoutMs, signal } = this.#limits;
+    const limits = { timeoutMs: Math.min(timeoutMs, timeoutMsMax), signal };
+    return this.#runner.run({ ...call, cluster, isScoped: cluster !== undefined, ...limits });
   }
 
   get #limits(): CallLimits {

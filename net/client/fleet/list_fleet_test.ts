@@ -48,6 +48,21 @@ Deno.test("a database that moves between the responses of two clusters is listed
   }
 });
 
+Deno.test("a listing fails if a cluster has lost a database", async () => {
+  await using fixture = await withTeams();
+  const { fleet } = fixture;
+  const b = fleet.cluster("b");
+  const disk = b.member(1).disk.clone(1);
+  await fleet.move("team-0", "a", "b");
+  b.crash(1);
+  Object.assign(b.member(1), { disk });
+  await b.boot(1);
+  await fleet.ready("b");
+  for (const level of ["linearizable", "stale"] as const) {
+    await rejects(fleet.finish(list(fixture, { level })), { code: "data_damaged", message: /team-0/ });
+  }
+});
+
 Deno.test("migrateAll() reaches every tenant while tenants move", async () => {
   await using fixture = await withTeams();
   const { fleet } = fixture;

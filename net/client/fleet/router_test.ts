@@ -149,6 +149,23 @@ Deno.test("a route outlasts an outage of the configured cluster, and the end of 
   deepStrictEqual(await fleet.finish(db.first(COUNT)), { n: 1 });
 });
 
+Deno.test("a route to a cluster that has been replaced leads to the replacement, at the same URL", async () => {
+  await using fixture = await withShop();
+  const { fleet } = fixture;
+  const db = fixture.client("a").database("shop");
+  await fleet.move("shop", "a", "b");
+  await fleet.finish(db.query(COUNT));
+  const [oldUrl] = fleet.urlsOf("b");
+  await fleet.add("new", 1);
+  await fleet.finish(fleet.steps("new")("replace", { cluster: "b", urls: [oldUrl!] }));
+  await fleet.finish(fleet.steps("a")("refresh", {}));
+  fixture.intercept = (url, init) => fixture.fetch(url.replace(oldUrl!, fleet.urlsOf("new")[0]!), init);
+  await rejects(fleet.finish(db.query(COUNT)), {
+    code: "data_damaged",
+    message: /moved here from cluster a/,
+  });
+});
+
 Deno.test("a client keeps working after its configured cluster has left", async () => {
   await using fixture = await withShop();
   const { fleet } = fixture;

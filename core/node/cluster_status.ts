@@ -1,5 +1,6 @@
 import { roleOf } from "../raft/membership.ts";
 import type { Group } from "../group/group.ts";
+import { fleetProblems } from "./fleet/fleet_health.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import type { ClusterStatus } from "../service/cluster.ts";
 
@@ -32,7 +33,7 @@ export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus>
     retainMs,
     changing: raft.status().membershipPending,
     refusedStatements: member.quarantine.rejected(),
-    problems: member.group.health.problems,
+    problems: [...member.group.health.problems, ...fleetProblems(member.group)],
     archive: member.group.archive.status,
     members,
   };

@@ -3,6 +3,7 @@ import { isCleanCopy } from "../group/writes/catalog_changes.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { Group } from "../group/group.ts";
 import type { StageTotals } from "../group/writes/commit_queue.ts";
+import { fleetMetrics } from "./fleet/fleet_health.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import type { Metric } from "../service/cluster.ts";
 import type { TransactionCounts } from "../service/sql.ts";
@@ -100,6 +101,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     ...timerMetrics(group),
     ...liveMetrics(group),
     ...archiveMetrics(group),
+    ...fleetMetrics(group),
     ...peerMetrics(runtime),
     ...writeMetrics(writes.commits.totals),
     ...transactionMetrics(writes.concurrent.counts),

@@ -73,6 +73,8 @@ export class Placements {
   #recent: Version<FleetChange>[] = [];
   /** The names that are sealed or arriving, or that were so at a recent index. */
   readonly mayBePending = new Set<string>();
+  /** The names that are lost, or that were so earlier. */
+  readonly #mayBeLost = new Set<string>();
   /** The names whose new writes the leader holds back, because it is about to seal them. */
   readonly sealing = new Set<string>();
   /** The index of a change that the leader has proposed but could not append, or 0. It fences every name. */
@@ -96,6 +98,7 @@ export class Placements {
     for (const value of change.placements ?? []) {
       this.#byName.set(value.name, [...this.#byName.get(value.name) ?? [], { index, value }]);
       if (isPending(value)) this.mayBePending.add(value.name);
+      if (value.state === "lost") this.#mayBeLost.add(value.name);
     }
   }
 
@@ -137,6 +140,10 @@ export class Placements {
       const placement = valueAt(versions, index);
       if (placement !== undefined) yield placement;
     }
+  }
+
+  lostNames(): string[] {
+    return [...this.#mayBeLost].filter((name) => this.at(name)?.state === "lost");
   }
 
   /** Returns the state for a catalog, or undefined if the cluster belongs to no fleet. */

@@ -99,6 +99,7 @@ export type ProblemKind =
   | "clock"
   | "corruption"
   | "data_directory"
+  | "fleet"
   | "other_cluster";
 
 /** A fault that a node found in its own work. */

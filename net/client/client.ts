@@ -493,7 +493,7 @@ export class Client {
       writes_per_second: writesPerSecond,
       executor_percent: executorPercent,
     };
-    await this.#change("POST", "/v1/quotas", { database, ...limits }, options, "always");
+    await this.#change("POST", "/v1/quotas", { database, ...limits }, options, "always", ownerOf(database));
   }
 
   /** Lists the configured compatibility settings. */
@@ -512,7 +512,14 @@ export class Client {
     options: CallOptions = {},
   ): Promise<void> {
     checkOptions("setCompatibility", change);
-    await this.#change("POST", "/v1/compatibility", { database, ...fieldsOf(change) }, options, "always");
+    await this.#change(
+      "POST",
+      "/v1/compatibility",
+      { database, ...fieldsOf(change) },
+      options,
+      "always",
+      ownerOf(database),
+    );
   }
 
   #read(path: string, options: CallOptions, purpose: Call["purpose"] = "leader"): Promise<Json> {
@@ -556,6 +563,11 @@ export class Client {
       signal: options.signal,
     });
   }
+}
+
+/** Routes a setting to its database's cluster. The default for all databases belongs to the client's own cluster. */
+function ownerOf(database: string): Pick<Call, "database"> {
+  return database === "*" ? {} : { database };
 }
 
 /**

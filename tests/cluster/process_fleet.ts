@@ -5,6 +5,9 @@ import { runCommandLine } from "../../net/cli/command_line.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
+/** An option for clusters of one node, which a stall cannot unsettle. Joining includes an election. */
+export const QUICK_ELECTION = "--election-timeout-ms=500";
+
 export interface FleetSetup {
   /** A bucket such as `s3://archive`, under which the fleet's store and the archives go. The default is a directory. */
   readonly bucket?: string;
@@ -119,6 +122,13 @@ export class ProcessFleet implements AsyncDisposable {
     const { code, out, err } = await this.run(name, ...words);
     equal(code, 0, `walraft ${words.join(" ")}: ${out}${err}`);
     return out;
+  }
+
+  /** Like `run`, but requires exit code 1. Returns all output. */
+  async fails(name: string, ...words: readonly string[]): Promise<string> {
+    const { code, out, err } = await this.run(name, ...words);
+    equal(code, 1, `walraft ${words.join(" ")}: ${out}${err}`);
+    return out + err;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -201,8 +201,10 @@ function errorsPage(): string {
 /** Starts a node to list the metrics, because each metric is declared in the code that updates it. */
 async function metricsPage(): Promise<string> {
   using archive = temporaryDirectory();
+  using fleet = temporaryDirectory();
   await using cluster = await ProcessCluster.start(1, [
     "--exit-with-parent",
+    `--fleet=${fleet.path}`,
     "--archive",
     archive.path,
     "--archive-every=1s",
@@ -217,7 +219,7 @@ async function metricsPage(): Promise<string> {
   const rows = [...text.matchAll(/^# HELP (\w+) (.*)\n# TYPE \1 (\w+)$/gm)]
     .map(([, name = "", help = "", type = ""]) => [code(name), type, help]).sort();
   return page("Metrics", [
-    "Every node serves these metrics in Prometheus format at `/metrics`. The archive metrics appear only with `--archive`. " +
+    "Every node serves these metrics in Prometheus format at `/metrics`. The archive metrics appear only with `--archive`, and the fleet metrics only with `--fleet`. " +
     "See [Deployment](../deployment.md) for alerts and a dashboard.",
     table(["Metric", "Type", "Description"], rows),
   ]);

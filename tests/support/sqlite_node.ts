@@ -87,12 +87,16 @@ export class SqliteNode extends ScriptedNode {
   #respond(request: SeenRequest): Response {
     const [, , area, encodedName, call] = request.path.replace(/\?.*/, "").split("/");
     if (area === "cluster") return clusterResponse([this], this);
+    if (area === "fleet") {
+      return request.method === "GET" ? answer({ fleet: null }) : failure("fleet_refused", {}, 409);
+    }
     if (area === "tokens" || area === "quotas") return answer({ [area]: [] });
     const name = decodeURIComponent(encodedName ?? "");
     if (name === "") {
       return answer({ databases: [...this.databases.keys()].map((each) => this.#describe(each)) });
     }
     if (request.method === "PUT") return this.#restore(name, request.bytes);
+    if (call === "location") return answer({ state: "here" });
     let db = this.databases.get(name);
     if (db === undefined) {
       if (call !== "execute" && call !== "batch") return failure("database_not_found", {}, 404);

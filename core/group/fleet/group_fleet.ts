@@ -44,6 +44,8 @@ export class GroupFleet {
   /** When this node first saw each pending placement, and when it next reads the store for it. */
   readonly #pending = new WeakMap<Placement, { readonly sinceMs: Milliseconds; nextMs: Milliseconds }>();
   #refreshMs: Milliseconds = 0;
+  /** Why the leader's last periodic read of the store failed. */
+  storeProblem: string | undefined;
 
   constructor({ store, skipsCheck = false }: FleetOptions, group: Omit<FleetDeps, "shared">) {
     const deps = this.#deps = { ...group, shared: new FleetStore(store, group.clock) };
@@ -65,13 +67,14 @@ export class GroupFleet {
   }
 
   #suspension(): NodeError | undefined {
-    const reason = this.#problem();
+    const reason = this.problem;
     return reason === undefined
       ? undefined
       : new NodeError("fleet_unavailable", `Cannot serve databases: ${reason}`);
   }
 
-  #problem(): string | undefined {
+  /** Why this node serves no databases. */
+  get problem(): string | undefined {
     const { clusterId, store } = this.#deps;
     if (!this.isChecked) {
       const { problem } = this.#check;
@@ -115,7 +118,7 @@ export class GroupFleet {
     const membership = store.placements.membership(store.publishedIndex);
     if (membership === undefined) return undefined;
     const { cluster, roster: { id, clusters } } = membership;
-    return { id, cluster, clusters, problem: this.#problem() };
+    return { id, cluster, clusters, problem: this.problem };
   }
 
   async step<S extends FleetStep>(
@@ -159,7 +162,7 @@ export class GroupFleet {
     return {
       unfinished: async (_, ms) => {
         await this.#deps.writes.confirmTip(ms);
-        return { moves: this.#unfinished() };
+        return { moves: this.unfinished() };
       },
       open: (request, ms) => source.open(request, ms),
       round: (request) => source.round(request),
@@ -193,7 +196,7 @@ export class GroupFleet {
     return await read(view).finally(() => view.close());
   }
 
-  #unfinished(): UnfinishedMove[] {
+  unfinished(): UnfinishedMove[] {
     const moves = new Map<string, UnfinishedMove>();
     for (const move of this.#source.unreleased()) moves.set(move.name, move);
     for (const [state, side] of [["sending", this.#source], ["receiving", this.#target]] as const) {
@@ -215,7 +218,10 @@ export class GroupFleet {
     for (const name of placements.mayBePending) this.#settleIfDue(name);
     if (clock.nowMs() < this.#refreshMs || this.owners.isBusy(ROSTER_TURN)) return;
     this.#refreshMs = clock.nowMs() + REFRESH_MS;
-    this.step("refresh", {}, this.#refreshMs).catch(() => {});
+    this.step("refresh", {}, this.#refreshMs).then(() => this.storeProblem = undefined, (error) => {
+      const isStoreDown = error instanceof NodeError && error.code === "fleet_unavailable";
+      if (isStoreDown && driver.role === "leader") this.storeProblem = error.message;
+    });
   }
 
   /** Finishes a move whose mover is gone. A source aborts it once the mover has been silent for a while. */
@@ -234,6 +240,7 @@ export class GroupFleet {
   }
 
   onLeadershipLost(): void {
+    this.storeProblem = undefined;
     this.#deps.store.placements.unappendedIndex = 0;
     this.#source.sessions.endAll();
     this.#target.sessions.endAll();

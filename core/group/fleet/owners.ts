@@ -22,6 +22,7 @@ export class Owners implements NameClaims {
   readonly #claimed = new RecentMap<string, true>(CLAIMS_MAX);
   readonly #claiming = new Map<string, Promise<void>>();
   readonly #turns = new Map<string, Promise<unknown>>();
+  readonly moveCounts = { sent: 0, received: 0, aborted: 0 };
 
   constructor(deps: FleetDeps) {
     this.#deps = deps;
@@ -104,6 +105,7 @@ export class Owners implements NameClaims {
     if (copy?.isStaged === true) await writes.catalog.finishMove(copy, after, deadlineMs);
     else await writes.catalog.place({ placements: [after] }, deadlineMs);
     const hasMoved = (before.state === "sealed") === (after.state === "away");
+    this.moveCounts[!hasMoved ? "aborted" : after.state === "away" ? "sent" : "received"]++;
     events.event(hasMoved ? "database_moved" : "move_aborted", {
       database: name,
       owner: after.cluster,

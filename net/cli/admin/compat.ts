@@ -16,6 +16,7 @@ import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, type ClientContext } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
+import { settingsOwner } from "../fleet/settings_owner.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 export const COMPAT = clientCommand({
@@ -96,8 +97,9 @@ it is upgraded.`,
   },
   async run({ database, change, json }, context) {
     const { output } = context;
+    const client = await settingsOwner(database, context);
     // List the default too, because it applies to the requested database.
-    const settings = (await apply(database ?? "*", change, context)).filter((each) =>
+    const settings = (await apply(database ?? "*", change, { ...context, client })).filter((each) =>
       database === undefined || ["*", database].includes(each.database)
     );
     const rows = settings.map((each) =>

@@ -2,6 +2,7 @@ import type { QuotaChange } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
+import { settingsOwner } from "../fleet/settings_owner.ts";
 import { formatSize, parseSize } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -47,7 +48,9 @@ each count as one write.`,
     const change: QuotaChange | undefined = remove ? nothing : isChange ? limits : undefined;
     return { database, change, json };
   },
-  async run({ database, change, json }, { client, output, signal }) {
+  async run({ database, change, json }, context) {
+    const { output, signal } = context;
+    const client = await settingsOwner(database, context);
     if (change !== undefined) await client.setQuota(database ?? "*", change, { signal });
     const quotas = await client.quotas({ signal });
     // List the default quota too, because it applies to the requested database.

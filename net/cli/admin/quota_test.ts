@@ -48,6 +48,7 @@ Deno.test("quota rejects an invalid limit and shows the expected format", () => 
 Deno.test("quota sends only the changed limits and lists the effective ones", async () => {
   const sent: unknown[] = [];
   await using node = new ScriptedNode((request) => {
+    if (request.path === "/v1/fleet") return answer({ fleet: null });
     if (!request.path.startsWith("/v1/quotas")) return failure("no_leader");
     if (request.method === "POST") {
       const { timeout_ms: _, ...body } = request.json as { timeout_ms: number };

@@ -9,7 +9,9 @@ import type { CopyOptions, StateOptions } from "./file_options.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { savedOrigin, saveOrigin } from "./backup_origin.ts";
-import { inClusterOf, saveOtherSettings } from "./fleet_backup.ts";
+import { statOf } from "./file_stream.ts";
+import { inClusterOf, saveOtherSettings, settingsFileOf } from "./fleet_backup.ts";
+import { findReplaced, FleetRestore } from "./fleet_restore.ts";
 import { leaveUsedIndexes } from "./index_range.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
@@ -35,6 +37,7 @@ export async function runBackup(
 ): Promise<number> {
   const { database, path, replace, level, asOf } = options;
   const { client, signal, output } = context;
+  const timeMs = Date.now();
   const listed = await findDatabases(options, context);
   const present = new Map(listed.map((each) => [each.name, each]));
   const pointInTime = asOf === undefined ? {} : { asOf };
@@ -62,7 +65,7 @@ export async function runBackup(
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   });
   if (database === undefined) {
-    await saveOrigin(path, context);
+    await saveOrigin(path, { timeMs, databases: listed }, context);
     const note = await saveOtherSettings(path, listed, call, context);
     if (note !== undefined) output.stdout(`${note}\n`);
   }
@@ -89,54 +92,90 @@ async function findDatabases(
 }
 
 export async function runRestore(options: Connected<CopyOptions>, context: ClientContext): Promise<number> {
-  const { database, path, timeoutMs } = options;
-  const copies = database === undefined ? await copiesIn(path) : [{ name: database, file: path }];
+  const { database, path } = options;
+  if (database === undefined) return await restoreDirectory(options, context);
+  const copy = { name: database, file: path };
+  const code = await copyEach([copy], context, () => restoreFile(copy, options, context));
+  await restoreRelease(database, () => savedRelease(path), context);
+  return code;
+}
+
+async function restoreDirectory(options: Connected<CopyOptions>, given: ClientContext): Promise<number> {
+  const [found, origin] = [await copiesIn(options.path), await savedOrigin(options.path)];
+  const fleet = await FleetRestore.open(given);
+  const copies = fleet === undefined ? found : await withOwnSettings(found, options.path, fleet.cluster);
+  const context = fleet?.context ?? given;
   const names = copies.map(({ name }) => name);
-  const hadNoSettings = database === undefined && names.includes(SETTINGS_DATABASE) &&
-    await lacksSettings(context);
-  if (database === undefined) {
-    await leaveUsedIndexes({ names, replace: options.replace, origin: await savedOrigin(path) }, context);
-  }
+  // A cluster of a fleet has its revocations from the start, and a restore keeps them.
+  const hadNoSettings = names.includes(SETTINGS_DATABASE) &&
+    (fleet !== undefined || await lacksSettings(context));
+  await leaveUsedIndexes({ names, replace: options.replace, origin: origin?.clusterId }, context);
+  await fleet?.copyRevocations();
   const restored: Copy[] = [];
-  return await copyEach(copies, context, async ({ name, file }) => {
-    const source = await openSource(file, context);
-    await checkSource(source, context);
-    const { bytes: old, index } = await findContent(context.client, name, {
-      timeoutMs,
-      signal: context.signal,
-    });
+  const code = await copyEach(copies, context, async (copy) => {
+    const { name } = copy;
+    const owner = await fleet?.otherOwner(name);
+    if (owner !== undefined) return `in cluster ${owner}, skipped`;
+    await fleet?.requireCurrent(name, origin?.stateOf(name));
     // Restoring the other databases can make the nodes create the settings database.
     const replace = options.replace ||
       (name === SETTINGS_DATABASE && hadNoSettings && await lacksTokensAndQuotas(context));
-    if (old !== undefined && !replace) {
-      throw new Error(
-        `Cannot restore ${name}: it already exists (${
-          formatBytes(old)
-        }); use --replace to overwrite it with ${source.name}`,
-      );
-    }
-    const ifUnchangedSince = replace ? undefined : index;
-    const isUndone = database === undefined && await hasUndoneMarker(file);
-    const send = (to: string, from: Source) =>
-      uploadWithMark(
-        to,
-        isUndone,
-        (mark) => upload(context.client, to, from, { timeoutMs, ifUnchangedSince, ...mark }, context),
-        context,
-      );
-    const hasTables = old !== undefined;
-    const { summary } = await replaceDatabase(
-      { database: name, hasTables, source, timeoutMs, send },
+    const summary = await restoreFile(copy, { ...options, replace }, context);
+    restored.push(copy);
+    return summary;
+  }).finally(async () => {
+    // This comes last, because restoring the settings database replaces all releases and tokens.
+    for (const { name, file } of restored) await restoreRelease(name, () => savedRelease(file), context);
+    await fleet?.copyTokens();
+  });
+  await fleet?.requireNoneLost();
+  return code;
+}
+
+/** In a backup that was taken through another cluster of the fleet, this cluster's settings have their own file. */
+async function withOwnSettings(
+  copies: readonly Copy[],
+  directory: string,
+  cluster: string,
+): Promise<readonly Copy[]> {
+  const file = `${directory}/${settingsFileOf(cluster)}`;
+  if (await statOf(file) === undefined) return copies;
+  return [...copies.filter(({ name }) => name !== SETTINGS_DATABASE), { name: SETTINGS_DATABASE, file }];
+}
+
+/** @returns a message that describes the outcome */
+async function restoreFile(
+  { name, file }: Copy,
+  { database, replace, timeoutMs }: Connected<CopyOptions>,
+  context: ClientContext,
+): Promise<string> {
+  const source = await openSource(file, context);
+  await checkSource(source, context);
+  const { bytes: old, index } = await findReplaced(context.client, name, {
+    timeoutMs,
+    signal: context.signal,
+  });
+  if (old !== undefined && !replace) {
+    throw new Error(
+      `Cannot restore ${name}: it already exists (${
+        formatBytes(old)
+      }); use --replace to overwrite it with ${source.name}`,
+    );
+  }
+  const ifUnchangedSince = replace ? undefined : index;
+  const isUndone = database === undefined && await hasUndoneMarker(file);
+  const send = (to: string, from: Source) =>
+    uploadWithMark(
+      to,
+      isUndone,
+      (mark) => upload(context.client, to, from, { timeoutMs, ifUnchangedSince, ...mark }, context),
       context,
     );
-    restored.push({ name, file });
-    return `restored from ${source.name}, ${summary}${
-      old === undefined ? "" : `; it replaced ${formatBytes(old)}`
-    }`;
-  }).finally(async () => {
-    // This comes last, because restoring the settings database replaces all releases.
-    for (const { name, file } of restored) await restoreRelease(name, () => savedRelease(file), context);
-  });
+  const hasTables = old !== undefined;
+  const { summary } = await replaceDatabase({ database: name, hasTables, source, timeoutMs, send }, context);
+  return `restored from ${source.name}, ${summary}${
+    old === undefined ? "" : `; it replaced ${formatBytes(old)}`
+  }`;
 }
 
 async function lacksSettings({ client, signal }: ClientContext): Promise<boolean> {

@@ -17,9 +17,14 @@ export async function inClusterOf(name: string, context: ClientContext): Promise
   };
 }
 
+/** Only a restore into the cluster with that name reads this file. */
+export function settingsFileOf(cluster: string): string {
+  return `${SETTINGS_DATABASE}.${cluster}.sqlite`;
+}
+
 /**
- * Saves the other clusters' settings databases, under names that `restore --all` ignores. Returns a note for the
- * user, or undefined if the listing did not come from a fleet, or had no settings.
+ * Saves the other clusters' settings databases. Returns a note for the user, or undefined if the listing did not
+ * come from a fleet, or had no settings.
  * @param listed the listing of all databases, which has at most one settings database
  */
 export async function saveOtherSettings(
@@ -33,7 +38,7 @@ export async function saveOtherSettings(
   const { clusters } = (await client.fleet({ level: "stale", signal }))!;
   const files: string[] = [];
   for (const cluster of clusters.filter(({ name, state }) => name !== own && state !== "left")) {
-    const file = `${SETTINGS_DATABASE}.${cluster.name}.sqlite`;
+    const file = settingsFileOf(cluster.name);
     try {
       await saveDatabase(
         client.pinned(cluster).database(SETTINGS_DATABASE),
@@ -51,10 +56,8 @@ export async function saveOtherSettings(
     `${SETTINGS_DATABASE}.db has the tokens, quotas, consumers and compatibility settings of cluster ${own} only.`,
   ];
   const others = files.length === 0 ? [] : [
-    `The settings in ${
-      files.join(", ")
-    } are not restored by restore --all. After a restore, set those clusters' ` +
-    "quotas again, and restart their consumers from 0.",
+    `The settings in ${files.join(", ")} are restored only into their own clusters of the fleet. After a ` +
+    "restore elsewhere, set those clusters' quotas again, and restart their consumers from 0.",
   ];
   return ["Note: the backup has the databases of every cluster in the fleet.", ...main, ...others].join(" ");
 }

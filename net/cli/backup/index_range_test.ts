@@ -30,7 +30,7 @@ Deno.test("version 1 of a backup's origin file stays readable", async () => {
   try {
     strictEqual(await savedOrigin(directory), undefined);
     await Deno.writeTextFile(`${directory}/_walraft.origin`, '{"version":1,"clusterId":"ab"}\n');
-    strictEqual(await savedOrigin(directory), "ab");
+    strictEqual((await savedOrigin(directory))?.clusterId, "ab");
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

@@ -58,7 +58,8 @@ Point-in-time recovery with --as-of needs no file. The nodes read the state from
 
 If all nodes are lost, start new ones with the same --archive and run restore --all on that archive. This
 restores databases, tokens and quotas, and the new cluster takes over the archive. If the restore is
-interrupted, run it again. Litestream 0.5 archives are also supported.`,
+interrupted, run it again. Litestream 0.5 archives are also supported. In a fleet, run walraft fleet replace
+first; --all then skips the databases that other clusters own.`,
   timeout: UPLOAD,
   read(given, reader) {
     const past = readPast(given, reader);

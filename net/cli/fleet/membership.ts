@@ -13,6 +13,7 @@ import {
   type FleetContext,
   onAvailable,
   onEach,
+  OPTIONAL_MS_MAX,
   ownPeer,
   type Peer,
   peersOf,
@@ -26,8 +27,6 @@ export interface MembershipOptions extends ConnectionOptions {
   readonly clusterUrls: readonly string[] | undefined;
 }
 
-/** The time that a command waits for a cluster that it can do without. */
-export const OPTIONAL_MS_MAX = 10_000;
 /** The time after which a node of a replaced cluster counts as stopped. */
 const PROBE_MS_MAX = 3_000;
 

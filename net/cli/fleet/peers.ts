@@ -14,6 +14,9 @@ export interface Peer extends FleetCluster {
   readonly call: CallOptions;
 }
 
+/** The time that a command waits for a cluster that it can do without. */
+export const OPTIONAL_MS_MAX = 10_000;
+
 export type FleetContext = Pick<ClientContext, "client" | "output" | "signal">;
 
 export function peerOf(cluster: FleetCluster, { client, signal }: FleetContext, timeoutMs?: number): Peer {

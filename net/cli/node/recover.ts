@@ -25,6 +25,9 @@ data directories.
 With the same --archive, the new cluster takes over the archive, unless the old cluster is still writing to it.
 Use a different --archive for a rehearsal or a staging copy.
 
+In a fleet, run walraft fleet replace afterward. For a rehearsal, give the node an empty directory as --fleet,
+and add --fleet-skip-check.
+
 Exits with code 1 if nothing was recovered.`,
   read: ({ yes }, reader) => ({ data: reader.required("data"), yes }),
   async run({ data, yes }, { output }) {
@@ -43,6 +46,13 @@ Exits with code 1 if nothing was recovered.`,
       }
       const clusterId = await recoverData(disk, remains, new SystemRandom(), Date.now());
       output.stdout(`Done. Start the node as before; its new cluster ID is ${clusterId}\n`);
+      const name = remains.store.placements.membership()?.cluster;
+      if (name !== undefined) {
+        output.stdout(
+          "The cluster belongs to a fleet, and serves no databases yet. Once all its former nodes are stopped, run: " +
+            `walraft fleet replace ${name} --nodes-stopped\n`,
+        );
+      }
       return EXIT.ok;
     });
   },

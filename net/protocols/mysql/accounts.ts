@@ -103,6 +103,7 @@ export class Accounts {
       if (this.#hasNewRules) throw unsupported(`The account option ${ignored} (omit it, or drop the user)`);
       warn(`The account option ${ignored} has no effect; to block the account, drop it`);
     }
+    if (statement.kind !== "show") await this.#checkFleet(statement.kind, warn);
     switch (statement.kind) {
       case "show":
         return await this.#grantsOf(statement.name);
@@ -157,6 +158,19 @@ export class Accounts {
 
   get #hasNewRules(): boolean {
     return this.#access.compatibility.isAtLeast("0.5");
+  }
+
+  /** Other clusters of a fleet may have copies of an account, which a statement does not reach. */
+  async #checkFleet(kind: AccountStatement["kind"], warn: Warn): Promise<void> {
+    const others = (await this.#access.tokens.otherClusters()).join(", ");
+    if (others === "") return;
+    if (kind === "drop" || kind === "rename") {
+      const message =
+        `Cannot ${kind} a user here: it could still log in to the fleet's other clusters (${others}); ` +
+        "remove it from all of them with walraft token revoke USER@HOST";
+      throw new MysqlFailure(1396, "HY000", message);
+    }
+    warn(`The statement changes only this cluster; also run it in the fleet's other clusters (${others})`);
   }
 
   async #checkHost(name: AccountName, warn: Warn): Promise<void> {

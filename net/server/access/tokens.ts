@@ -12,11 +12,14 @@ import {
 } from "../../../core/base/settings.ts";
 import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/token_table.ts";
 import type { Databases } from "../../../core/service/databases.ts";
+import type { Fleet } from "../../../core/service/fleet.ts";
 import type { KeyedRequest, RequestKeys } from "../../../core/service/request_keys.ts";
 import { revokeToken } from "../../../core/base/revoked_tokens.ts";
 import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "../../common/principal.ts";
+
+type TokenNode = Sql & Databases & Pick<Fleet, "fleetView">;
 
 /** The properties of a new token. */
 export interface TokenRequest {
@@ -59,7 +62,7 @@ const KNOWN_MAX = 10_000;
  * token changes.
  */
 export class Tokens {
-  readonly #node: Sql & Databases;
+  readonly #node: TokenNode;
   readonly #clock: Clock;
   readonly #random: Random;
   /** The cached tokens by ID. An ID that maps to undefined is known not to exist. */
@@ -70,7 +73,7 @@ export class Tokens {
    */
   #knownIndex: LogIndex = 0;
 
-  constructor(node: Sql & Databases, clock: Clock, random: Random) {
+  constructor(node: TokenNode, clock: Clock, random: Random) {
     this.#node = node;
     this.#clock = clock;
     this.#random = random;
@@ -166,6 +169,12 @@ export class Tokens {
       "linearizable",
     );
     return rows.map(toToken).map(({ digest: _digest, ...token }) => token);
+  }
+
+  /** Returns the names of the fleet's other clusters, which have their own copies of the tokens. */
+  async otherClusters(): Promise<string[]> {
+    const { cluster, clusters = [] } = await this.#node.fleetView() ?? {};
+    return clusters.filter(({ name, state }) => name !== cluster && state !== "left").map(({ name }) => name);
   }
 
   /** @throws NodeError not_found */

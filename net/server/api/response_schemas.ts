@@ -335,7 +335,7 @@ export const Cluster = z.strictObject({
   })).optional(),
   /**
    * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints`, `clock`,
-   * `corruption`, `data_directory` and `other_cluster`.
+   * `corruption`, `data_directory`, `fleet` and `other_cluster`.
    * Omitted if the token is limited to specific databases.
    */
   problems: z.array(z.strictObject({ kind: z.string(), message: z.string() })).optional(),

@@ -19,6 +19,7 @@ import { restoreReleases } from "./archived_release.ts";
 import { copySettings } from "./archived_settings.ts";
 import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
 import { beginRestore, endRestore, isUnfinished } from "./unfinished_restore.ts";
+import { BeforeArrival, type FleetRestore } from "../fleet_restore.ts";
 import { leaveUsedIndexes } from "../index_range.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
@@ -28,6 +29,8 @@ interface RestoreAllOptions extends RestoreOptions {
   readonly skip: readonly string[];
   /** How many databases are restored concurrently. */
   readonly concurrency: number;
+  /** Set if the cluster belongs to a fleet. */
+  readonly fleet?: FleetRestore | undefined;
 }
 
 /**
@@ -51,7 +54,7 @@ export async function runRestoreAll(
 ): Promise<number> {
   const { client, output, signal } = context;
   const { store } = source;
-  const { asOf, skip, replace } = options;
+  const { asOf, skip, replace, fleet } = options;
   const fingerprint = await fingerprintOf(store);
   if (fingerprint === undefined) throw await nothingIn(source);
   const unknown = skip.filter((name) => !source.directories.includes(name));
@@ -78,27 +81,40 @@ export async function runRestoreAll(
   const run = new DatabasesRun(source, options, context);
   await run.restore(new Set(done.map(({ name }) => name)));
 
+  await fleet?.copyRevocations();
   if (settings !== undefined) {
-    const quotas = await copySettings(settings.path, "quotas", { replace }, context);
-    await copySettings(settings.path, "compatibility", { replace }, context);
-    await copySettings(settings.path, "compatibility_2", { replace }, context);
-    await copySettings(settings.path, REVOKED_TABLE, {}, context);
-    await copySettings(settings.path, USED_NAMES_TABLE, {}, context);
-    // A consumer that reconnected during the restore was created again, without a reset.
-    await copySettings(settings.path, HOLDS_TABLE, { replace: true }, context);
-    const copyTokens = () => copySettings(settings.path, "tokens", { replace }, context);
-    const tokens = await withTokenWarning(SETTINGS_DATABASE, context, copyTokens);
-    const loss = describeLoss(settings);
-    if (loss !== undefined) run.older.push(SETTINGS_DATABASE);
-    output.stdout(`Tokens: ${tokens}, quotas: ${quotas}${loss === undefined ? "" : `; ${loss}`}\n`);
+    await restoreSettings(settings, replace, context);
+    if (describeLoss(settings) !== undefined) run.older.push(SETTINGS_DATABASE);
   }
+  await fleet?.copyTokens();
   if (!isOwn) await restoreReleases(source, sinceIndex, context);
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
   await endRestore(context);
-  if (run.older.length === 0) return EXIT.ok;
-  throw new Error(
-    `The restore finished, but the latest changes to ${listed(run.older)} were lost to corruption`,
-  );
+  if (run.older.length > 0) {
+    throw new Error(
+      `The restore finished, but the latest changes to ${listed(run.older)} were lost to corruption`,
+    );
+  }
+  await fleet?.requireNoneLost();
+  return run.outdatedCount === 0 ? EXIT.ok : EXIT.failure;
+}
+
+async function restoreSettings(
+  settings: FetchedDatabase,
+  replace: boolean,
+  context: ClientContext,
+): Promise<void> {
+  const quotas = await copySettings(settings.path, "quotas", { replace }, context);
+  await copySettings(settings.path, "compatibility", { replace }, context);
+  await copySettings(settings.path, "compatibility_2", { replace }, context);
+  await copySettings(settings.path, REVOKED_TABLE, {}, context);
+  await copySettings(settings.path, USED_NAMES_TABLE, {}, context);
+  // A consumer that reconnected during the restore was created again, without a reset.
+  await copySettings(settings.path, HOLDS_TABLE, { replace: true }, context);
+  const copyTokens = () => copySettings(settings.path, "tokens", { replace }, context);
+  const tokens = await withTokenWarning(SETTINGS_DATABASE, context, copyTokens);
+  const loss = describeLoss(settings);
+  context.output.stdout(`Tokens: ${tokens}, quotas: ${quotas}${loss === undefined ? "" : `; ${loss}`}\n`);
 }
 
 /** Fetches the latest settings regardless of `--as-of`, so that a revoked token is never restored. */
@@ -148,7 +164,15 @@ class DatabasesRun {
   /** The databases that were restored without their latest changes. */
   readonly older: string[] = [];
   readonly #failed: string[] = [];
-  readonly #counts = { restored: 0, "already present": 0, dropped: 0, "created later": 0, skipped: 0 };
+  readonly #counts = {
+    restored: 0,
+    "already present": 0,
+    dropped: 0,
+    "created later": 0,
+    skipped: 0,
+    "in other clusters": 0,
+    outdated: 0,
+  };
   readonly #source: ArchiveSource;
   readonly #options: RestoreAllOptions;
   readonly #context: ClientContext;
@@ -161,6 +185,11 @@ class DatabasesRun {
     this.#options = options;
     this.#context = context;
     this.#bar = new ProgressBar(context.output, "transferred", undefined);
+  }
+
+  /** The number of databases whose archived state precedes their move to this cluster. */
+  get outdatedCount(): number {
+    return this.#counts.outdated;
   }
 
   /** Resolves once every database has been restored or deliberately skipped. */
@@ -219,14 +248,25 @@ class DatabasesRun {
   async #restore(name: string): Promise<string> {
     if (!DATABASE_NAME_PATTERN.test(name)) return await this.#skipNonDatabase(name);
     const onBytes = (count: number) => this.#bar.update(this.#bytes += count);
+    const { fleet } = this.#options;
+    const owner = await fleet?.otherOwner(name);
+    if (owner !== undefined) {
+      this.#counts["in other clusters"]++;
+      return `in cluster ${owner}, skipped`;
+    }
     try {
-      const database = { directory: name, name, onBytes };
+      const prepare = (file: FetchedDatabase) => fleet?.requireCurrent(name, file);
+      const database = { directory: name, name, onBytes, prepare };
       const { summary, loss } = await restoreOne(this.#source, database, this.#options, this.#context);
       this.#counts.restored++;
       if (loss === undefined) return summary;
       this.older.push(name);
       return `${summary}; ${loss}`;
     } catch (error) {
+      if (error instanceof BeforeArrival) {
+        this.#counts.outdated++;
+        return error.message;
+      }
       if (!(error instanceof NoState) || error.reason === "lost") throw error;
       if (error.reason === "never") return await this.#skipNonDatabase(name);
       const reason = error.reason === "dropped" ? "dropped" : "created later";

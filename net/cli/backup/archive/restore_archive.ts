@@ -1,5 +1,6 @@
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
 import type { ClientContext, ConnectionOptions } from "../../connection/client_command.ts";
+import { FleetRestore } from "../fleet_restore.ts";
 import type { RestoreCopyOptions } from "../restore.ts";
 import { ArchiveSource } from "./archive_source.ts";
 import { runRestoreAll } from "./restore_all.ts";
@@ -14,7 +15,8 @@ export async function runRestoreArchive(
   const access = { allowsInstanceRole: rest.archiveInstanceRole, encryption };
   using source = await ArchiveSource.open(path, context, access);
   if (database === undefined && !source.isSingleDatabase) {
-    return await runRestoreAll(source, options, context);
+    const fleet = await FleetRestore.open(context);
+    return await runRestoreAll(source, { ...options, fleet }, fleet?.context ?? context);
   }
   const directory = (source.isSingleDatabase ? source.directories[0] : database) as string;
   const name = database ?? directory;

@@ -8,11 +8,11 @@ import type { ClientContext } from "../../connection/client_command.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { formatBytes } from "../../../common/table_format.ts";
 import { openStream } from "../file_stream.ts";
+import { findReplaced } from "../fleet_restore.ts";
 import { replaceDatabase } from "../kept_copy.ts";
 import { openSource } from "../source.ts";
 import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
-import { findContent } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { archivedReleases } from "./archived_release.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
@@ -48,8 +48,8 @@ interface OneDatabase {
   readonly name: string;
   /** Receives the size of each chunk that is downloaded or uploaded. */
   readonly onBytes: (count: number) => void;
-  /** Runs before the upload, to copy anything that the database depends on. */
-  readonly prepare?: (file: FetchedDatabase) => Promise<void>;
+  /** Runs before the upload, to check the state or to copy anything that the database depends on. */
+  readonly prepare?: (file: FetchedDatabase) => Promise<void> | undefined;
 }
 
 /** @throws NoState, DatabaseExists */
@@ -60,7 +60,7 @@ export async function restoreOne(
   context: ClientContext,
 ): Promise<RestoredState> {
   const { client, signal } = context;
-  const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
+  const { bytes: old, index } = await findReplaced(client, name, { timeoutMs, signal });
   if (old !== undefined && !replace) {
     // If the archive shows that the database was dropped, report that error rather than the name conflict.
     await source.checkHasState(directory, asOf);

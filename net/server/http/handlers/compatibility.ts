@@ -5,13 +5,13 @@ import { SetCompatibilityRequestBody } from "../../api/schemas.ts";
 import { readCompatibility } from "../../sessions/compatibility.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
+import { whileOwned, withoutMoved } from "./owned_settings.ts";
 
 /** `GET /v1/compatibility` */
 export async function listCompatibility(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("list compatibility settings");
-  const settings = (await readCompatibility(exchange.node, "linearizable", exchange.timeoutMs)).map((
-    row,
-  ) => ({
+  const rows = await readCompatibility(exchange.node, "linearizable", exchange.timeoutMs);
+  const settings = (await withoutMoved(exchange, rows, ({ database }) => database)).map((row) => ({
     database: row.database,
     mysql_dialect: row.mysqlDialect,
     mysql_sql_mode: row.mysqlSqlMode,
@@ -32,12 +32,13 @@ export async function setCompatibility(exchange: Exchange): Promise<HttpResponse
   const change = ["set_compatibility", database, given];
   // Give the SQL write the idempotency key too. If a retry ran the write again, it could undo a later change.
   const keyed = exchange.keyed(change, timeoutMs);
-  const { index } = await exchange.once(change, timeoutMs, async () => {
-    const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })
-      .catch((error) => {
-        throw toSettingsError(error, "compatibility");
-      });
-    return { index };
-  });
+  const { index } = await whileOwned(exchange, database, () =>
+    exchange.once(change, timeoutMs, async () => {
+      const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })
+        .catch((error) => {
+          throw toSettingsError(error, "compatibility");
+        });
+      return { index };
+    }));
   return exchange.respond(200, { index } satisfies ResponseBody<"SetCompatibilityAnswer">, index);
 }

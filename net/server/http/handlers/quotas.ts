@@ -10,11 +10,12 @@ import type { ResponseBody } from "../../api/response_schemas.ts";
 import { SetQuotaRequestBody } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
+import { whileOwned, withoutMoved } from "./owned_settings.ts";
 
 /** `GET /v1/quotas` */
 export async function listQuotas(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("list quotas");
-  const quotas = (await readQuotas(exchange)).map(
+  const quotas = (await withoutMoved(exchange, await readQuotas(exchange), ([database]) => database)).map(
     ([database, size_bytes, writes_per_second, executor_percent]) => ({
       database,
       size_bytes,
@@ -58,12 +59,13 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
   // Give the SQL write the idempotency key too. If a retry ran the write again, it could undo a later quota
   // change.
   const keyed = exchange.keyed(change, timeoutMs);
-  const { index } = await exchange.once(change, timeoutMs, async () => {
-    const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })
-      .catch((error) => {
-        throw toSettingsError(error, "quotas");
-      });
-    return { index };
-  });
+  const { index } = await whileOwned(exchange, database, () =>
+    exchange.once(change, timeoutMs, async () => {
+      const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })
+        .catch((error) => {
+          throw toSettingsError(error, "quotas");
+        });
+      return { index };
+    }));
   return exchange.respond(200, { index } satisfies ResponseBody<"SetQuotaAnswer">, index);
 }

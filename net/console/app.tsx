@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useContext, useEffect, useMemo, useState } from "preact/hooks";
 import type { Client, Me } from "../client/mod.ts";
 import { AccessView } from "./access/access_view.tsx";
 import { ClusterView } from "./cluster/cluster_view.tsx";
@@ -6,6 +6,8 @@ import { useWatched, useWatchedBy, WatchContext } from "./cluster/use_watched.ts
 import { CodeView } from "./code/code_view.tsx";
 import { DataView } from "./data/data_view.tsx";
 import { EnterForm } from "./enter_form.tsx";
+import { FleetBar, LocationNote } from "./fleet/fleet_notes.tsx";
+import { FleetContext, useFleet, useLocation } from "./fleet/use_fleet.ts";
 import { ConnectionNote } from "./frame/connection_note.tsx";
 import { CreateDialog } from "./frame/create_dialog.tsx";
 import { DatabasePicker } from "./frame/database_picker.tsx";
@@ -15,7 +17,7 @@ import { TopBar } from "./frame/top_bar.tsx";
 import { useDatabases } from "./frame/use_databases.ts";
 import { MessageList } from "./parts/message_list.tsx";
 import { showError } from "./parts/messages.ts";
-import { go, usePlace, type ViewName, VIEWS } from "./place.ts";
+import { go, type Place, usePlace, type ViewName, VIEWS } from "./place.ts";
 import { clientFor, storedToken, storeToken, type ViewProps, watchFor } from "./session.ts";
 import { SqlView } from "./sql/sql_view.tsx";
 import { StatementsView } from "./statements/statements_view.tsx";
@@ -67,7 +69,7 @@ export function App() {
   }
   return (
     <WatchContext.Provider value={watch}>
-      <Console key={token} client={client} onLeave={() => enter(undefined)} />
+      <ClusterConsole key={token} client={client} onLeave={() => enter(undefined)} />
       <MessageList />
     </WatchContext.Provider>
   );
@@ -96,6 +98,19 @@ function useTitle(database: string | undefined, view: string | undefined): void 
 interface ConsoleProps {
   readonly client: Client;
   readonly onLeave: () => void;
+}
+
+/** In a fleet, the console covers one cluster, because its page may not connect to the others. */
+function ClusterConsole({ client, onLeave }: ConsoleProps) {
+  const loaded = useFleet(client, useConnected());
+  const isInFleet = loaded?.fleet !== undefined;
+  const own = useMemo(() => isInFleet ? client.pinned() : client, [client, isInFleet]);
+  if (loaded === undefined) return <Connecting />;
+  return (
+    <FleetContext.Provider value={loaded.fleet}>
+      <Console client={own} onLeave={onLeave} />
+    </FleetContext.Provider>
+  );
 }
 
 function Console({ client, onLeave }: ConsoleProps) {
@@ -149,6 +164,7 @@ function Console({ client, onLeave }: ConsoleProps) {
           </>
         )}
       </TopBar>
+      <FleetNotes client={client} place={{ ...place, view, database }} />
       <ConnectionNote />
       {asOf === undefined ? null : <PastNote asOf={asOf} onBack={() => setPointInTime(undefined)} />}
       <main>
@@ -164,6 +180,17 @@ function Console({ client, onLeave }: ConsoleProps) {
         ? <CreateDialog client={client} onCreated={created} onClose={() => setIsCreating(false)} />
         : null}
     </div>
+  );
+}
+
+function FleetNotes({ client, place }: { readonly client: Client; readonly place: Place }) {
+  const fleet = useContext(FleetContext);
+  const location = useLocation(client, fleet && place.database);
+  return fleet === undefined ? null : (
+    <>
+      <FleetBar fleet={fleet} place={place} />
+      <LocationNote location={location} place={place} />
+    </>
   );
 }
 

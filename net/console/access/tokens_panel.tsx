@@ -1,6 +1,7 @@
-import { useState } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { Client, Me, TokenInfo } from "../../client/mod.ts";
+import { FleetContext } from "../fleet/use_fleet.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatDay, formatTime } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
@@ -18,12 +19,14 @@ export function TokensPanel({ client, me, database }: TokensPanelProps) {
   const { value: tokens, error, reload } = useLoaded((signal) => client.tokens({ signal }), [client]);
   const [isCreating, setIsCreating] = useState(false);
   const [revoked, setRevoked] = useState<TokenInfo>();
+  const isInFleet = useContext(FleetContext) !== undefined;
   return (
     <section>
       <header class="panel-head">
         <h2>Tokens</h2>
-        <button type="button" onClick={() => setIsCreating(true)}>New token</button>
+        {isInFleet ? null : <button type="button" onClick={() => setIsCreating(true)}>New token</button>}
       </header>
+      {isInFleet ? <FleetAdvice /> : null}
       {me.needsToken ? null : (
         <p class="quiet">
           This cluster does not require a token, so any client that can reach it has full access. Start the
@@ -53,7 +56,7 @@ export function TokensPanel({ client, me, database }: TokensPanelProps) {
                   key={token.id}
                   token={token}
                   isOwn={token.id === me.tokenId}
-                  onRevoke={() => setRevoked(token)}
+                  onRevoke={isInFleet ? undefined : () => setRevoked(token)}
                 />
               ))}
             </tbody>
@@ -81,11 +84,20 @@ export function TokensPanel({ client, me, database }: TokensPanelProps) {
   );
 }
 
+function FleetAdvice() {
+  return (
+    <p class="quiet">
+      The console reaches only this cluster. To create or revoke a token in the whole fleet, run{" "}
+      <code>walraft token</code>.
+    </p>
+  );
+}
+
 interface TokenRowProps {
   readonly token: TokenInfo;
   /** Whether the user is signed in with this token. */
   readonly isOwn: boolean;
-  readonly onRevoke: () => void;
+  readonly onRevoke: (() => void) | undefined;
 }
 
 function TokenRow({ token, isOwn, onRevoke }: TokenRowProps) {
@@ -101,7 +113,9 @@ function TokenRow({ token, isOwn, onRevoke }: TokenRowProps) {
       <td class="end">
         {isOwn
           ? <span class="quiet">current session</span>
-          : <button type="button" aria-label={`Revoke ${note || id}`} onClick={onRevoke}>Revoke</button>}
+          : onRevoke && (
+            <button type="button" aria-label={`Revoke ${note || id}`} onClick={onRevoke}>Revoke</button>
+          )}
       </td>
     </tr>
   );

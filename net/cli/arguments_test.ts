@@ -346,6 +346,10 @@ Deno.test("parseCommandLine() accepts a count or auto for --processes", () => {
   assertRejected(/"auto" for --readers: .* from 1 to 256$/, "serve --data d --readers auto");
 });
 
+Deno.test("serveOptionsOf() rejects a fleet", () => {
+  assert.throws(() => serveOptionsOf({ data: "d", fleet: "store" }), /--fleet in an embedded node/);
+});
+
 Deno.test("serveOptionsOf() gives an embedded node no serving processes", () => {
   assert.equal(serveOptionsOf({ data: "d" }).processes, 0);
   assert.throws(() => serveOptionsOf({ data: "d", processes: 2 }), /--processes 2 in an embedded node/);

@@ -38,7 +38,7 @@ const NETWORK: readonly OptionSpec[] = SERVE_OPTIONS.filter(({ name }) =>
 );
 /** The node options that matter only with several nodes or in production, or that `dev` sets itself. */
 const OMITTED =
-  /^(?:cluster-secret|archive|election-|heartbeat-|lease-|checkpoint-|log-|cache-|readers|processes)/;
+  /^(?:cluster-secret|archive|fleet|election-|heartbeat-|lease-|checkpoint-|log-|cache-|readers|processes)/;
 
 const OWN = [
   { kind: "text", name: "migrations", value: "DIR", help: "directory of .sql migrations to apply and watch" },

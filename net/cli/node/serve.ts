@@ -200,6 +200,12 @@ export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeO
   const unknown = Object.keys(given).find((name) => !SERVE_OPTIONS.some((spec) => spec.name === name));
   if (unknown !== undefined) throw new UsageError(`Unknown option --${unknown}`);
   const options = SERVE.read(new OptionReader(SERVE_OPTIONS, { flags: { processes: 0, ...given } }));
+  if (options.fleet !== undefined) {
+    throw new UsageError(
+      "Cannot use --fleet in an embedded node: in-process calls cannot follow a database to another cluster; " +
+        "run walraft serve, and connect with the client",
+    );
+  }
   if (options.processes === 0) return options;
   throw new UsageError(
     `Cannot use --processes ${options.processes} in an embedded node: remove the option, or run walraft serve`,

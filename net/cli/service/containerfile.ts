@@ -7,11 +7,12 @@ import { archiveKeysNote, HOP_LIMIT_NOTE, type ServiceOptions } from "./service.
 export const CONTAINER_USER = 10_001;
 
 /** Returns a Containerfile that runs `serve` with these options. */
-export function containerfile({ flags, node, archive }: ServiceOptions): string {
+export function containerfile(options: ServiceOptions): string {
+  const { flags, node } = options;
   const files = flags.flatMap(({ source, value }) => source === undefined ? [] : [{ source, value }]);
   const sources = files.map(({ source }) => shellQuote(source)).join(" ");
   const ports = publishedPorts(node);
-  const store = archiveOf(archive, node);
+  const store = storesOf(options);
   const run = [
     "--volume walraft:/data",
     ...files.map(({ source, value }) => `--volume ${shellQuote(`${source}:${value}:ro`)}`),
@@ -79,22 +80,21 @@ function addressNotes({ http, raft, listeners, join, clusterSecrets, raftTls }: 
 }
 
 /**
- * Returns the `docker run` arguments and the header lines for an archive. An archive directory has the same
- * path in the container as on the host, because all nodes must use the same archive path.
+ * Returns the `docker run` arguments and the header lines for the archive and the fleet's store. A directory has
+ * the same path in the container as on the host, because all nodes must use the same path.
  */
-function archiveOf(
-  archive: ServiceOptions["archive"],
-  { archiveInstanceRole }: ServeOptions,
+function storesOf(
+  { directories, hasBucket, node: { archiveInstanceRole } }: ServiceOptions,
 ): Record<"words" | "commands" | "notes", string[]> {
-  if (archive === undefined) return { words: [], commands: [], notes: [] };
-  if ("bucket" in archive) {
-    if (archiveInstanceRole) return { words: [], commands: [], notes: [HOP_LIMIT_NOTE] };
-    return { words: ["--env-file archive.env"], commands: [], notes: [archiveKeysNote("archive.env")] };
-  }
-  const { directory } = archive;
+  const needsKeys = hasBucket && !archiveInstanceRole;
   return {
-    words: [`--volume ${shellQuote(`${directory}:${directory}`)}`],
-    commands: [`#   install -d -o ${CONTAINER_USER} -m 700 ${shellQuote(directory)}`],
-    notes: [],
+    words: [
+      ...directories.map((directory) => `--volume ${shellQuote(`${directory}:${directory}`)}`),
+      ...(needsKeys ? ["--env-file archive.env"] : []),
+    ],
+    commands: directories.map((directory) =>
+      `#   install -d -o ${CONTAINER_USER} -m 700 ${shellQuote(directory)}`
+    ),
+    notes: hasBucket ? [needsKeys ? archiveKeysNote("archive.env") : HOP_LIMIT_NOTE] : [],
   };
 }

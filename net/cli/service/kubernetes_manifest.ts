@@ -45,7 +45,7 @@ export function kubernetesManifest(
   const ports = portsOf(options.flags);
   const secrets = secretsOf(options).filter(({ files }) => files.length > 0);
   const hasTls = options.flags.some(({ name }) => name === "tls-cert");
-  const needsKeys = options.archive !== undefined && !hasRole(options);
+  const needsKeys = options.hasBucket && !hasRole(options);
   return [
     ...imageSteps(options.image),
     "# Save as walraft.yaml. Then run:",
@@ -59,6 +59,7 @@ export function kubernetesManifest(
     ...(needsKeys ? [archiveKeysNote("archive.env"), ROLE_NOTE] : []),
     ...(options.node.archiveInstanceRole ? [HOP_LIMIT_NOTE] : []),
     `# Clients connect to walraft-client:${ports.clients[0]?.port}.`,
+    ...(options.node.fleet === undefined ? [] : [FLEET_NOTE]),
     ...(hasTls ? [CERTIFICATE_HOSTS] : []),
     services(ports),
     statefulSet(options, ports, secrets),
@@ -95,6 +96,9 @@ const ROLE_NOTE = "# To use an IAM role instead of keys, create this manifest wi
 function hasRole({ serviceAccount, node }: ServiceOptions): boolean {
   return serviceAccount !== undefined || node.archiveInstanceRole;
 }
+
+/** Every manifest uses the same object names. */
+const FLEET_NOTE = "# Apply the manifest of each of the fleet's clusters in a namespace of its own.";
 
 const CERTIFICATE_HOSTS =
   `# The certificate for walraft-0 must list the hosts walraft-client and walraft-0.walraft.NAMESPACE.svc, and so on.`;
@@ -229,10 +233,10 @@ function containers(
   { clients, raft }: Ports,
   secrets: readonly Secret[],
 ): string {
-  const { flags, image, archive, node } = options;
+  const { flags, image, hasBucket, node } = options;
   const scheme = flags.some(({ name }) => name === "tls-cert") ? "HTTPS" : "HTTP";
   const probe = (path: string) => `httpGet: { path: ${path}, port: http, scheme: ${scheme} }`;
-  const keys = archive === undefined
+  const keys = !hasBucket
     ? ""
     : `\n          envFrom:\n            - secretRef: { name: ${KEYS_SECRET}${
       hasRole(options) ? ", optional: true" : ""

@@ -1,5 +1,5 @@
 import { isAbsolute, resolve } from "node:path";
-import { type ArchivePlace, archivePlace } from "../../common/object_stores/archive_place.ts";
+import { archivePlace } from "../../common/object_stores/archive_place.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { command, EXIT } from "../command.ts";
 import { formatHostPort, parseHostPort } from "../../common/host_port.ts";
@@ -59,11 +59,10 @@ export interface ServiceOptions {
   readonly flags: readonly ServiceFlag[];
   /** The `walraft certs` directory, which has one subdirectory per pod. */
   readonly memberCertificates: string | undefined;
-  /**
-   * The archive location. If it is a directory, it must be writable. If it is a bucket, its access keys come
-   * from an environment file, a secret or a role.
-   */
-  readonly archive: ArchivePlace | undefined;
+  /** The archive and the fleet's store, if they are directories. They must be writable. */
+  readonly directories: readonly string[];
+  /** Whether either is a bucket, whose access keys come from an environment file, a secret or a role. */
+  readonly hasBucket: boolean;
 }
 
 /** Returns a header comment that explains how to provide the bucket's access keys in `file`. */
@@ -184,18 +183,8 @@ function readServiceOptions(
     ...(disconnects && { "disconnect-when-isolated": true }),
   };
   const node = SERVE.read(reader.with({ ...chosen, ...defaults }));
-  const url = node.archive;
-  const archive = url === undefined ? undefined : archivePlace(url);
-  const archiveDirectory = archive !== undefined && "directory" in archive
-    ? { archive: archive.directory }
-    : undefined;
-  if (isKubernetes && archiveDirectory !== undefined) {
-    throw new UsageError(
-      `Cannot use the directory ${url} as an archive in Kubernetes: each pod would have its own temporary copy; use s3://BUCKET/PREFIX`,
-    );
-  }
-  // The archive path must be absolute, because a service has a different working directory.
-  const placed = reader.with({ ...chosen, ...defaults, ...archiveDirectory });
+  const { directories, hasBucket } = storesOf(node, isKubernetes);
+  const placed = reader.with({ ...chosen, ...defaults, ...directories });
   placed.given.forEach(rejectStandardStream);
   // The node reads the config file itself, so flags must override the paths that it would resolve differently.
   const isWritten = ({ spec, source, value }: GivenOption): boolean =>
@@ -221,7 +210,40 @@ function readServiceOptions(
       `Cannot write ${JSON.stringify(broken)}: it contains a line break or another control character`,
     );
   }
-  return { form, image, serviceAccount, node, flags, memberCertificates, archive };
+  return {
+    form,
+    image,
+    serviceAccount,
+    node,
+    flags,
+    memberCertificates,
+    directories: Object.values(directories),
+    hasBucket,
+  };
+}
+
+const STORES = { archive: "an archive", fleet: "a fleet's store" } as const;
+
+/** Returns each store's directory by option name, as an absolute path, because a service has a different working directory. */
+function storesOf(
+  node: ServeOptions,
+  isKubernetes: boolean,
+): { directories: Record<string, string>; hasBucket: boolean } {
+  const directories: Record<string, string> = {};
+  let hasBucket = false;
+  for (const [option, what] of Object.entries(STORES)) {
+    const url = node[option as keyof typeof STORES];
+    if (url === undefined) continue;
+    const place = archivePlace(url);
+    if (!("directory" in place)) hasBucket = true;
+    else if (!isKubernetes) directories[option] = place.directory;
+    else {
+      throw new UsageError(
+        `Cannot use the directory ${url} as ${what} in Kubernetes: each pod would have its own temporary copy; use s3://BUCKET/PREFIX`,
+      );
+    }
+  }
+  return { directories, hasBucket };
 }
 
 function checkServiceAccount(name: string, isKubernetes: boolean, origin: string): void {

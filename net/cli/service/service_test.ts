@@ -201,6 +201,18 @@ Deno.test("service makes an archive directory absolute and keeps it outside cont
   match((await print([...SAFE_PODS, "--archive", "old"])).error, /each pod would have its own/);
 });
 
+Deno.test("service gives a fleet's store the same paths and credentials as an archive", async () => {
+  const directory = `${Deno.cwd()}/shared`;
+  const { unit } = await print(["--data", "d", "--fleet", "shared", "--archive", "s3://backups/a"]);
+  ok(unit.includes(quoted(`--fleet=${directory}`)) && unit.includes("EnvironmentFile="), unit);
+  const container = await print(["--container", "--fleet", "shared"]);
+  ok(container.unit.includes(` --volume ${quoted(`${directory}:${directory}`, "'")} `), container.unit);
+  match((await print([...SAFE_PODS, "--fleet", "shared"])).error, /fleet's store in Kubernetes/);
+  for (const form of [["--data", "d"], ["--container"], SAFE_PODS]) {
+    match((await print([...form, "--fleet", "s3://backups/fleet"])).unit, /archive\.env/);
+  }
+});
+
 Deno.test("systemd accepts the unit", async (test) => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const path = `${directory}/walraft.service`;

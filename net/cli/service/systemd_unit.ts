@@ -11,14 +11,10 @@ const KEYS_FILE = "/etc/walraft/archive.env";
 
 /** Returns a systemd unit that runs `serve` with these options. */
 export function systemdUnit(
-  { flags, node, archive }: ServiceOptions,
+  { flags, node, directories: stores, hasBucket }: ServiceOptions,
   { installedCommand: program }: Pick<CommandContext, "installedCommand">,
 ): string {
-  const directories = [
-    resolve(node.dataDirectory),
-    ...(archive !== undefined && "directory" in archive ? [archive.directory] : []),
-  ];
-  const hasBucket = archive !== undefined && "bucket" in archive;
+  const directories = [resolve(node.dataDirectory), ...stores];
   const keysNote = node.archiveInstanceRole
     ? `# The archive uses the instance role. The optional file ${KEYS_FILE} can set AWS_REGION=…`
     : archiveKeysNote(`Unless the walraft user has an AWS profile, ${KEYS_FILE} (mode 600)`);

@@ -29,7 +29,8 @@ export class RoutedTransaction implements Transaction {
 
   run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
     const isFirst = !this.#hasRun;
-    this.#hasRun = true;
+    // libSQL's native client describes each statement first, which leaves no work to lose.
+    this.#hasRun ||= options.isDescribed !== true;
     return catching(() => this.#inner.run(statement, options), (error) => {
       if (!isFenced(error) || !isFirst) return this.#fail(error, options.timeoutMs);
       return this.#runAgain(statement, options);

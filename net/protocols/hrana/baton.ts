@@ -1,6 +1,6 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { NodeId } from "../../../core/base/ids.ts";
-import { decodeState, STATE_LENGTH_MAX } from "./stream_state.ts";
+import { decodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
 
 /** A single-use token that a client presents to continue a stream. Each response carries the next baton. */
 interface Baton {
@@ -85,6 +85,12 @@ export function readBaton(text: string): Baton | undefined {
 export function hasTransaction(text: string | undefined): boolean {
   const { isInTransaction, state } = readBaton(text ?? "") ?? {};
   return isInTransaction === true || (state !== undefined && decodeState(state)?.transaction !== undefined);
+}
+
+/** Returns the baton's state if its transaction can begin again in another cluster. */
+export function emptyTransactionOf(text: string | undefined): StreamState | undefined {
+  const state = decodeState(readBaton(text ?? "")?.state ?? "");
+  return state?.transaction?.isEmpty === true ? state : undefined;
 }
 
 /** Enough for the fields that precede the results. */

@@ -10,7 +10,7 @@ import type { NodeService } from "../../../core/service/node_service.ts";
 import { ADMIN } from "../../common/principal.ts";
 import { ROUTE_HEADER } from "../../common/proxy_headers.ts";
 import type { Access } from "../../server/access/access.ts";
-import { hasTransaction } from "./baton.ts";
+import { emptyTransactionOf, hasTransaction } from "./baton.ts";
 import type { HranaMessage } from "./service.ts";
 import { joinJson, type Json } from "./stream.ts";
 
@@ -37,7 +37,7 @@ export class FleetStreams {
     const [, issuer = name, baton = sent] = NAMED_BATON.exec(sent ?? "") ?? [];
     const isForeign = issuer !== name;
     // A transaction must reach its own stream. Otherwise, its write lock would stay until it timed out.
-    if (hasTransaction(baton)) {
+    if (hasTransaction(baton) && emptyTransactionOf(baton) === undefined) {
       if (isForeign) await this.#returnToIssuer(message.database, issuer!);
     } else if (isForeign || this.#node.changeIndex(message.database) === 0) {
       await this.#requireOwner(message);

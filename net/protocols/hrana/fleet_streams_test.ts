@@ -160,6 +160,31 @@ Deno.test("an open transaction finishes its reads where it began, and its writes
   strictEqual(await writer.ask(COUNT), "1");
 });
 
+Deno.test("a transaction that has run no statement follows a move, and stays a transaction", async () => {
+  await using fixture = await start();
+  const driver = new Driver(fixture);
+  for (const [from, to, end] of [["a", "b", "ROLLBACK"], ["b", "a", "COMMIT"]] as const) {
+    await driver.ask("PRAGMA foreign_keys = OFF", "BEGIN");
+    await fixture.fleet.move("shop", from, to);
+    strictEqual(await driver.ask("INSERT INTO t VALUES (NULL, 99)"), "ok");
+    deepStrictEqual(await fixture.fleet.rows(to, "shop", COUNT), [[0]]);
+    strictEqual(await driver.ask(end), "ok");
+  }
+  strictEqual(await driver.ask(COUNT), "1");
+});
+
+Deno.test("a described statement still waits for a move that is about to seal its database", async () => {
+  await using fixture = await start();
+  const driver = new Driver(fixture);
+  await driver.ask("BEGIN", { type: "describe", sql: INSERT });
+  const { sealing } = fixture.fleet.cluster("a").leader!.node.member.group.options.store.placements;
+  sealing.add("shop");
+  const response = driver.send(INSERT, "COMMIT");
+  await fixture.fleet.advance(100);
+  sealing.delete("shop");
+  strictEqual(await fixture.fleet.finish(response), "ok ok");
+});
+
 Deno.test("a stream whose state does not fit in its baton passes the proxy, and fails after a move", async () => {
   await using fixture = await start();
   await fixture.fleet.move("shop", "a", "b");

@@ -10,7 +10,7 @@ import { ExpectedRetries } from "../../server/sessions/expected_retries.ts";
 import { ADMIN, may, type Principal, timeoutMsMax } from "../../common/principal.ts";
 import { Session } from "../../server/sessions/session.ts";
 import { TimeoutSetting } from "../../server/sessions/timeout_setting.ts";
-import { batonOf, readBaton } from "./baton.ts";
+import { batonOf, emptyTransactionOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
 import { type NativeClient, nativeClientOf, NativeClients } from "./native_clients.ts";
@@ -21,7 +21,7 @@ import { ForeignKeySwitches, type SwitchOwner } from "./foreign_key_switches.ts"
 import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_ONLY_DROP } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { revivedState, StreamLost } from "./lost_streams.ts";
-import { REVIVES_STREAMS, type StreamState } from "./stream_state.ts";
+import { MOVES_EMPTY_TRANSACTIONS, REVIVES_STREAMS, type StreamState } from "./stream_state.ts";
 import { streamExpired, StreamTable } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 import { Drain } from "../../server/waits/drain.ts";
@@ -323,6 +323,7 @@ export class HranaService {
     const [node, owner] = [this.#node, ownerOf(message)];
     const changeIndex = (): LogIndex => node.changeIndex(message.database);
     const revives = node.isUpgraded(REVIVES_STREAMS);
+    const mayMove = message.fleet !== undefined && node.isUpgraded(MOVES_EMPTY_TRANSACTIONS);
     // A former leader gives the stream up, so that the request revives it on the new leader.
     if (baton !== undefined && revives && this.#needsLeader(requestsOf(message))) {
       this.#streams.releaseIdle(baton, owner);
@@ -332,7 +333,9 @@ export class HranaService {
       : this.#streams.take(baton, owner);
     stream.beginRequest(message.principal?.user);
     try {
-      if (message.revived !== undefined) {
+      if (message.fleet === "foreign_baton" && message.revived?.transaction?.isEmpty === true) {
+        await stream.beginAgain(message.revived, signal);
+      } else if (message.revived !== undefined) {
         await stream.revive(
           message.revived,
           (index) => node.runsHere("write") && changeIndex() <= index,
@@ -342,9 +345,12 @@ export class HranaService {
       return await work(stream, async () => {
         // A disconnected client will never receive the baton, so close the stream now.
         if (signal.aborted) await stream.close();
-        const next = stream.isClosed
-          ? null
-          : this.#streams.keep(stream, sequence, owner, revives ? stream.save(changeIndex) : undefined);
+        const next = stream.isClosed ? null : this.#streams.keep(
+          stream,
+          sequence,
+          owner,
+          revives ? stream.save(changeIndex, mayMove) : undefined,
+        );
         const { committedIndex } = stream;
         // walraft's client uses this log index to get read-your-writes consistency on any node.
         const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
@@ -442,7 +448,8 @@ function revivedMessage(message: HranaMessage, error: unknown): HranaMessage | u
   const mayHaveRun = error instanceof StreamLost
     ? error.mayHaveRun
     : error.details.baton_used !== false && batonUse === undefined;
-  const state = revivedState(request.baton ?? "", requestsOf(message), mayHaveRun);
+  const moved = message.fleet === "foreign_baton" ? emptyTransactionOf(request.baton) : undefined;
+  const state = moved ?? revivedState(request.baton ?? "", requestsOf(message), mayHaveRun);
   if (state === undefined) return undefined;
   const revived = state.transaction === undefined ? state : {
     ...state,

@@ -26,6 +26,8 @@ export type Json = readonly (string | Uint8Array)[];
 /** How long a ROLLBACK waits to find out whether its lost transaction committed. */
 const LOST_COMMIT_MS_MAX = 2_000;
 
+const PLAIN_BEGIN = /^BEGIN(?:\s+DEFERRED)?(?:\s+TRANSACTION)?\s*;?$/i;
+
 /** A stream is a connection to one database: its requests run in order, one at a time. */
 export class Stream {
   readonly #session: Session;
@@ -46,8 +48,10 @@ export class Stream {
   wasCanceled = false;
   /** The error with which a move stopped a statement of the current request. It stops the rest in the same way. */
   #fenced: NodeError | undefined;
-  /** Whether the current request began outside a transaction, and closing the stream would undo all that it did. */
+  /** Whether another stream could run the current request again, starting from the request's baton. */
   #isRepeatable = true;
+  /** Whether the last statement was a plain BEGIN. Python's and Go's drivers send it in a request of its own. */
+  #hasJustBegun = false;
 
   /**
    * Starts a request. Its statements share one timeout and one result size limit.
@@ -58,7 +62,7 @@ export class Stream {
     this.responseBytes = 0;
     this.wasCanceled = false;
     this.#fenced = undefined;
-    this.#isRepeatable = !this.transaction.isBegun;
+    this.#isRepeatable = !this.transaction.isBegun || this.#hasEmptyTransaction;
     this.#session.beginRequest();
   }
 
@@ -82,6 +86,12 @@ export class Stream {
   /** The `database_moved` error of the current request, if the new cluster may run the request from its start. */
   get redirection(): NodeError | undefined {
     return this.#isRepeatable && this.#fenced?.code === "database_moved" ? this.#fenced : undefined;
+  }
+
+  get #hasEmptyTransaction(): boolean {
+    const { isOpen, commitKind } = this.#session.transaction;
+    // A baton does not carry a transaction's idempotency key.
+    return this.#hasJustBegun && isOpen && commitKind === undefined;
   }
 
   /** See `Session.committedIndex`. */
@@ -121,8 +131,9 @@ export class Stream {
   /**
    * Returns the state for the next baton, or undefined if it is too large.
    * @param changeIndex returns the log index of the database's last change
+   * @param mayMove whether another cluster may receive the baton
    */
-  save(changeIndex: () => LogIndex): string | undefined {
+  save(changeIndex: () => LogIndex, mayMove = false): string | undefined {
     const { transaction, temporary } = this.#session;
     const { entries } = this.#storedSql;
     if (entries.reduce((sum, [, sql]) => sum + sql.length, temporary.length) > STATE_LENGTH_MAX) {
@@ -132,10 +143,11 @@ export class Stream {
     // If a lost transaction committed, the database's last change may be that commit.
     // A concurrent transaction has no lock that would keep the index from changing before its commit is queued.
     const index = mayHaveChanges ? isOpen && !transaction.isConcurrent ? changeIndex() : 0 : undefined;
+    const isEmpty = (mayMove && this.#hasEmptyTransaction) || undefined;
     return encodeState({
       ...this.#session.save(),
       storedSql: entries.length === 0 ? undefined : entries,
-      transaction: isBegun ? { isProvisional, changeIndex: index } : undefined,
+      transaction: isBegun ? { isProvisional, changeIndex: index, isEmpty } : undefined,
     });
   }
 
@@ -161,6 +173,12 @@ export class Stream {
     const isRolledBack = index === undefined ||
       (isUnchanged(index) && await session.lock(wait).then(() => isUnchanged(index), () => false));
     session.transaction.markLost(rollbackError(isProvisional, !isRolledBack));
+  }
+
+  /** Continues another cluster's stream, whose transaction has run no statement. */
+  async beginAgain(state: StreamState, signal: CancelSignal): Promise<void> {
+    await this.revive({ ...state, transaction: undefined }, () => false, signal);
+    await this.#runStatement(onlyStatement("BEGIN"), [], signal);
   }
 
   /**
@@ -337,6 +355,8 @@ export class Stream {
     if (this.#fenced !== undefined && statement.kind !== "rollback") throw this.#fenced;
     const wasRepeatable = this.#isRepeatable;
     this.#isRepeatable &&= !mayOutlastStream(statement, this.#session.isAutocommit);
+    this.#hasJustBegun = statement.kind === "begin" && this.#session.isAutocommit &&
+      !this.#session.foreignKeys.defersNext && PLAIN_BEGIN.test(statement.text);
     try {
       return await this.#session.run(statement, parameters, signal, { format });
     } catch (error) {

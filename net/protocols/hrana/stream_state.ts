@@ -7,6 +7,8 @@ import type { SessionState } from "../../server/sessions/session.ts";
 
 /** The first peer protocol version whose nodes accept a baton with state, and a message with `revived`. */
 export const REVIVES_STREAMS = 9;
+/** The first version whose nodes accept `transaction.isEmpty`. */
+export const MOVES_EMPTY_TRANSACTIONS = 10;
 /** Every request and response repeats the baton. A stream with more state cannot be revived. */
 export const STATE_LENGTH_MAX = 4_096;
 
@@ -18,6 +20,8 @@ export interface StreamState extends SessionState {
     readonly isProvisional: boolean;
     /** The log index of the database's last change, unless the transaction has nothing to commit. */
     readonly changeIndex?: number | undefined;
+    /** Set in a fleet if nothing has followed a plain BEGIN, so that another cluster can repeat that statement. */
+    readonly isEmpty?: true | undefined;
   } | undefined;
 }
 
@@ -31,7 +35,11 @@ const Schema = z.strictObject({
   counters: z.union([z.literal("lost"), z.tuple([z.int().min(0), z.string().regex(/^-?\d{1,19}$/)])]),
   temporary: z.array(z.strictObject({ type: name, name, table: name.optional(), event: name.optional() })),
   storedSql: z.array(z.tuple([z.int32(), z.string()])),
-  transaction: z.strictObject({ isProvisional: z.boolean(), changeIndex: z.int().optional() }),
+  transaction: z.strictObject({
+    isProvisional: z.boolean(),
+    changeIndex: z.int().optional(),
+    isEmpty: z.literal(true).optional(),
+  }),
 }).partial();
 
 const BASE64 = { alphabet: "base64url", omitPadding: true } as const;

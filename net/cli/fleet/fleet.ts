@@ -4,6 +4,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { readUrls, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { JSON_OPTION } from "../terminal/json_output.ts";
+import { printRoutes, readRoutesOptions, ROUTES_OPTIONS } from "./routes.ts";
 
 /** Each action, with whether it takes a cluster name, and the options that apply to it. */
 const ACTIONS = {
@@ -13,6 +14,7 @@ const ACTIONS = {
   leave: { isNamed: true, options: [] },
   replace: { isNamed: true, options: ["urls", "nodes-stopped"] },
   advertise: { isNamed: false, options: ["urls"] },
+  routes: { isNamed: false, options: ["proxy-listen", "map", "tls-name"] },
 } as const satisfies Record<string, { isNamed: boolean; options: readonly string[] }>;
 
 type Action = keyof typeof ACTIONS;
@@ -41,6 +43,7 @@ export const FLEET = clientCommand({
       default: false,
       help: "with replace, confirm that every node of the former cluster is permanently stopped",
     },
+    ...ROUTES_OPTIONS,
     JSON_OPTION,
   ],
   examples: [
@@ -48,6 +51,7 @@ export const FLEET = clientCommand({
     "walraft fleet join b --url http://10.0.1.1:4001",
     "walraft fleet",
     "walraft fleet replace b --nodes-stopped --url http://10.0.2.1:4001",
+    "walraft fleet routes --map > /etc/nginx/conf.d/walraft.conf",
   ],
   notes:
     `A fleet is a set of clusters that share one namespace of databases. Start all their nodes with the same --fleet.
@@ -58,9 +62,10 @@ export const FLEET = clientCommand({
   leave      removes a cluster that has no databases, or that never finished joining
   replace    lets the new or recovered cluster at --url take the place of a lost one
   advertise  changes the URLs of the cluster at --url, for example after its nodes have changed
+  routes     prints nginx rules that route libSQL clients to the cluster that has their database
 
 Every action is safe to interrupt; run it again to finish.`,
-  read({ action: word = "status", name, urls, nodesStopped, json }, reader) {
+  read({ action: word = "status", name, urls, nodesStopped, json, ...given }, reader) {
     if (!CHOICES.includes(word)) {
       throw new UsageError(`Unknown command "fleet ${word}"; use one of: ${CHOICES.join(", ")}`);
     }
@@ -80,11 +85,18 @@ Every action is safe to interrupt; run it again to finish.`,
       );
     }
     const clusterUrls = urls === undefined ? undefined : readClusterUrls(urls, reader.origin("urls"));
-    return { action, name: readName(action, name), clusterUrls, json };
+    return {
+      action,
+      name: readName(action, name),
+      clusterUrls,
+      json,
+      routes: readRoutesOptions(given, reader),
+    };
   },
   async run(options, context) {
     const { action, name, clusterUrls } = options;
     if (action === "status") return await (await import("./fleet_status.ts")).showFleet(options, context);
+    if (action === "routes") return await printRoutes(options.routes, context);
     const membership = await import("./membership.ts");
     if (action === "init") await membership.foundFleet(options, context);
     else if (action === "join") await membership.joinFleet(options, context);

@@ -10,12 +10,21 @@ export const DATABASE_DEFAULT = "main";
 /** A system schema has no file, so it reads as an empty database. */
 export const NO_DATABASE = "information_schema";
 
-const READS_SCHEMA = /sqlite_|pragma/i;
+export function namesSchema(sql: string): boolean {
+  return /sqlite_|pragma/i.test(sql);
+}
 
-/** Whether a query failed only because another cluster has `main`, and reads nothing from that database. */
-export function needsNoDatabase(statement: ClientStatement, session: Session, error: unknown): boolean {
-  return error instanceof NodeError && error.code === "database_moved" &&
-    error.details.database === DATABASE_DEFAULT && statement.kind === "read" &&
-    !session.transaction.isBegun &&
-    !statement.namesTables && !READS_SCHEMA.test(statement.text);
+/**
+ * Whether a query failed only because another cluster has `main`, and reads nothing from that database.
+ * @param statement has `readsSchema` if `SchemaBrowser` wrote its text
+ */
+export function needsNoDatabase(
+  statement: ClientStatement & { readonly readsSchema?: boolean },
+  session: Session,
+  error: unknown,
+): boolean {
+  if (!(error instanceof NodeError) || error.code !== "database_moved") return false;
+  const { kind, namesTables, text, readsSchema = namesSchema(text) } = statement;
+  return error.details.database === DATABASE_DEFAULT && kind === "read" && !session.transaction.isBegun &&
+    !namesTables && !readsSchema;
 }

@@ -22,6 +22,7 @@ import { shown } from "../sql/show.ts";
 import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import type { Translated } from "../sql/translate.ts";
 import type { Warning } from "../values/assignment.ts";
+import { namesSchema } from "./default_database.ts";
 import type { TemporaryTables } from "./temporary_tables.ts";
 
 type Asked = Pick<Translated, "text" | "database" | "namesTables">;
@@ -29,6 +30,8 @@ type Asked = Pick<Translated, "text" | "database" | "namesTables">;
 interface Query extends Pick<Translated, "text" | "database"> {
   readonly parameters: readonly SqlParameter[];
   readonly warnings?: readonly Warning[];
+  /** Whether the result describes the contents of a database, as opposed to only the server. */
+  readonly readsSchema: boolean;
 }
 
 interface SchemaBrowserOptions {
@@ -152,6 +155,7 @@ export class SchemaBrowser {
       text: withSchema(text, { database, schema, hasCounters: counts, server, gathered, lists, readsNotes }),
       database,
       parameters,
+      readsSchema: databaseTablesIn(text).length > 0 || namesSchema(text),
     };
   }
 

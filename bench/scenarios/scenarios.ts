@@ -1,5 +1,6 @@
 /** The scenarios that `deno task bench` runs after its other measurements. */
 import { run as checkout } from "./checkout_bench.ts";
+import { run as fleet } from "./fleet_bench.ts";
 import { run as csvImport } from "./import_bench.ts";
 import { run as link } from "./link_bench.ts";
 import { run as live } from "./live_bench.ts";
@@ -37,6 +38,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "live", title: "Live queries", run: live },
   { name: "regions", title: "Nodes in different regions", run: regions },
   { name: "link", title: "Bytes per write and a limited link", run: link },
+  { name: "fleet", title: "Moves between clusters", run: fleet },
   { name: "restore", title: "Restore from the archive", run: restore },
   { name: "import", title: "Import and export", run: csvImport },
 ];

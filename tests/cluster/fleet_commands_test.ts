@@ -199,6 +199,12 @@ async function movesMysql(fleet: ProcessFleet): Promise<void> {
   doesNotMatch(await fleet.ok("a", "token", "list"), /app@/);
 }
 
+async function moveOneAndInterrupt(fleet: ProcessFleet, pattern: string): Promise<void> {
+  const context = capturedContext({ environment: fleet.environmentOf("a") });
+  context.output.printed(/: moved/).then(context.interrupt);
+  equal(await runCommandLine(["move", pattern, "--to", "b", "--concurrency", "1"], context), 130);
+}
+
 async function selects(fleet: ProcessFleet): Promise<void> {
   const a = pinned(fleet, "a");
   for (const name of ["team-1", "team-2"]) await create(fleet, name);
@@ -220,12 +226,13 @@ async function selects(fleet: ProcessFleet): Promise<void> {
   deepStrictEqual(await results("--dry-run"), [["would_move", "would_move"], 0]);
   equal((await a.databasesMatching("team-*")).length, 2);
 
-  // The first run is interrupted after one database.
-  const context = capturedContext({ environment: fleet.environmentOf("a") });
-  context.output.printed(/team-1: moved/).then(context.interrupt);
-  equal(await runCommandLine(["move", "team-*", "--to", "b", "--concurrency", "1"], context), 130);
+  await moveOneAndInterrupt(fleet, "team-*");
   match(await fleet.ok("a", "fleet"), /team-1: a still has its old copy/);
   deepStrictEqual(await results(), [["already_there", "moved"], 2]);
+  await create(fleet, "brief");
+  await moveOneAndInterrupt(fleet, "brief");
+  await pinned(fleet, "b").dropDatabase("brief");
+  match(await fleet.ok("a", "move", "brief", "--to", "b"), /Old copies dropped: 1/);
   doesNotMatch(await fleet.ok("a", "fleet"), /Unfinished/);
   match((await nodeOf(fleet, "a").request("GET", "/metrics")).body, /^walraft_fleet_moves_sent_total [1-9]/m);
 }

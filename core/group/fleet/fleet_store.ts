@@ -34,6 +34,7 @@ export interface MovedName {
 export class FleetStore {
   readonly #store: ObjectStore;
   readonly #clock: Pick<Clock, "wallMs">;
+  #requestCount = 0;
 
   constructor(store: ObjectStore, clock: Pick<Clock, "wallMs">) {
     this.#store = store;
@@ -42,6 +43,16 @@ export class FleetStore {
 
   get name(): string {
     return this.#store.name;
+  }
+
+  /** Returns the error for work that has reached its deadline, if it may be waiting for the store. */
+  lateness(): NodeError | undefined {
+    return this.#requestCount === 0 ? undefined : this.#failure("it did not respond in time");
+  }
+
+  #counted<T>(request: Promise<T>): Promise<T> {
+    this.#requestCount++;
+    return request.finally(() => this.#requestCount--);
   }
 
   /** Returns the newest roster, or undefined if the store has no fleet. */
@@ -131,7 +142,7 @@ export class FleetStore {
   async #put(object: string, value: object): Promise<boolean> {
     const bytes = encodeCheckedJson({ version: VERSION, ...value });
     try {
-      return await this.#store.put(object, [bytes], this.#clock.wallMs());
+      return await this.#counted(this.#store.put(object, [bytes], this.#clock.wallMs()));
     } catch (error) {
       throw this.#failure(messageOf(error), error);
     }
@@ -139,7 +150,7 @@ export class FleetStore {
 
   async #get<T>(object: string): Promise<T | undefined> {
     try {
-      const bytes = await this.#store.get(object);
+      const bytes = await this.#counted(this.#store.get(object));
       if (bytes === undefined) return undefined;
       const { version, ...value } = decodeCheckedJson(bytes) as { version: number };
       if (version === VERSION) return value as T;

@@ -134,7 +134,15 @@ export class GroupFleet {
       const reason = this.#check.problem ?? "the leader has just started; try again";
       throw new NodeError("fleet_unavailable", `Cannot change the fleet yet: ${reason}`);
     }
-    return await this.#steps[step](request, deadlineMs) ?? {} as FleetSteps[S]["response"];
+    // A request to the store can take minutes. The step continues in the background, as if its response were lost.
+    const { clock, shared } = this.#deps;
+    const late = Promise.withResolvers<never>();
+    const work = this.#steps[step](request, deadlineMs);
+    const cancel = clock.after(Math.max(0, deadlineMs - clock.nowMs()), () => {
+      const error = shared.lateness();
+      if (error !== undefined) late.reject(error);
+    });
+    return await Promise.race([work, late.promise]).finally(cancel) ?? {} as FleetSteps[S]["response"];
   }
 
   #rosterSteps() {

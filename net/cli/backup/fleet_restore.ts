@@ -85,7 +85,9 @@ export class FleetRestore {
 
   /** Throws if the cluster still lacks a database that was moved to it. */
   async requireNoneLost(): Promise<void> {
-    const lost = (await this.#own.step("unfinished", {})).moves.filter(({ state }) => state === "lost");
+    const { moves } = await this.#own.step("unfinished", {})
+      .catch((error) => isWalraftError(error, "forbidden") ? { moves: [] } : Promise.reject(error));
+    const lost = moves.filter(({ state }) => state === "lost");
     if (lost.length === 0) return;
     const names = lost.slice(0, NAMES_MAX).map(({ name, cluster }) => `${name} (from ${cluster})`).join(", ");
     throw new Error(

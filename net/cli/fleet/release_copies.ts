@@ -32,20 +32,31 @@ export async function releaseCopies(
       .map(({ name, cluster }) => ({ name, owner: cluster, holder }));
   });
   const failures: Released["failures"][number][] = [];
+  let count = 0;
   /** The error of each owner that is unavailable. Its other databases would only fail as slowly. */
   const unavailable = new Map<string, unknown>();
   await forEachConcurrently(copies.flat(), RELEASES_AT_ONCE_MAX, async ({ name, owner, holder }) => {
     try {
       if (unavailable.has(owner)) throw unavailable.get(owner);
-      await untilArchived(name, holder, peers, signal);
+      const { state, cluster } = await holder.client.locate(name, holder.call);
+      // An unowned name was dropped in a cluster that has since left. Otherwise, the database may have moved back.
+      if (state !== "away" && state !== "unowned") return;
+      if (state === "away") {
+        await untilArchived(
+          name,
+          peers.find((peer) => peer.name === cluster!.name) ?? holder,
+          peers,
+        );
+      }
       await holder.step("release", { name });
+      count++;
     } catch (error) {
       signal.throwIfAborted();
       if (isUnavailable(error)) unavailable.set(owner, error);
       failures.push({ name, cluster: holder.name, error: describeError(error) });
     }
   });
-  return { count: copies.flat().length - failures.length, failures };
+  return { count, failures };
 }
 
 /** Whether an error concerns a whole cluster or the store, instead of one database. */
@@ -55,27 +66,19 @@ export function isUnavailable(error: unknown): boolean {
   return isWalraftError(error) && codes.split(" ").includes(error.code);
 }
 
-/** Follows the database from the holder of the old copy to its current owner. */
-async function untilArchived(
-  name: string,
-  holder: Peer,
-  peers: readonly Peer[],
-  signal: AbortSignal,
-): Promise<void> {
-  let owner = holder;
-  let next = (await holder.client.locate(name, holder.call)).cluster?.name;
-  // Without a next cluster, the database has moved back, or was dropped in a cluster that has left.
-  if (next === undefined) return;
+/** Follows the database from `first` to its current owner. */
+async function untilArchived(name: string, first: Peer, peers: readonly Peer[]): Promise<void> {
+  let owner = first;
   for (const untilMs = performance.now() + ARCHIVE_MS_MAX; performance.now() < untilMs;) {
-    owner = peers.find((peer) => peer.name === next) ?? owner;
     try {
       if ((await owner.step("archive", { name })).done) return;
     } catch (error) {
-      if (!isWalraftError(error, "database_moved")) throw error;
-      next = String(error.details.cluster);
-      if (!peers.some((peer) => peer.name === next)) throw error;
+      const next = isWalraftError(error, "database_moved") &&
+        peers.find((peer) => peer.name === error.details.cluster);
+      if (!next) throw error;
+      owner = next;
     }
-    await sleep(POLL_MS, undefined, { signal });
+    await sleep(POLL_MS, undefined, { signal: first.call.signal });
   }
   throw new Error(`Cluster ${owner.name} has not archived the database within an hour; see walraft status`);
 }

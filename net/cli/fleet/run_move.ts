@@ -108,7 +108,7 @@ async function select(
     const lost = moves.filter(({ name, state }) =>
       state === "lost" && patterns.some((each) => matches(each, name))
     );
-    return { source, lost, ...matchDatabases(await source.client.databases(source.call), patterns) };
+    return { source, moves, lost, ...matchDatabases(await source.client.databases(source.call), patterns) };
   };
   const listings = [
     ...await onEach(peers.filter((peer) => peer !== target), "list the databases of", list),
@@ -133,7 +133,9 @@ async function select(
       );
     }
   }
-  const unmatched = patterns.find((pattern) => !found.keys().some((name) => matches(pattern, name)));
+  // A database may have been dropped before an earlier run could drop its old copy.
+  const known = [...found.keys(), ...listings.flatMap(({ moves }) => moves.map(({ name }) => name))];
+  const unmatched = patterns.find((pattern) => !known.some((name) => matches(pattern, name)));
   if (unmatched !== undefined) throw new Error(`Cannot move ${unmatched}: no database matches`);
   return [...found.values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
@@ -217,7 +219,9 @@ function report(
   if (json) output.stdout(formatJson({ to, databases: entries, released: count, unreleased: failures }));
   else {
     const counts = [...results].map(([result, { length }]) => `${length} ${result.replace("_", " ")}`);
-    output.stdout(`Databases: ${counts.join(", ")}${count > 0 ? `. Old copies dropped: ${count}` : ""}\n`);
+    output.stdout(
+      `Databases: ${counts.join(", ") || "none"}${count > 0 ? `. Old copies dropped: ${count}` : ""}\n`,
+    );
   }
   if (results.has("refused")) {
     output.stderr("Nothing was moved\n");

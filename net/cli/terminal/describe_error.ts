@@ -28,6 +28,9 @@ export function describeError(error: unknown, timeoutSetting = "--timeout"): str
   );
   const advice = /No response .* within \d+ ms/.test(message)
     ? `to wait longer, use \`${timeoutSetting}\``
+    // Such an error quotes a failure of another connection than the command's own.
+    : error.code === "fleet_unavailable"
+    ? undefined
     : ADVICE.find(([reason]) => reason.test(error.message))?.[1];
   return `${visibleLines(message)}${advice === undefined ? "" : `; ${advice}`} [${error.code}]`;
 }

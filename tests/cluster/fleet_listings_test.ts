@@ -1,5 +1,7 @@
 /** Tests the commands that use or list databases, on a fleet. */
 import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { connect } from "../../net/client/mod.ts";
+import { ProcessCluster } from "./process_cluster.ts";
 import { ProcessFleet } from "./process_fleet.ts";
 
 Deno.test("commands follow a moved database, and cover the whole fleet or fail", async () => {
@@ -23,9 +25,10 @@ Deno.test("commands follow a moved database, and cover the whole fleet or fail",
     match(err, new RegExp(`in cluster b.*connect to ${fleet.urlsOf("b")[0]}`));
   }
 
-  await fleet.add("new", 1);
-  await fleet.ok("new", "restore", "--all", directory);
-  deepStrictEqual(await fleet.client("new").database("team-2").first("SELECT a FROM t"), { a: 1 });
+  await using single = await ProcessCluster.start(1);
+  const { url } = single.nodes[0]!;
+  await fleet.ok("a", "restore", "--all", directory, "--url", url);
+  deepStrictEqual(await connect(url).database("team-2").first("SELECT a FROM t"), { a: 1 });
 
   await fleet.cluster("b").nodes[0]!.kill();
   await fleet.ok("a", "backup", "team-1", `${fleet.directory}/one.db`);

@@ -17,10 +17,11 @@ const isMariadbMissing = await isMissing("mariadbd", {
 
 Deno.test("every accepted difference is documented", async () => {
   const manual = await Deno.readTextFile(new URL("../../../docs/reference/mysql.md", import.meta.url));
-  const readme = await Deno.readTextFile(new URL("../../../net/protocols/mysql/README.md", import.meta.url));
-  const cornerCases = readme.split("\n## Corner cases\n")[1]!;
+  const cornerCases = await Deno.readTextFile(
+    new URL("../../../docs/reference/mysql-corner-cases.md", import.meta.url),
+  );
   for (const row of [...Object.keys(DOCUMENTED), CONCURRENCY_ROW]) {
-    ok(manual.includes(`\n| ${row} `) || cornerCases.includes(`\n### ${row}\n`), row);
+    ok(manual.includes(`\n| ${row} `) || cornerCases.includes(`\n## ${row}\n`), row);
   }
 });
 

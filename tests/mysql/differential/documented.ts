@@ -1,6 +1,6 @@
 /**
  * Recognizes the accepted differences. Each is named after a row of "Differences from MySQL" in docs/reference/mysql.md,
- * or a heading under "Corner cases" in net/protocols/mysql/README.md.
+ * or a heading in docs/reference/mysql-corner-cases.md.
  */
 import { type Case, render, textOf, type Tree } from "./statement.ts";
 import { kindOf, type Table } from "./tables.ts";

@@ -100,6 +100,7 @@ Deno.test("no restore or recovery revives a database that moved, or an older epo
   await fleet.ok("a", "move", "gone,returned", "--to", "b");
   await add(fleet, "b", "returned", "second");
   await fleet.ok("a", "move", "returned", "--to", "a");
+  await add(fleet, "a", "returned", "third");
   await fleet.ok("a", "token", "revoke", id);
   await fleet.client("a").setQuota("returned", { writesPerSecond: 100 });
   await fleet.ok("b", "backup", "--all", newFiles);
@@ -123,8 +124,11 @@ Deno.test("no restore or recovery revives a database that moved, or an older epo
     equal((await fleet.client("a").locate("returned")).state, "lost");
     await rejects(valuesIn(fleet, "a", "stayed", token), { code: "unauthorized" });
   }
-  await fleet.ok("a", "restore", "--all", newFiles, "--replace");
+  const moveTime = (await fleet.client("a").locate("returned")).arrival!.time.toISOString();
+  await fleet.ok("a", "restore", "returned", fleet.archiveOf("b"), "--as-of", moveTime);
   deepStrictEqual(await valuesIn(fleet, "a", "returned"), ["first", "second"]);
+  await fleet.ok("a", "restore", "--all", newFiles, "--replace");
+  deepStrictEqual(await valuesIn(fleet, "a", "returned"), ["first", "second", "third"]);
   equal((await fleet.client("a").quotas())[0]?.writesPerSecond, 100);
   await rejects(valuesIn(fleet, "a", "gone"), { code: "database_moved" });
 });

@@ -59,11 +59,10 @@ export class FleetRestore {
   async requireCurrent(name: string, state: SavedState | undefined): Promise<void> {
     const { arrival } = await this.#own.client.locate(name, this.#own.call);
     if (arrival === undefined || (state !== undefined && isAfter(state, arrival))) return;
+    const time = timeText(+arrival.time);
     throw new BeforeArrival(
-      `not restored, because this copy precedes its move from cluster ${arrival.from} at ${
-        timeText(+arrival.time)
-      }. ` +
-        `The archive of ${arrival.from} has its state at that time; use walraft restore ${name} ARCHIVE`,
+      `not restored, because this copy precedes its move from cluster ${arrival.from}. Use a later backup, or get ` +
+        `its state at the move from the archive of ${arrival.from}: walraft restore ${name} ARCHIVE --as-of ${time}`,
     );
   }
 

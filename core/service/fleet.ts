@@ -93,6 +93,8 @@ export interface UnfinishedMove {
   readonly state: "sending" | "receiving" | "sealed" | "arriving" | "unreleased" | "lost";
   /** The other cluster. */
   readonly cluster: string;
+  /** Set if the state is `unreleased`. */
+  readonly epoch?: number;
 }
 
 export interface FleetSteps {
@@ -131,8 +133,8 @@ export interface FleetSteps {
   read: Step<OfMove & { readonly round: number; readonly chunk: number }, PageChunk>;
   /** Waits for the writes in progress, fences the database, and starts the last round. */
   seal: Step<OfMove & { readonly round: number }, Round & { readonly epoch: number }>;
-  /** Drops the old copy of a database that has moved. */
-  release: Step<{ readonly name: string }>;
+  /** Drops the old copy of a database that has moved, unless `unfinished` would now report another epoch. */
+  release: Step<{ readonly name: string; readonly epoch: number }>;
 
   // The target of a move. `stage` takes the response to `open`.
   stage: Step<
@@ -140,9 +142,14 @@ export interface FleetSteps {
   >;
   /** Stores a chunk and verifies it. Chunks are numbered from 0 across all rounds. */
   store: Step<OfMove & PageChunk & { readonly sequence: number }>;
-  /** Competes for the ownership of the complete copy. */
+  /** Competes for the ownership of the complete copy, which has `count` pages after `chunks` chunks. */
   arrive: Step<
-    OfMove & { readonly name: string; readonly epoch: number; readonly count: number },
+    OfMove & {
+      readonly name: string;
+      readonly epoch: number;
+      readonly count: number;
+      readonly chunks: number;
+    },
     Pick<Placement, "state" | "epoch">
   >;
   /** Waits briefly for the archive. `done` means that this cluster owns the name, and no other copy is needed. */

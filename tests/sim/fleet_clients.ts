@@ -211,7 +211,9 @@ export class FleetClients {
         copySettings,
       });
       this.#count(isMoved ? "move ok" : "move aborted");
-      if (isMoved && (await target("archive", { name })).done) await source("release", { name });
+      if (!isMoved) return;
+      const { epoch } = await source("settle", { name, abort: false });
+      if ((await target("archive", { name })).done) await source("release", { name, epoch });
     } catch (error) {
       if (error instanceof PagesDiffer || /differs from the original/.test(`${error}`)) throw error;
       this.#count(error instanceof Abandoned ? "move abandoned" : `move ${codeOf(error)}`);

@@ -32,6 +32,14 @@ function down(): NodeError {
   return new NodeError("archive_failed", "connection refused");
 }
 
+/** Calls `action` before a step runs. If it returns a promise that never settles, the mover is gone. */
+export function before(name: string, run: RunStep, action: (request: never) => unknown): RunStep {
+  return async (step, request) => {
+    if (step === name) await action(request as never);
+    return await run(step, request);
+  };
+}
+
 export class FleetClusters {
   readonly clock = new MemoryNetwork().clock;
   readonly store = new SwitchedStore();
@@ -126,7 +134,13 @@ export class FleetClusters {
     const { isMoved } = await this.finish(this.beginMove(name, from, to, plan));
     if (!isMoved) throw new Error(`The move of ${name} was aborted`);
     while (!(await this.finish(this.steps(to)("archive", { name }))).done);
-    await this.finish(this.steps(from)("release", { name }));
+    await this.release(name, from);
+  }
+
+  /** Drops the old copy of a database that has moved. */
+  async release(name: string, from: string): Promise<void> {
+    const { epoch } = await this.finish(this.steps(from)("settle", { name, abort: false }));
+    await this.finish(this.steps(from)("release", { name, epoch }));
   }
 
   /** Runs a write as a client of one cluster would. */

@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { inRange } from "../../base/name_range.ts";
+import { sleepUntil } from "../../base/sleep.ts";
 import type { Group } from "../group.ts";
 import type { GroupHandlers } from "../group_calls.ts";
 import type { GroupFleet } from "./group_fleet.ts";
@@ -31,6 +32,8 @@ export function fleetHandlers(group: Group): FleetHandlers {
     },
     async fleet_locate({ name }, timeoutMs) {
       const deadlineMs = until(timeoutMs);
+      // Only the leader knows of a seal that waits for the write lock.
+      await sleepUntil(clock, () => !store.placements.sealing.has(name), deadlineMs);
       await writes.confirmTip(deadlineMs);
       if (group.fleet === undefined) return { state: "here" };
       const { locator, owners } = group.fleet;

@@ -176,7 +176,7 @@ export class GroupFleet {
       round: (request) => source.round(request),
       read: (request) => source.read(request),
       seal: (request, ms) => source.seal(request, ms),
-      release: ({ name }, ms) => source.release(name, ms),
+      release: (request, ms) => source.release(request, ms),
       stage: (request, ms) => target.stage(request, ms),
       store: (request, ms) => target.store(request, ms),
       arrive: async (request, ms) => outcome(await target.arrive(request, ms)),
@@ -199,7 +199,7 @@ export class GroupFleet {
         `and a step reads at most ${CHUNK_BYTES} bytes`;
       throw new NodeError("bad_request", message);
     };
-    if (this.#source.sessions.has(move)) return await read(this.#source.viewOf(move));
+    if (this.#source.sessions.has(move)) return await this.#source.sessions.use(move).rounds.withView(read);
     const view = (await this.#target.copyOf(move)).openView();
     return await read(view).finally(() => view.close());
   }

@@ -3,7 +3,6 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { sleep } from "../../base/sleep.ts";
-import type { View } from "../../pages/database.ts";
 import { clusterNamed, databaseMoving, type Placement } from "../../pages/placements.ts";
 import type { FleetSteps, PageChunk, Round, UnfinishedMove } from "../../service/fleet.ts";
 import { type FleetDeps, refusal, requireMembership, startOver } from "./fleet_deps.ts";
@@ -87,11 +86,6 @@ export class MoveSource {
     return pages;
   }
 
-  /** Returns the state that the current round copies. */
-  viewOf(move: string): View | undefined {
-    return this.sessions.use(move).rounds.view;
-  }
-
   async seal(
     { move, round }: FleetSteps["seal"]["request"],
     deadlineMs: Milliseconds,
@@ -161,19 +155,19 @@ export class MoveSource {
     }
   }
 
-  async release(name: string, deadlineMs: Milliseconds): Promise<void> {
+  async release({ name, epoch }: FleetSteps["release"]["request"], deadlineMs: Milliseconds): Promise<void> {
     const { retirement, writes } = this.#deps;
     await this.#owners.settle(name, false, deadlineMs);
-    const index = await writes.catalog.dropSuperseded(name, deadlineMs);
+    const index = await writes.catalog.dropSuperseded(name, epoch, deadlineMs);
     if (index !== undefined) await retirement.afterDrop(name, index, deadlineMs);
   }
 
   /** Lists the databases that have moved, but whose old copy is still here. */
   *unreleased(): Generator<UnfinishedMove> {
     const { store } = this.#deps;
-    for (const { name, state, cluster } of store.placements.all()) {
+    for (const { name, state, cluster, epoch } of store.placements.all()) {
       if (state === "away" && store.findAtTip(name) !== undefined) {
-        yield { name, state: "unreleased", cluster };
+        yield { name, state: "unreleased", cluster, epoch };
       }
     }
   }

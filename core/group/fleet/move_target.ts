@@ -18,6 +18,8 @@ interface Receiving extends MoveSession {
   count: number;
   /** Resolves when those chunks are committed and verified. After a failure, it stays rejected. */
   stored: Promise<unknown>;
+  /** Set once `arriving` is proposed. From then on, only the outcome of the move may drop the copy. */
+  hasArrived: boolean;
 }
 
 /** The time that one `archive` step waits. */
@@ -36,10 +38,10 @@ export class MoveTarget {
     this.sessions = new MoveSessions(deps.clock, (session) => void this.#discard(session).catch(() => {}));
   }
 
-  async #discard({ name, copy }: Receiving): Promise<void> {
-    const { clock, store, writes } = this.#deps;
+  async #discard({ copy, hasArrived }: Receiving): Promise<void> {
+    const { clock, writes } = this.#deps;
+    if (hasArrived) return;
     const { id } = await copy;
-    if (store.placements.at(name)?.databaseId === id) return;
     await writes.catalog.abortImport(id, clock.nowMs() + LIMITS.requestMsDefault);
   }
 
@@ -68,6 +70,7 @@ export class MoveTarget {
       copy: copy.promise,
       count: 0,
       stored: copy.promise,
+      hasArrived: false,
     });
     copy.resolve(writes.catalog.beginMove(name, size, deadlineMs));
     await copy.promise;
@@ -130,15 +133,22 @@ export class MoveTarget {
   }
 
   async arrive(
-    { move, name, epoch, count }: FleetSteps["arrive"]["request"],
+    { move, name, epoch, count, chunks }: FleetSteps["arrive"]["request"],
     deadlineMs: Milliseconds,
   ): Promise<Placement> {
-    const { clock, store, writes: { catalog } } = this.#deps;
+    const { clock, store, systemTables, writes: { catalog } } = this.#deps;
     await this.#owners.inTurn(name, async () => {
       // A retry only needs the outcome.
       if ((store.placements.at(name)?.epoch ?? 0) >= epoch) return;
+      const session = this.sessions.use(move);
+      if (session.count !== chunks) {
+        throw startOver(name, `the copy has ${session.count} chunks instead of ${chunks}`);
+      }
       const copy = await this.copyOf(move);
-      const { cluster } = this.sessions.use(move);
+      // The activation does this too, but a failure at that point would leave no cluster with the database.
+      await systemTables.addFrom(copy);
+      if (this.sessions.use(move) !== session) throw startOver(name, "the attempt has ended");
+      const { cluster } = session;
       if (copy.name !== name || copy.pageCount !== count) {
         throw startOver(name, `the copy of ${copy.name} has ${copy.pageCount} pages instead of ${count}`);
       }
@@ -147,6 +157,7 @@ export class MoveTarget {
       const arrival = { from: cluster, index: store.publishedIndex, wallMs: Math.floor(clock.wallMs()) };
       const arriving: Placement = { name, state: "arriving", epoch, cluster, arrival, databaseId };
       const committed = catalog.place({ placements: [arriving] }, deadlineMs);
+      session.hasArrived = true;
       this.sessions.end(move);
       await committed;
     });

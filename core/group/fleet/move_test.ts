@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../base/errors.ts";
 import type { RunStep } from "../../../net/cli/fleet/move_database.ts";
-import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
+import { before, FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 
 const AS_ARRAYS = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
 const COUNT = "SELECT count(*) FROM t";
@@ -11,14 +11,6 @@ async function withShop(sizes: Record<string, number> = { a: 3, b: 3 }): Promise
   await fleet.execute("a", "shop", "CREATE TABLE t (id INTEGER PRIMARY KEY, body)");
   await fleet.execute("a", "shop", "INSERT INTO t (body) VALUES ('first')");
   return fleet;
-}
-
-/** Calls `action` before a step runs. If it returns a promise that never settles, the mover is gone. */
-function before(name: string, run: RunStep, action: (request: never) => unknown): RunStep {
-  return async (step, request) => {
-    if (step === name) await action(request as never);
-    return await run(step, request);
-  };
 }
 
 function stateOf(fleet: FleetClusters, cluster: string, name = "shop") {

@@ -87,7 +87,8 @@ export class Owners implements NameClaims {
     if (before === undefined || !isPending(before)) return;
     const { cluster } = requireMembership(this.#deps, `move ${name}`);
     const { epoch, databaseId, arrival } = before;
-    const copy = store.get(databaseId ?? 0);
+    const stored = store.get(databaseId ?? 0);
+    const copy = stored?.droppedAt === undefined ? stored : undefined;
     let record: Ownership | undefined;
     if (before.state === "sealed") {
       record = aborts ? await shared.decide(name, epoch, { cluster }) : await shared.record(name, epoch);

@@ -6,6 +6,7 @@ import type { ViewPages } from "../../executor/view_pages.ts";
 import type { Database, View } from "../../pages/database.ts";
 import { Field, FIELDS } from "../../pages/feed.ts";
 import type { PageChunk, Round } from "../../service/fleet.ts";
+import { startOver } from "./fleet_deps.ts";
 
 export const CHUNK_BYTES = 1024 * 1024;
 
@@ -21,6 +22,8 @@ export class PageRounds {
   #keptCount = 0;
   #pageCount = 0;
   #isClosed = false;
+  /** The reads in progress. A view must stay open until they end. */
+  readonly #reads = new Set<Promise<unknown>>();
 
   constructor(database: Database, pages: ViewPages, clock: Clock) {
     this.database = database;
@@ -28,33 +31,41 @@ export class PageRounds {
     this.#clock = clock;
   }
 
-  get view(): View | undefined {
-    return this.#view;
+  /** Runs `read` on the state that the current round copies. */
+  withView<T>(read: (view: View | undefined) => Promise<T>): Promise<T> {
+    const reading = read(this.#view);
+    this.#reads.add(reading);
+    return reading.finally(() => this.#reads.delete(reading));
   }
 
   /**
    * Starts a round at the published index.
-   * @throws NodeError `view_expired` if the Raft log no longer has all changes since the previous round
+   * @throws NodeError `view_expired` if the Raft log no longer has all changes since the previous round, and
+   * `transaction_conflict` after `close`
    */
   async next(): Promise<Round> {
     const { database } = this;
-    const [before, view, count] = [this.#view, database.openView(), database.pageCount];
+    const [view, count] = [database.openView(), database.pageCount];
     try {
-      const { changed, keptCount } = before === undefined ? NOTHING_KEPT : await this.#changes(before, view);
+      const { changed, keptCount } = await this.withView((before) => this.#changes(before, view));
       this.#keptCount = Math.min(keptCount, count);
       this.#changed = Uint32Array.from(changed).filter((page) => page <= this.#keptCount).sort();
     } catch (error) {
       view.close();
       throw error;
     }
-    before?.close();
+    this.#closeView();
     [this.#view, this.#pageCount] = [view, count];
-    if (this.#isClosed) this.close();
+    if (this.#isClosed) {
+      this.close();
+      throw startOver(database.name, "the leader changed, or the attempt has ended");
+    }
     const chunks = Math.ceil(this.#size / this.#perChunk);
     return { pages: this.#size, chunks, count, first: chunks === 0 ? undefined : await this.chunk(0) };
   }
 
-  async #changes(from: View, to: View): Promise<{ changed: Set<PageNumber>; keptCount: number }> {
+  async #changes(from: View | undefined, to: View): Promise<{ changed: Set<PageNumber>; keptCount: number }> {
+    if (from === undefined) return { changed: new Set(), keptCount: 0 };
     const { feed } = this.database;
     from.requireRetained();
     // Every round has a page, because only a chunk can tell the copy that the database has shrunk.
@@ -90,18 +101,22 @@ export class PageRounds {
     const tailOffset = this.#keptCount + 1 - this.#changed.length;
     const numbers = Array.from({ length }, (_, at) => this.#changed[start + at] ?? start + at + tailOffset);
     const count = Math.max(this.#keptCount, numbers.at(-1)!);
-    const pages = await readPages(this.#pages, this.#view, numbers);
+    const pages = await this.withView((view) => readPages(this.#pages, view!, numbers));
     return { numbers, pages, count, digest: hexDigestOf(pages) };
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#view?.close();
+    this.#closeView();
+  }
+
+  #closeView(): void {
+    const view = this.#view;
     this.#view = undefined;
+    if (this.#reads.size === 0) view?.close();
+    else void Promise.allSettled(this.#reads).then(() => view?.close());
   }
 }
-
-const NOTHING_KEPT = { changed: new Set<PageNumber>(), keptCount: 0 };
 
 /** @param numbers in ascending order */
 export function readPages(pages: ViewPages, view: View, numbers: readonly PageNumber[]): Promise<Uint8Array> {

@@ -86,7 +86,7 @@ Deno.test("an emptied cluster leaves, and its names become free", async () => {
   await fleet.finish(fleet.service("b").dropDatabase("gone", 10_000));
   await fleet.finish(fleet.beginMove("shop", "b", "c"));
   await rejects(step(fleet, "b", "leave", { cluster: "b" }), /such as shop/);
-  await step(fleet, "b", "release", { name: "shop" });
+  await fleet.release("shop", "b");
   await rejects(step(fleet, "a", "leave", { cluster: "b" }), /send the request to that cluster/);
   await step(fleet, "b", "leave", { cluster: "b" });
   await fleet.refresh();

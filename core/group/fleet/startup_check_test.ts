@@ -61,7 +61,7 @@ Deno.test("old disks revive neither a database that left nor the older epoch of 
   await fleet.ready("a");
   deepStrictEqual(await outcomes(fleet), ["database_moved", "data_damaged", "ok"]);
   deepStrictEqual(await fleet.finish(fleet.steps("a")("unfinished", {})), {
-    moves: [{ name: "left", state: "unreleased", cluster: "b" }, {
+    moves: [{ name: "left", state: "unreleased", cluster: "b", epoch: 1 }, {
       name: "returned",
       state: "lost",
       cluster: "b",

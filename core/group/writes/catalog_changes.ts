@@ -132,11 +132,14 @@ export class CatalogChanges {
     return { index: await this.#drop(name, database, deadlineMs, found) };
   }
 
-  /** Drops the old copy of a database that has moved. Returns undefined if there is none. */
-  async dropSuperseded(name: string, deadlineMs: Milliseconds): Promise<LogIndex | undefined> {
+  /** Drops the old copy of a database that is away in `epoch`. Returns undefined if there is none. */
+  async dropSuperseded(name: string, epoch: number, deadlineMs: Milliseconds): Promise<LogIndex | undefined> {
     const { store } = this.#deps;
     this.#log.requireLeadership();
-    const database = store.placements.at(name)?.state === "away" ? store.findAtTip(name) : undefined;
+    const placement = store.placements.at(name);
+    const database = placement?.state === "away" && placement.epoch === epoch
+      ? store.findAtTip(name)
+      : undefined;
     return database && await this.#drop(name, database, deadlineMs);
   }
 
@@ -380,11 +383,15 @@ export class CatalogChanges {
     const { name } = this.stagedOrThrow(databaseId);
     if (since !== undefined) this.#requireUnchanged(name, since);
     const replaced = store.findAtTip(name);
-    placement ??= this.#foundAgain(name);
-    const activated = this.#log.propose(
+    const after = placement ?? this.#foundAgain(name);
+    const bodies = [
       encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }),
-      ...placement === undefined ? [] : [this.#encode({ placements: [placement] })],
-    );
+      ...after === undefined ? [] : [this.#encode({ placements: [after] })],
+    ];
+    // A move that is decided must finish even on a full disk, because no other cluster serves the database.
+    const activated = placement === undefined
+      ? this.#log.propose(...bodies)
+      : this.#log.proposeDrop(...bodies);
     this.#log.appendProposed();
     if (replaced !== undefined) {
       const error = new NodeError("timeout", `Database ${name} was replaced by an upload; try again`);

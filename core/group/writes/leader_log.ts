@@ -84,9 +84,9 @@ export class LeaderLog {
     return this.#add([body], freesSpace);
   }
 
-  /** Proposes an entry that frees space. It is accepted even on a full disk. */
-  proposeDrop(body: Uint8Array): EntryAt {
-    return this.#add([body], true);
+  /** Proposes entries that free space or need almost none. They are accepted even on a full disk. */
+  proposeDrop(...bodies: readonly Uint8Array[]): EntryAt {
+    return this.#add(bodies, true);
   }
 
   /**

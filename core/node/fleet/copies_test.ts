@@ -7,7 +7,7 @@ const timeoutMs = 10_000;
 
 Deno.test("a serving process stops reading a database that has moved, and reads the new copy after its return", async () => {
   await using fleet = await FleetClusters.start({ a: 1, b: 1 });
-  await createRows(fleet.cluster("a"), "main", 1);
+  const index = await createRows(fleet.cluster("a"), "main", 1);
   const borrower = new ViewBorrower(fleet.cluster("a"), 1);
   await borrower.warm();
   await fleet.finish(fleet.beginMove("main", "a", "b"));
@@ -16,6 +16,11 @@ Deno.test("a serving process stops reading a database that has moved, and reads 
   }
   strictEqual(fleet.service("a").changeIndex("main"), 0);
   await fleet.execute("b", "main", "UPDATE t SET v = 2");
+  const other = new ViewBorrower(fleet.cluster("b"), 1);
+  await other.warm();
+  // Cluster a's bookmark is lower than every index of cluster b, so it would also pass on a lagging node.
+  strictEqual(await other.read({ level: "index", index }), undefined);
+  other.close();
   await fleet.move("main", "b", "a");
   deepStrictEqual((await borrower.warm()).values, Array(ROW_COUNT).fill(2));
   borrower.close();

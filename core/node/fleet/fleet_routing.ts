@@ -163,6 +163,14 @@ class FleetRouting {
       database,
       begin,
       hold: (call, timeoutMs) => this.#runLater({ ...subject, timeoutMs }, call, false),
+      afterSeal: (timeoutMs) => {
+        const { calls, options: { clock } } = this.#node.member;
+        return calls.atLeader(
+          "fleet_locate",
+          { name: database },
+          clock.nowMs() + holdMsOf({ database, timeoutMs }),
+        );
+      },
     });
   }
 

@@ -10,6 +10,8 @@ interface Route {
   begin(): Promise<Transaction>;
   /** Runs the call once the database is served here. Throws `database_moved` if it is not. */
   hold<T>(call: () => Promise<T>, timeoutMs: Milliseconds): Promise<T>;
+  /** Resolves once the leader has no seal in progress for the database. */
+  afterSeal(timeoutMs: Milliseconds): Promise<unknown>;
 }
 
 /**
@@ -63,6 +65,8 @@ export class RoutedTransaction implements Transaction {
   async #fail(error: unknown, timeoutMs: Milliseconds): Promise<never> {
     if (!isFenced(error)) throw error;
     await this.#abandon();
+    // If the leader cannot be reached, `hold` reports that.
+    await this.#route.afterSeal(timeoutMs).catch(() => {});
     await this.#route.hold(() => Promise.resolve(), timeoutMs);
     const message = `An attempt to move database ${this.#route.database} ended the transaction; run it again`;
     throw new NodeError("transaction_conflict", message);

@@ -1,4 +1,5 @@
 import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
+import { isFromOtherLog } from "../../base/index_range.ts";
 import type { Clock, EndOfTurn } from "../../base/ports.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
@@ -155,6 +156,8 @@ export class BorrowedViews {
     const beganMs = clock.nowMs();
     const ageMs = level === "linearizable" ? 0 : update.ageMs + beganMs - update.askedMs;
     if (level === "index" ? index > update.index : level === "stale" && ageMs > maxAgeMs) return undefined;
+    // In a fleet, another cluster's bookmark needs a linearizable read.
+    if (level === "index" && isFromOtherLog(index, update.index)) return undefined;
     const fields = this.#read(view, request);
     const nowMs = clock.nowMs();
     this.#turn.spend(nowMs - beganMs);

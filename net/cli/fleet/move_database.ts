@@ -70,7 +70,7 @@ async function switchOwner(plan: MovePlan, copy: Copy): Promise<MoveResult> {
     const { epoch, ...last } = await source("seal", { move, round: ++copy.rounds });
     onProgress?.({ phase: "sealed", bytes: 0, totalBytes: last.pages * copy.pageSize });
     await Promise.all([copy.send(last), plan.copySettings()]);
-    await target("arrive", { move, name, epoch, count: last.count });
+    await target("arrive", { move, name, epoch, count: last.count, chunks: copy.chunkCount });
   } catch (error) {
     // Clients are waiting, so do not leave the abort to the source's timer.
     await source("settle", { name, abort: true }).catch(() => {});
@@ -88,6 +88,8 @@ class Copy {
   readonly pageSize: number;
   rounds = 0;
   pageCount = 0;
+  /** The number of chunks that the source has announced. */
+  chunkCount = 0;
   #sequence = 0;
 
   constructor(plan: MovePlan, pageSize: number) {
@@ -119,6 +121,7 @@ class Copy {
       onSent?.(bytes);
     }
     this.pageCount = count;
+    this.chunkCount += chunks;
   }
 
   /** Compares the whole copy with the source, which would also reveal a change that no round included. */

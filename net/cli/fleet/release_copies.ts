@@ -29,13 +29,13 @@ export async function releaseCopies(
   const copies = await onEach(holders, "list the old copies in", async (holder) => {
     const { moves } = await holder.step("unfinished", {});
     return moves.filter(({ name, state }) => state === "unreleased" && isSelected(name))
-      .map(({ name, cluster }) => ({ name, owner: cluster, holder }));
+      .map(({ name, cluster, epoch }) => ({ name, epoch: epoch!, owner: cluster, holder }));
   });
   const failures: Released["failures"][number][] = [];
   let count = 0;
   /** The error of each owner that is unavailable. Its other databases would only fail as slowly. */
   const unavailable = new Map<string, unknown>();
-  await forEachConcurrently(copies.flat(), RELEASES_AT_ONCE_MAX, async ({ name, owner, holder }) => {
+  await forEachConcurrently(copies.flat(), RELEASES_AT_ONCE_MAX, async ({ name, epoch, owner, holder }) => {
     try {
       if (unavailable.has(owner)) throw unavailable.get(owner);
       const { state, cluster } = await holder.client.locate(name, holder.call);
@@ -48,7 +48,7 @@ export async function releaseCopies(
           peers,
         );
       }
-      await holder.step("release", { name });
+      await holder.step("release", { name, epoch });
       count++;
     } catch (error) {
       signal.throwIfAborted();

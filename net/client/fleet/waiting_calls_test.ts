@@ -58,7 +58,7 @@ Deno.test("a change feed gets a reset after each move, and its event stream ends
     await soon(fixture, () => seen.length === 1 + 2 * at);
     await fleet.execute(to!, "shop", "INSERT INTO t VALUES (1)");
     await soon(fixture, () => seen.length === 2 + 2 * at);
-    await fleet.finish(fleet.steps(from!)("release", { name: "shop" }));
+    await fleet.release("shop", from!);
   }
   end.abort();
   await fleet.finish(loop);

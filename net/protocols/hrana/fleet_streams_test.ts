@@ -1,5 +1,6 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { replacing } from "../../../core/base/replacing.ts";
+import golden from "../../../tests/formats/v10/baton.json" with { type: "json" };
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { ROUTE_HEADER } from "../../common/proxy_headers.ts";
@@ -171,6 +172,21 @@ Deno.test("a transaction that has run no statement follows a move, and stays a t
     strictEqual(await driver.ask(end), "ok");
   }
   strictEqual(await driver.ask(COUNT), "1");
+});
+
+Deno.test("a baton in a fleet keeps its format, and another cluster continues its empty transaction", async () => {
+  await using fixture = await start();
+  const driver = new Driver(fixture);
+  await driver.ask(...golden.requests);
+  const shapeOf = (baton: string) => {
+    const [head, state] = baton.split("~") as [string, string];
+    const json = new TextDecoder().decode(Uint8Array.fromBase64(state, { alphabet: "base64url" }));
+    return [head.replace(/\.\d+\./, ".STREAM.").replace(/[\w-]{22}$/, "MAC"), json.replace(/\d+/, "INDEX")];
+  };
+  deepStrictEqual(shapeOf(driver.baton!), shapeOf(golden.baton));
+  await fixture.fleet.move("shop", "a", "b");
+  driver.baton = golden.baton;
+  strictEqual(await driver.ask("INSERT INTO t VALUES (NULL, 99)", "ROLLBACK", COUNT), "ok ok 0");
 });
 
 Deno.test("a described statement still waits for a move that is about to seal its database", async () => {

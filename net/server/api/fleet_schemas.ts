@@ -12,6 +12,7 @@ const urls = z.array(z.string().refine(isClusterUrl, "must be an http:// or http
 const move = z.string().min(1).max(64);
 const natural = z.int().min(0).max(2 ** 32 - 1);
 const positive = natural.min(1);
+const epoch = positive.max(99_999_999);
 const pageSize = z.literal([512, 1024, 2048, 4096, 8192, 16384, 32768, 65536]);
 
 function step<Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) {
@@ -33,7 +34,7 @@ export const FleetStepRequestBody = z.discriminatedUnion("step", [
   step("round", { move, round: positive }),
   step("read", { move, round: positive, chunk: natural }),
   step("seal", { move, round: positive }),
-  step("release", { name }),
+  step("release", { name, epoch }),
   step("stage", {
     move,
     name,
@@ -51,7 +52,7 @@ export const FleetStepRequestBody = z.discriminatedUnion("step", [
     count: positive,
     digest: z.string().max(64),
   }),
-  step("arrive", { move, name, epoch: positive.max(99_999_999), count: natural }),
+  step("arrive", { move, name, epoch, count: natural, chunks: natural }),
   step("archive", { name }),
   step("digest", { move, first: positive, count: positive }),
   step("settle", { name, abort: z.boolean() }),

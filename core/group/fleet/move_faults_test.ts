@@ -207,3 +207,26 @@ Deno.test("empty databases and every page size move, and are archived before the
     ]]);
   }
 });
+
+Deno.test("a database that is replaced or mounted just before the seal stays where it is", async () => {
+  await using fleet = await withMain({ a: 1, b: 1 });
+  const service = fleet.service("a");
+  const { timeoutMs } = AS_ARRAYS;
+  const races = {
+    rollback: async () => {
+      await service.branch("main", { name: "copy", timeoutMs });
+      await service.rollback("main", { target: { database: "copy" }, keepAs: "old", timeoutMs });
+    },
+    upload: async () => service.restore("main", (await service.backup("main", timeoutMs)).chunks, timeoutMs),
+    recreation: async () => {
+      await service.dropDatabase("main", timeoutMs);
+      await fleet.cluster("a").write(1, "CREATE TABLE t AS SELECT 1");
+    },
+    mount: () => service.openPageWriter("main", { holder: "test", holdMs: 60_000, timeoutMs }),
+  };
+  for (const [name, race] of Object.entries(races)) {
+    const source = before("seal", fleet.steps("a"), race);
+    await rejects(fleet.move("main", "a", "b", { source }), { code: "transaction_conflict" }, name);
+    deepStrictEqual(await fleet.rows("a", "main", COUNT), [[1]]);
+  }
+});

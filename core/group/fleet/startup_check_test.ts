@@ -1,6 +1,6 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { readRemains, recoverData } from "../../node/start/recover_data.ts";
-import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
+import { before, FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 import type { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { RunStep } from "../../../net/cli/fleet/move_database.ts";
@@ -160,6 +160,25 @@ Deno.test("a recovered cluster serves nothing until it replaces the former one, 
   await rejects(fleet.rows("a", "stayed", COUNT), /this cluster was recovered/);
   await fleet.finish(fleet.steps("a")("replace", { cluster: "a", urls: fleet.urlsOf("a") }));
   deepStrictEqual(await outcomes(fleet), ["database_moved", "data_damaged", "ok"]);
+});
+
+Deno.test("a target that is recovered while a database arrives leaves it to the source", async () => {
+  await using fleet = await FleetClusters.start({ a: 1, b: 2 });
+  await fleet.execute("a", "shop", "CREATE TABLE t AS SELECT 1");
+  const target = before("arrive", fleet.steps("b"), () => fleet.store.isDown = true);
+  await rejects(fleet.move("shop", "a", "b", { target }), { code: "fleet_unavailable" });
+  const [a, b] = [fleet.cluster("a"), fleet.cluster("b")];
+  for (const [cluster, id] of [[a, 1], [b, 1], [b, 2]] as const) cluster.crash(id);
+  b.members.length = 1;
+  const { disk } = b.member(1);
+  await recoverData(disk, await readRemains(disk), new SeededRandom(5), fleet.clock.wallMs());
+  await b.boot(1);
+  fleet.store.isDown = false;
+  await fleet.ready("b");
+  await fleet.finish(fleet.steps("b")("replace", { cluster: "b", urls: fleet.urlsOf("b") }));
+  await rejects(fleet.rows("b", "shop", COUNT), { code: "database_moved" });
+  await a.boot(1);
+  deepStrictEqual(await fleet.rows("a", "shop", COUNT), [[1]]);
 });
 
 Deno.test("a new cluster replaces a lost one, which serves nothing if it returns", async () => {

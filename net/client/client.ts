@@ -4,7 +4,7 @@ import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner, type Pin } from "./calls/call_runner.ts";
 import type { TokenFunction } from "./calls/call_token.ts";
-import { isFromOlderNode, lacksListRange } from "./calls/retry.ts";
+import { lacksListRange } from "./calls/retry.ts";
 import {
   type ClusterInfo,
   type DatabaseInfo,
@@ -312,8 +312,9 @@ export class Client {
   /** Lists the clusters of the fleet. Returns undefined if the cluster belongs to no fleet. */
   async fleet(options: Pick<ListOptions, keyof CallOptions | "level"> = {}): Promise<FleetInfo | undefined> {
     const level = options.level === "stale" ? "stale" : "linearizable";
+    // Older nodes lack the route.
     return await this.#runner.router.readFleet(level, this.#limitsOf(options))
-      .catch((error) => isFromOlderNode(error) ? undefined : Promise.reject(error));
+      .catch((error) => isWalraftError(error, "not_found") ? undefined : Promise.reject(error));
   }
 
   /** Asks this client's own cluster where a database is. During a move, the call waits for the outcome. */

@@ -106,9 +106,7 @@ export class Placements {
   dropFrom(index: LogIndex): void {
     const isKept = (version: Version<unknown>): boolean => version.index < index;
     for (const name of namesIn(this.#recent.filter((entry) => !isKept(entry)))) {
-      const kept = this.#byName.get(name)!.filter(isKept);
-      if (kept.length > 0) this.#byName.set(name, kept);
-      else this.#byName.delete(name);
+      this.#keep(name, this.#byName.get(name)!.filter(isKept));
     }
     this.#memberships = this.#memberships.filter(isKept);
     this.#recent = this.#recent.filter(isKept);
@@ -118,12 +116,16 @@ export class Placements {
   forgetThrough(index: LogIndex): void {
     if ((this.#recent[0]?.index ?? Infinity) > index) return;
     for (const name of namesIn(this.#recent.filter((entry) => entry.index <= index))) {
-      const versions = currentFrom(this.#byName.get(name)!, index);
-      this.#byName.set(name, versions);
-      if (!versions.some(({ value }) => isPending(value))) this.mayBePending.delete(name);
+      this.#keep(name, currentFrom(this.#byName.get(name)!, index));
     }
     this.#memberships = currentFrom(this.#memberships, index);
     this.#recent = this.#recent.filter((entry) => entry.index > index);
+  }
+
+  #keep(name: string, versions: Version<Placement>[]): void {
+    if (versions.length > 0) this.#byName.set(name, versions);
+    else this.#byName.delete(name);
+    if (!versions.some(({ value }) => isPending(value))) this.mayBePending.delete(name);
   }
 
   /** The default index is the tip, here and below. */

@@ -72,6 +72,20 @@ export class Faults {
     });
   }
 
+  /** Interrupts the leader within the next few steps, as one of its entries is being committed. */
+  interruptLeader(): void {
+    this.#after(this.#random.integer(0, 40), () => {
+      const [leader] = this.#cluster.leaders;
+      if (this.#isHealing || leader === undefined) return;
+      const fault = this.#random.pick(["transfer", "crash", "cut_one_way", "cut_one_way"] as const);
+      if (fault !== "cut_one_way") return this.#inject(fault, leader);
+      // The entry reaches the followers, and the leader learns only from its successor that it committed.
+      this.onFault(fault, leader.slot);
+      const others = this.#cluster.machines.filter((other) => other !== leader);
+      this.#cut(others.map((other) => this.#link(other, leader)), this.#random.integer(500, 2_000));
+    });
+  }
+
   #inject(fault: Fault | undefined, machine: Machine): void {
     if (fault === undefined || !machine.isUp) return;
     this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);

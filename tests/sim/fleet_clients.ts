@@ -43,6 +43,8 @@ export class FleetClients {
   #lastNumber = 0;
   /** Whether a mover may stop at any step, or lose a response. */
   areMoversFlaky = false;
+  /** Called as a mover sends a step. */
+  onStep: (cluster: string, step: string) => void = () => {};
 
   constructor(
     clusters: ReadonlyMap<string, SimCluster>,
@@ -224,6 +226,7 @@ export class FleetClients {
   steps(cluster: string, life = { stepsLeft: Infinity }): RunStep {
     return async (step, request) => {
       if (life.stepsLeft-- <= 0) throw new Abandoned();
+      this.onStep(cluster, step);
       for (let attempt = 1;; attempt++) {
         const run = () => this.ask(cluster, (service) => service.fleetStep(step, request, OPTIONS.timeoutMs));
         try {

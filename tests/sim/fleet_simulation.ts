@@ -62,7 +62,7 @@ class FleetSimulation {
   readonly #onNote: OnNote;
   readonly #clusters = new Map<string, SimCluster>();
   readonly #founder: SimCluster;
-  readonly #faults: Faults[] = [];
+  readonly #faults = new Map<string, Faults>();
   readonly #clients: FleetClients;
   readonly #counts: Record<string, number> = {};
   /** When each stopped machine restarts, and the `life` of those that are starting. */
@@ -92,7 +92,7 @@ class FleetSimulation {
       this.#clusters.set(name, cluster);
       const faults = new Faults(cluster, random.fork(), plan, (_, action) => void action.catch(() => {}));
       faults.onFault = (fault, slot) => this.#count(fault, `${name}${slot}: fault `);
-      this.#faults.push(faults);
+      this.#faults.set(name, faults);
     }
     this.#founder.store.onPut = (object, _, slot, name) => this.#note(`${name}${slot}: put ${object}`);
     this.#clients = new FleetClients(this.#clusters, random.fork(), (what) => this.#count(what));
@@ -145,10 +145,17 @@ class FleetSimulation {
     const [plan, random, clients] = [this.#plan, this.#random, this.#clients];
     for (const cluster of this.#clusters.values()) cluster.isHealthy = false;
     clients.areMoversFlaky = true;
+    // Random faults rarely fall within the few steps in which the owner changes.
+    clients.onStep = (cluster, step) => {
+      const isCritical = step === "seal" || step === "arrive";
+      if (isCritical && random.chance((plan.interruptChance ?? 0) / 2)) {
+        this.#faults.get(cluster)!.interruptLeader();
+      }
+    };
     const imageStep = random.integer(0, plan.steps - 1);
     let image: Image | undefined;
     for (let step = 0; step < plan.steps; step++) {
-      for (const faults of this.#faults) faults.step();
+      for (const faults of this.#faults.values()) faults.step();
       if (this.#running.operations < plan.concurrency && random.chance(plan.operationChance)) {
         this.#launch("operations", clients.operate());
       }
@@ -183,7 +190,7 @@ class FleetSimulation {
   async #heal(): Promise<void> {
     this.#clients.areMoversFlaky = false;
     await this.#until("finish all requests", () => {
-      for (const faults of this.#faults) faults.healAll();
+      for (const faults of this.#faults.values()) faults.healAll();
       return this.#running.operations + this.#running.moves === 0;
     });
     await this.#until("be ready again", () => this.#isReady);

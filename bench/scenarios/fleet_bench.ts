@@ -112,7 +112,7 @@ async function pauseRows(fleet: ProcessFleet, megabytes: number, moves: number):
   ];
 }
 
-/** The mover stops for good after it has sealed the database. */
+/** The mover stops permanently after it has sealed the database. */
 async function abandonedRows(fleet: ProcessFleet): Promise<ScenarioRow[]> {
   const client = fleet.client("a");
   const db = client.database("abandoned");

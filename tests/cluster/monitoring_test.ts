@@ -61,10 +61,15 @@ const CASES: readonly (readonly [name: string, metric: string, values: string, a
   ["failing starts", "walraft_executor_starts_failing", "1+0x120", "WalraftExecutorsFailing"],
   ["a slow clock", "walraft_clock_skew_seconds", "-60+0x120", "WalraftClockSkew"],
   ["a slightly fast clock", "walraft_clock_skew_seconds", "1+0x120"],
+  ["a suspended node", "walraft_fleet_suspended", "1+0x120", "WalraftFleetSuspended"],
+  ["a store outage", "walraft_fleet_store_failing", "1+0x120", "WalraftFleetStoreFailing"],
+  ["a stuck move", "walraft_fleet_paused_databases", "1+0x120", "WalraftFleetMoveStuck"],
+  ["one brief pause", "walraft_fleet_paused_databases", "0+0x5 1 0+0x115"],
+  ["a lost database", "walraft_fleet_lost_databases", "1+0x120", "WalraftFleetDatabaseLost"],
   ["deliberate errors", "walraft_procedure_calls_failed_total", "0+9x120"],
 ];
 
-Deno.test("the disk, procedure and health alerts fire only when they should", { ignore }, async () => {
+Deno.test("the disk, procedure, health and fleet alerts fire only when they should", { ignore }, async () => {
   const tests = CASES.map(([name, metric, values, alert]) => ({
     name,
     interval: "1m",
@@ -77,6 +82,23 @@ Deno.test("the disk, procedure and health alerts fire only when they should", { 
       exp_samples: alert === undefined ? [] : [{ labels: `{alertname="${alert}"}`, value: 1 }],
     }],
   }));
+  await testRules(tests);
+});
+
+Deno.test("one cluster's leader does not hide that another cluster has none", { ignore }, async () => {
+  const series = (cluster: string) => `walraft_is_leader{job="walraft",fleet_cluster="${cluster}"}`;
+  await testRules([{
+    interval: "1m",
+    input_series: [{ series: series("a"), values: "1+0x9" }, { series: series("b"), values: "0+0x9" }],
+    promql_expr_test: [{
+      expr: 'max by (alertname, fleet_cluster) (ALERTS{alertstate="firing"})',
+      eval_time: "5m",
+      exp_samples: [{ labels: '{alertname="WalraftNoLeader",fleet_cluster="b"}', value: 1 }],
+    }],
+  }]);
+});
+
+async function testRules(tests: readonly object[]): Promise<void> {
   const rules = Deno.makeTempFileSync();
   try {
     Deno.writeTextFileSync(rules, prometheusAlerts());
@@ -84,4 +106,4 @@ Deno.test("the disk, procedure and health alerts fire only when they should", { 
   } finally {
     Deno.removeSync(rules);
   }
-});
+}

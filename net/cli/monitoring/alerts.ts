@@ -30,12 +30,14 @@ interface Alert {
   readonly whatToDo: string;
 }
 
+/** In a fleet, the scrape configuration gives each target the label `fleet_cluster`. */
 const RULES: readonly Alert[] = [
   {
     name: "WalraftNoLeader",
     // If all nodes are unreachable, there are no metrics and the first sum has no value. The sum over `up`
     // supplies a zero in that case.
-    when: '(sum by (job) (walraft_is_leader) or 0 * sum by (job) (up{job="walraft"})) == 0',
+    when:
+      '(sum by (job, fleet_cluster) (walraft_is_leader) or 0 * sum by (job, fleet_cluster) (up{job="walraft"})) == 0',
     lasts: "30s",
     severity: "critical",
     summary: "The cluster has no leader and cannot accept writes",
@@ -145,7 +147,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftLeaderChanges",
-    when: "max by (job) (delta(walraft_raft_term[15m])) > 3",
+    when: "max by (job, fleet_cluster) (delta(walraft_raft_term[15m])) > 3",
     lasts: "0s",
     severity: "warning",
     summary: "The leader is changing frequently",
@@ -174,7 +176,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftStatementRefused",
-    when: "max by (job) (walraft_refused_statements) > 0",
+    when: "max by (job, fleet_cluster) (walraft_refused_statements) > 0",
     lasts: "0s",
     severity: "warning",
     summary: "A statement crashed SQL executors and is quarantined",
@@ -182,7 +184,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftProceduresFailing",
-    when: "sum by (job) (increase(walraft_procedure_unexpected_errors_total[5m])) > 0",
+    when: "sum by (job, fleet_cluster) (increase(walraft_procedure_unexpected_errors_total[5m])) > 0",
     lasts: "10m",
     severity: "warning",
     summary: "Procedures keep failing with unexpected errors",
@@ -209,7 +211,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftArchiveConflict",
-    when: "max by (job) (walraft_archive_conflict) > 0",
+    when: "max by (job, fleet_cluster) (walraft_archive_conflict) > 0",
     lasts: "0s",
     severity: "critical",
     summary: "Archiving has stopped because another cluster or a copy wrote to the archive",
@@ -219,7 +221,7 @@ const RULES: readonly Alert[] = [
   {
     name: "WalraftArchiveBehind",
     when:
-      "max by (job) (walraft_archive_behind_seconds) > 300 + max by (job) (walraft_archive_interval_seconds)",
+      "max by (job, fleet_cluster) (walraft_archive_behind_seconds) > 300 + max by (job, fleet_cluster) (walraft_archive_interval_seconds)",
     lasts: "0s",
     severity: "critical",
     summary: "The archive is {{ $value | humanizeDuration }} behind",
@@ -227,7 +229,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftArchiveSlow",
-    when: "max by (job) (walraft_archive_interval_seconds) > 900",
+    when: "max by (job, fleet_cluster) (walraft_archive_interval_seconds) > 900",
     lasts: "30m",
     severity: "warning",
     summary: "Busy databases are archived only every {{ $value | humanizeDuration }}",
@@ -235,7 +237,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftArchiveUnproven",
-    when: "time() - max by (job) (walraft_archive_proven_timestamp_seconds) > 2 * 86400",
+    when: "time() - max by (job, fleet_cluster) (walraft_archive_proven_timestamp_seconds) > 2 * 86400",
     lasts: "6h",
     severity: "warning",
     summary: "The archive has not been verified for two days",
@@ -244,12 +246,47 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftArchiveFlaw",
-    when: "max by (job) (walraft_archive_flawed) > 0",
+    when: "max by (job, fleet_cluster) (walraft_archive_flawed) > 0",
     lasts: "0s",
     severity: "critical",
     summary: "Files in the archive were missing or corrupt",
     whatToDo:
       "Run walraft status to see the database and the file. Check whether anything else modifies or deletes objects there.",
+  },
+  {
+    name: "WalraftFleetSuspended",
+    when: "walraft_fleet_suspended == 1",
+    lasts: "2m",
+    severity: "critical",
+    summary: "{{ $labels.instance }} serves no databases because of its cluster's state in the fleet",
+    whatToDo: "Run walraft status for the cause and the fix.",
+  },
+  {
+    name: "WalraftFleetStoreFailing",
+    when: "max by (job, fleet_cluster) (walraft_fleet_store_failing) > 0",
+    lasts: "2m",
+    severity: "critical",
+    summary: "The fleet's store is unavailable, so databases can be neither created nor moved",
+    whatToDo:
+      "Run walraft status for the store's error. Do not stop all nodes of a cluster until it is fixed.",
+  },
+  {
+    name: "WalraftFleetMoveStuck",
+    // A long series of moves can have some database paused in every sample, but rarely for this long.
+    when: "walraft_fleet_paused_databases > 0",
+    lasts: "5m",
+    severity: "critical",
+    summary: "A database on {{ $labels.instance }} is unavailable because its move is undecided",
+    whatToDo:
+      "Run walraft fleet to see the database, and check that both clusters can reach the fleet's store.",
+  },
+  {
+    name: "WalraftFleetDatabaseLost",
+    when: "max by (job, fleet_cluster) (walraft_fleet_lost_databases) > 0",
+    lasts: "5m",
+    severity: "critical",
+    summary: "The cluster lacks databases that were moved to it",
+    whatToDo: "Run walraft fleet to see them. Restore each from its former cluster's archive, or drop it.",
   },
   {
     name: "WalraftReadsWait",

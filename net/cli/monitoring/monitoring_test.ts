@@ -1,5 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
+import { fleetMetrics } from "../../../core/node/fleet/fleet_health.ts";
 import { ArchivingCluster } from "../../../tests/support/archiving_cluster.ts";
+import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 import { bodyText, request } from "../../../tests/support/http_fixture.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { createApp } from "../../server/http/app.ts";
@@ -15,6 +17,8 @@ Deno.test("the dashboard and alerts use only metrics that a running node exports
   const { clock } = cluster.network;
   const app = createApp({ clock, version: "1.2.3", access: openAccess(cluster.node(1), clock) });
   const there = metricsIn(await bodyText(await app(request({ target: "/metrics" }))));
+  await using fleet = await FleetClusters.start({ a: 1 });
+  for (const { name } of fleetMetrics(fleet.cluster("a").node(1).member.group)) there.add(`walraft_${name}`);
   for (const [text, least] of [[grafanaDashboard(), 15], [prometheusAlerts(), 7]] as const) {
     const asked = metricsIn(text);
     ok(asked.size >= least, `only ${asked.size} metrics`);

@@ -2,6 +2,7 @@ import { assertDefined } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { isFenced } from "../../base/move_errors.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows, toSettingsError } from "../../base/settings.ts";
 import { addUsedNames, USED_NAMES_TABLE, type UsedName } from "../../base/first_use.ts";
@@ -195,7 +196,11 @@ export class SystemTableList {
     for (let count = 0; count < TIDIED_MAX && this.#first !== undefined; count++) {
       const database = this.#first;
       if (store.findAtTip(database) === undefined) this.keep(database, [], Promise.resolve(0));
-      else await tidy(database, clock.nowMs() + LIMITS.requestMsDefault);
+      else {
+        // A database that is moving or has moved cannot be written here.
+        await tidy(database, clock.nowMs() + LIMITS.requestMsDefault)
+          .catch((error) => isFenced(error) || Promise.reject(error));
+      }
       await this.#changing.get(database);
       await this.#reader.reading;
       if (this.#first === database) return;

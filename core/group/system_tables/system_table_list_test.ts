@@ -1,4 +1,5 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { NodeError } from "../../base/errors.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
@@ -164,4 +165,12 @@ Deno.test("a shutdown that interrupts the list's cleanup logs no warning", async
   const warnings = cluster.events.filter(({ name }) => name === "own_tables_not_unlisted");
   deepStrictEqual(warnings.map(({ facts }) => facts.error), ["NodeError: The disk is full"]);
   await cluster.close();
+});
+
+Deno.test("the periodic cleanup skips a database that has moved, without a warning", async () => {
+  await using fleet = await FleetClusters.start({ a: 1, b: 1 });
+  await fleet.execute("a", "main", `CALL jobs.add('{"name":"mail"}')`);
+  await fleet.finish(fleet.beginMove("main", "a", "b"));
+  await fleet.advance(61_000, 500);
+  deepStrictEqual(fleet.cluster("a").events.filter(({ name }) => name === "own_tables_not_unlisted"), []);
 });

@@ -37,6 +37,8 @@ export interface FleetView {
   readonly clusters: readonly FleetCluster[];
   /** Why the responding node serves no databases, if that is so. */
   readonly problem?: string | undefined;
+  /** Set if this cluster lacks a database that was moved to it. */
+  readonly hasLost?: true;
 }
 
 /**
@@ -152,8 +154,14 @@ export interface FleetSteps {
     },
     Pick<Placement, "state" | "epoch">
   >;
-  /** Waits briefly for the archive. `done` means that this cluster owns the name, and no other copy is needed. */
-  archive: Step<{ readonly name: string }, { readonly done: boolean }>;
+  /**
+   * Waits briefly for the archive. `done` means that this cluster owns the name, and no other copy is needed.
+   * `archived` means that the cluster with the old copy has an archive, so this one needs one too.
+   */
+  archive: Step<
+    { readonly name: string; readonly archived?: boolean | undefined },
+    { readonly done: boolean }
+  >;
 
   // Both.
   /** Returns the digest of consecutive pages in the current round, or in the copy. */

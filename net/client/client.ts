@@ -33,7 +33,7 @@ import {
 import { createFleetToken, ifFleet, listFleetTokens, revokeFleetToken } from "./cluster/fleet_tokens.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import { FleetListing, listQuery } from "./fleet/list_fleet.ts";
-import type { CallLimits } from "./fleet/router.ts";
+import { type CallLimits, templateElsewhere } from "./fleet/router.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
 import { LiveRouter } from "./live/live_router.ts";
@@ -266,7 +266,14 @@ export class Client {
       const response = await this.#change("POST", "/v1/databases", { name, from }, options, repeat, own);
       return { created: true, index: Number(response.index ?? 0) };
     } catch (error) {
-      if (!ifNotExists || !isWalraftError(error, "database_exists")) throw error;
+      if (!isWalraftError(error, "database_exists")) throw error;
+      // Another cluster owns the name, but may have dropped the database.
+      if (from !== undefined && error.details.cluster !== undefined && !this.#runner.router.isPinned) {
+        await this.describeDatabase(name, options).catch((failure) => {
+          throw isWalraftError(failure, "database_not_found") ? templateElsewhere(error, from) : failure;
+        });
+      }
+      if (!ifNotExists) throw error;
       return { created: false, index: this.#runner.seenIndexOf(name) };
     }
   }

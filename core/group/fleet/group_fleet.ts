@@ -118,7 +118,8 @@ export class GroupFleet {
     const membership = store.placements.membership(store.publishedIndex);
     if (membership === undefined) return undefined;
     const { cluster, roster: { id, clusters } } = membership;
-    return { id, cluster, clusters, problem: this.problem };
+    const view = { id, cluster, clusters, problem: this.problem };
+    return store.placements.lostNames().length === 0 ? view : { ...view, hasLost: true };
   }
 
   async step<S extends FleetStep>(
@@ -180,7 +181,7 @@ export class GroupFleet {
       stage: (request, ms) => target.stage(request, ms),
       store: (request, ms) => target.store(request, ms),
       arrive: async (request, ms) => outcome(await target.arrive(request, ms)),
-      archive: async ({ name }, ms) => ({ done: await target.archive(name, ms) }),
+      archive: async (request, ms) => ({ done: await target.archive(request, ms) }),
       digest: async (request) => ({ digest: await this.#digest(request) }),
       settle: async ({ name, abort }, ms) => outcome(await this.owners.settle(name, abort, ms)),
       close: ({ move }) => Promise.resolve([source, target].forEach(({ sessions }) => sessions.end(move))),

@@ -167,12 +167,21 @@ export class MoveTarget {
   }
 
   /** Returns whether this cluster owns the name, and has archived the database if it has an archive. */
-  async archive(name: string, deadlineMs: Milliseconds): Promise<boolean> {
+  async archive(
+    { name, archived }: FleetSteps["archive"]["request"],
+    deadlineMs: Milliseconds,
+  ): Promise<boolean> {
     const { archive: { archiver }, clock, store } = this.#deps;
     const placement = await this.#owners.settle(name, false, deadlineMs);
     if (placement?.state === "lost") throw databaseLost(name, placement.arrival);
     store.placements.requireServed(name);
     if (placement === undefined) throw refusal(`release ${name}`, "it never arrived in this cluster");
+    if (archived === true && archiver === undefined) {
+      throw refusal(
+        `release ${name}`,
+        "its former cluster has an archive, but its new cluster's leader has none; restart that node with --archive",
+      );
+    }
     const index = store.find(name)?.visibleFrom ?? 0;
     if (archiver === undefined || archiver.archivedIndex >= index) return true;
     await archiver.flush(Math.min(deadlineMs, clock.nowMs() + ARCHIVE_MS_MAX));

@@ -85,7 +85,7 @@ export class CatalogChanges {
     await this.claim(name, deadlineMs)?.catch((error) => {
       if (!(error instanceof NodeError) || error.code !== "database_moved") throw error;
       const message = `Cannot create database ${name}: that name belongs to cluster ${error.details.cluster}`;
-      throw new NodeError("database_exists", `${message}; choose another name`);
+      throw new NodeError("database_exists", `${message}; choose another name`, error.details);
     });
   }
 
@@ -206,8 +206,15 @@ export class CatalogChanges {
       name,
       encodeCreate({ name, staged: true, pageSize, wallMs: this.#deps.clock.wallMs() }),
     );
-    await this.#log.committed(created, deadlineMs);
-    return created.database;
+    const { database } = created;
+    await this.#log.committed(created, deadlineMs).catch((error) => {
+      // The entry can still commit, and the caller never learns of the copy. If this fails, the next leader drops it.
+      if (this.#deps.store.get(database.id) === database) {
+        this.abortImport(database.id, deadlineMs).catch(() => {});
+      }
+      throw error;
+    });
+    return database;
   }
 
   /** Unlike the pages of an upload, these can replace earlier ones, and no quota applies. */

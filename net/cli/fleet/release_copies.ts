@@ -1,6 +1,7 @@
 /** Drops the old copies of databases that have moved, once their owners have archived them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { forEachConcurrently } from "../../../core/base/concurrently.ts";
+import type { FleetSteps } from "../../../core/service/fleet.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { type FleetContext, onEach, type Peer } from "./peers.ts";
@@ -28,14 +29,16 @@ export async function releaseCopies(
 ): Promise<Released> {
   const copies = await onEach(holders, "list the old copies in", async (holder) => {
     const { moves } = await holder.step("unfinished", {});
+    const archived = (await holder.client.cluster(holder.call)).archive !== undefined;
     return moves.filter(({ name, state }) => state === "unreleased" && isSelected(name))
-      .map(({ name, cluster, epoch }) => ({ name, epoch: epoch!, owner: cluster, holder }));
+      .map(({ name, cluster, epoch }) => ({ name, epoch: epoch!, owner: cluster, holder, archived }));
   });
   const failures: Released["failures"][number][] = [];
   let count = 0;
   /** The error of each owner that is unavailable. Its other databases would only fail as slowly. */
   const unavailable = new Map<string, unknown>();
-  await forEachConcurrently(copies.flat(), RELEASES_AT_ONCE_MAX, async ({ name, epoch, owner, holder }) => {
+  await forEachConcurrently(copies.flat(), RELEASES_AT_ONCE_MAX, async (copy) => {
+    const { name, epoch, owner, holder, archived } = copy;
     try {
       if (unavailable.has(owner)) throw unavailable.get(owner);
       const { state, cluster } = await holder.client.locate(name, holder.call);
@@ -43,7 +46,7 @@ export async function releaseCopies(
       if (state !== "away" && state !== "unowned") return;
       if (state === "away") {
         await untilArchived(
-          name,
+          { name, archived },
           peers.find((peer) => peer.name === cluster!.name) ?? holder,
           peers,
         );
@@ -67,11 +70,15 @@ export function isUnavailable(error: unknown): boolean {
 }
 
 /** Follows the database from `first` to its current owner. */
-async function untilArchived(name: string, first: Peer, peers: readonly Peer[]): Promise<void> {
+async function untilArchived(
+  request: FleetSteps["archive"]["request"],
+  first: Peer,
+  peers: readonly Peer[],
+): Promise<void> {
   let owner = first;
   for (const untilMs = performance.now() + ARCHIVE_MS_MAX; performance.now() < untilMs;) {
     try {
-      if ((await owner.step("archive", { name })).done) return;
+      if ((await owner.step("archive", request)).done) return;
     } catch (error) {
       const next = isWalraftError(error, "database_moved") &&
         peers.find((peer) => peer.name === error.details.cluster);

@@ -71,3 +71,20 @@ Deno.test("migrateAll() reaches every tenant while tenants move", async () => {
   for (const name of ["team-0", "team-5", "team-3"]) await fleet.move(name, "a", "b");
   deepStrictEqual((await fleet.finish(migrating)).map(({ applied }) => applied), [2, 2, 2, 2, 2, 2]);
 });
+
+Deno.test("a listing also fails if the cluster that lost a database is the only one left", async () => {
+  await using fixture = await ClientFleet.start({ a: 1, b: 1 });
+  const { fleet } = fixture;
+  await fleet.execute("a", "team-0", "CREATE TABLE t (a)");
+  await fleet.move("team-0", "a", "b");
+  const a = fleet.cluster("a");
+  const disk = a.member(1).disk.clone(1);
+  await fleet.move("team-0", "b", "a");
+  await fleet.finish(fleet.steps("b")("leave", { cluster: "b" }));
+  a.crash(1);
+  Object.assign(a.member(1), { disk });
+  await a.boot(1);
+  await fleet.ready("a");
+  await rejects(fleet.finish(list(fixture)), { code: "data_damaged", message: /team-0/ });
+  deepStrictEqual(await fleet.finish(list(fixture, { prefix: "other-" })), "");
+});

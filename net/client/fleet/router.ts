@@ -101,3 +101,12 @@ export function notFollowed(error: WalraftError): WalraftError {
     `a move; nothing was changed; connect to ${location} instead (in the CLI, with --url)`;
   return amended(error, { message });
 }
+
+/** Explains why a dropped database cannot be recreated from a template in another cluster. */
+export function templateElsewhere(error: WalraftError, template: string): WalraftError {
+  const { database, cluster } = error.details;
+  const message =
+    `Cannot create database ${database} from ${template}: the name of a dropped database stays with its ` +
+    `cluster; move ${template} to cluster ${cluster}, or choose another name`;
+  return amended(error, { code: "fleet_refused", message });
+}

@@ -223,3 +223,24 @@ Deno.test("the token goes only to listed clusters, and never from https to http"
   await rejects(query("http://127.0.0.1:8001"), { message: /does not list that cluster/ });
   ok(!origins.has("http://127.0.0.1:8999"));
 });
+
+Deno.test("creating a copy of a template finds a database of that name in another cluster", async () => {
+  await using fixture = await ClientFleet.start({ a: 1, b: 1 });
+  const { fleet } = fixture;
+  const create = (name: string, ifNotExists: boolean) =>
+    fleet.finish(fixture.client("a").createDatabase(name, { from: "template", ifNotExists }));
+  await fleet.execute("a", "template", "CREATE TABLE t (a)");
+  for (const name of ["moved", "stayed"]) await create(name, true);
+  await fleet.move("moved", "a", "b");
+  equal((await create("moved", true)).created, false);
+  await rejects(create("moved", false), { code: "database_exists" });
+  await fleet.move("template", "a", "b");
+  equal((await create("stayed", true)).created, false);
+  await fleet.finish(fixture.client("a").dropDatabase("stayed"));
+  for (const ifNotExists of [true, false]) {
+    await rejects(create("stayed", ifNotExists), {
+      code: "fleet_refused",
+      message: /move template to cluster a/,
+    });
+  }
+});

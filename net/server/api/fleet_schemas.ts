@@ -53,7 +53,7 @@ export const FleetStepRequestBody = z.discriminatedUnion("step", [
     digest: z.string().max(64),
   }),
   step("arrive", { move, name, epoch, count: natural, chunks: natural }),
-  step("archive", { name }),
+  step("archive", { name, archived: z.boolean().optional() }),
   step("digest", { move, first: positive, count: positive }),
   step("settle", { name, abort: z.boolean() }),
   step("close", { move }),

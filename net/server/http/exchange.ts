@@ -331,7 +331,7 @@ export class Exchange {
    * @throws NodeError fleet_refused
    */
   async requireClusterScope(action: string, level: "linearizable" | "stale" = "linearizable"): Promise<void> {
-    if (!this.node.hasFleetStore() || this.request.headers.get(SCOPE_HEADER) === "cluster") return;
+    if (this.#isScoped) return;
     const view = await this.node.fleetView(level);
     const others = view?.clusters.filter(({ name, state }) => name !== view.cluster && state !== "left") ??
       [];
@@ -344,6 +344,25 @@ export class Exchange {
         }; use version 0.7 or later of the client or the walraft ` +
         `command, or send the request to each cluster with the header ${SCOPE_HEADER}: cluster`,
     );
+  }
+
+  /**
+   * Rejects a listing that would silently omit a lost database. The client then lists as in a fleet of several
+   * clusters, and fails only if such a database is in its range.
+   * @throws NodeError fleet_refused
+   */
+  async requireNoneLost(): Promise<void> {
+    if (this.#isScoped || (await this.node.fleetView("stale"))?.hasLost !== true) return;
+    throw new NodeError(
+      "fleet_refused",
+      "Cannot list the databases: this cluster lacks one that was moved to it; run walraft fleet to see which, " +
+        "and restore or drop it",
+    );
+  }
+
+  /** Whether a request may cover only this cluster. */
+  get #isScoped(): boolean {
+    return !this.node.hasFleetStore() || this.request.headers.get(SCOPE_HEADER) === "cluster";
   }
 
   /**

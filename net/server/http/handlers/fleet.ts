@@ -9,7 +9,12 @@ import { type HttpResponse, JSON_HEADER } from "../http_message.ts";
 /** `GET /v1/fleet` */
 export async function fleet(exchange: Exchange): Promise<HttpResponse> {
   const view = await exchange.node.fleetView(exchange.query(FleetQuery).level);
-  const fleet = view === undefined ? null : { ...view, clusters: view.clusters.map(toClusterBody) };
+  const fleet = view === undefined ? null : {
+    id: view.id,
+    cluster: view.cluster,
+    clusters: view.clusters.map(toClusterBody),
+    problem: view.problem,
+  };
   return exchange.respond(200, { fleet } satisfies ResponseBody<"FleetView">);
 }
 

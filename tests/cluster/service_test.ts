@@ -11,6 +11,8 @@ const UNITS = "/run/systemd/system";
 /** Overrides the unit's user, which may not exist on this machine, and points the unit at the local Deno cache. */
 const HERE = `[Service]
 User=root
+CapabilityBoundingSet=~
+RemoveIPC=no
 CacheDirectory=
 Environment=DENO_DIR=${Deno.env.get("DENO_DIR") ?? `${Deno.env.get("HOME")}/.cache/deno`}
 `;

@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import type { ServeOptions } from "../../server/serve_options.ts";
 import { shellQuote } from "../backup/shell_word.ts";
 import type { CommandContext } from "../command.ts";
 import { archiveKeysNote, type ServiceOptions, stopSeconds } from "./service.ts";
@@ -8,6 +9,44 @@ import { archiveKeysNote, type ServiceOptions, stopSeconds } from "./service.ts"
  * because a node that finds no credentials exits with an error that lists their sources.
  */
 const KEYS_FILE = "/etc/walraft/archive.env";
+
+/**
+ * Limits the node's access to the kernel and to other processes. `.ci/recipes` tests these settings under
+ * systemd. `PrivateUsers` is omitted because it prevents listening on ports below 1024, and `ProcSubset` because
+ * the archive reads the boot ID from /proc/sys.
+ */
+const SANDBOX =
+  `# MemoryDenyWriteExecute would break V8's JIT compiler. ProtectHome and PrivateTmp would hide AWS profiles and
+# any configured files in /home and /tmp.
+NoNewPrivileges=yes
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+LockPersonality=yes
+PrivateDevices=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectProc=invisible
+ProtectSystem=full
+RemoveIPC=yes
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+# The node uses netlink to list the machine's addresses.
+RestrictAddressFamilies=AF_INET AF_INET6 AF_NETLINK AF_UNIX
+SystemCallArchitectures=native
+# V8 protects generated code with memory protection keys.
+SystemCallFilter=@system-service pkey_alloc pkey_free pkey_mprotect
+SystemCallFilter=~@privileged
+SystemCallErrorNumber=EPERM`;
+
+/** Matches the paths that `ProtectSystem=full` makes read-only. */
+const SYSTEM_PATH = /^\/(boot|efi|etc|usr)\//;
+
+/** Listening on a lower port requires a capability. */
+const UNPRIVILEGED_PORT_MIN = 1024;
 
 /** Returns a systemd unit that runs `serve` with these options. */
 export function systemdUnit(
@@ -28,6 +67,8 @@ Description=walraft, a distributed SQLite
 Wants=network-online.target
 After=network-online.target
 RequiresMountsFor=${directories.map(quote).join(" ")}
+# Keep restarting, because a secret file or a network address may become available later.
+StartLimitIntervalSec=0
 
 [Service]
 User=walraft
@@ -45,8 +86,6 @@ CacheDirectory=walraft
 Environment=XDG_CACHE_HOME=%C/walraft
 Restart=on-failure
 RestartSec=2
-# Exit code 2 is a usage error, which a restart cannot fix.
-RestartPreventExitStatus=2
 # A node that was removed from the cluster must not be restarted.
 Environment=WALRAFT_REMOVED_EXIT_CODE=0
 # A statement that runs out of memory kills only its executor; the node keeps running.
@@ -59,12 +98,24 @@ ${
 KillMode=mixed
 TimeoutStopSec=${stopSeconds(node)}
 LimitNOFILE=65536
-NoNewPrivileges=yes
-ProtectSystem=full
+
+${[SANDBOX, ...sandboxExceptions(node, directories)].join("\n")}
 
 [Install]
 WantedBy=multi-user.target
 `;
+}
+
+/** Returns the settings that allow the ports and directories that the sandbox would otherwise block. */
+function sandboxExceptions(
+  { http, raft, listeners }: ServeOptions,
+  directories: readonly string[],
+): string[] {
+  const hasLowPort = [http, raft, ...listeners].some(({ port }) => port > 0 && port < UNPRIVILEGED_PORT_MIN);
+  return [
+    ...(hasLowPort ? ["AmbientCapabilities=CAP_NET_BIND_SERVICE"] : []),
+    ...directories.filter((path) => SYSTEM_PATH.test(path)).map((path) => `ReadWritePaths=${quote(path)}`),
+  ];
 }
 
 /** Quotes one word of a command line, where systemd would also expand `$`. */

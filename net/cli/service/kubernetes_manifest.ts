@@ -217,6 +217,12 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: { app: walraft }
+            # Both rules are preferences, so that the pods also start on a single host or in a single zone.
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: { app: walraft }
 ${containers(options, ports, secrets)}
 ${secrets.length === 0 ? "" : `      volumes:\n${secrets.map(volume).join("")}`}  volumeClaimTemplates:
     - metadata:

@@ -108,6 +108,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   host_unidentified: "warn",
   permission_missing: "warn",
   secret_weak: "warn",
+  shutdown_timed_out: "warn",
   jwks_groups_unfiltered: "warn",
   jwks_copy_granted: "warn",
   jwks_claim_editable: "warn",

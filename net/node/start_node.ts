@@ -55,6 +55,7 @@ export interface RunningNode {
   readonly events: ConsoleEvents;
   /** Lets requests and transactions finish, stops the node and unlocks the data directory. */
   stop(): Promise<void>;
+  isCheckpointing(): boolean;
 }
 
 /**
@@ -69,8 +70,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const tlsOf = await openTls(options, clock, events);
   logWarnings(options, events);
   const stores = await openStores(options, { clock, random, events });
-  const lock = DataDirLock.take(options.dataDirectory);
-  if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
+  const lock = takeDataDirectory(options);
   const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
   const { each, http: limits } = connectionsOfEach(options, events);
   const metrics = new HttpMetrics(clock.delays, clientMemoryOf(options));
@@ -121,6 +121,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   return {
     app: (request) => requests.during(ownApp(request)),
     events,
+    isCheckpointing: () => node.member.group.storage.checkpoints.isCopying,
     stop: async () => {
       stopChecks();
       const running = { clock, node, hrana, http: [server, pool], servers, waits, requests };
@@ -130,6 +131,12 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       events.event("stopped", {});
     },
   };
+}
+
+function takeDataDirectory({ dataDirectory, isOlderDirectory }: ServeOptions): DataDirLock {
+  const lock = DataDirLock.take(dataDirectory);
+  if (isOlderDirectory) markOlderDirectory(dataDirectory);
+  return lock;
 }
 
 async function openStores(

@@ -77,3 +77,32 @@ Deno.test("close() waits for in-process, MySQL and dqlite transactions", async (
   await closed;
   for (const client of [mysql, idle, dqlite]) client.close();
 });
+
+Deno.test("a node stops cleanly and keeps its writes if its archive store never responds", async () => {
+  const [asked, released] = [Promise.withResolvers<void>(), Promise.withResolvers<Response>()];
+  await using store = Deno.serve({ hostname: "127.0.0.1", port: freePorts(1), onListen: () => {} }, () => {
+    asked.resolve();
+    return released.promise;
+  });
+  try {
+    await using cluster = await ProcessCluster.empty(["--archive=s3://backups/prod"]);
+    const node = cluster.addNode();
+    node.environment = {
+      AWS_ACCESS_KEY_ID: "key",
+      AWS_SECRET_ACCESS_KEY: "secret",
+      AWS_ENDPOINT_URL_S3: `http://127.0.0.1:${store.addr.port}`,
+    };
+    node.start();
+    await cluster.ready();
+    await node.execute("CREATE TABLE t AS SELECT 1 AS a");
+    await asked.promise;
+    const [{ code, output }] = await Promise.all([node.ended(), node.stop()]);
+    strictEqual(code, 0, output);
+    node.start();
+    await cluster.ready();
+    deepStrictEqual((await node.query("SELECT a FROM t")).body.rows, [[1]]);
+    await node.kill();
+  } finally {
+    released.resolve(new Response(null, { status: 503 }));
+  }
+});

@@ -1,6 +1,8 @@
 /** Defines the options of `walraft serve` and validates their combinations. */
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { queueServerLog } from "../../../core/host/server_log.ts";
+import { SystemClock } from "../../../core/host/system_clock.ts";
+import { STOP_MS_MAX, stopByDeadline } from "./stop_deadline.ts";
 import {
   formatHostPort,
   type HostPort,
@@ -166,9 +168,15 @@ Ctrl-C or SIGTERM stops the node cleanly (exit code 0). SIGHUP is ignored.`,
     try {
       // Race startup against shutdown, so that a node can be stopped while it is still waiting for its cluster.
       const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);
-      node?.events.event("stopping", { reason: await ending });
-      await node?.stop();
-      return EXIT.ok;
+      if (node === undefined) return EXIT.ok;
+      node.events.event("stopping", { reason: await ending });
+      if (await stopByDeadline(node, new SystemClock(), options.shutdownDelayMs)) return EXIT.ok;
+      node.events.event("shutdown_timed_out", {
+        limitMs: options.shutdownDelayMs + STOP_MS_MAX,
+        advice:
+          "no acknowledged write is lost; start the node again to update its .db files from the Raft log",
+      });
+      return EXIT.failure;
     } finally {
       await log?.flush();
     }

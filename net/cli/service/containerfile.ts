@@ -1,7 +1,7 @@
 import { formatHostPort, isLoopback, isWildcard, parseHostPort } from "../../common/host_port.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { shellQuote } from "../backup/shell_word.ts";
-import { archiveKeysNote, HOP_LIMIT_NOTE, type ServiceOptions } from "./service.ts";
+import { archiveKeysNote, HOP_LIMIT_NOTE, type ServiceOptions, stopSeconds } from "./service.ts";
 
 /** A non-root user and group ID that is unlikely to exist on the host. The Kubernetes manifest uses it too. */
 export const CONTAINER_USER = 10_001;
@@ -14,6 +14,7 @@ export function containerfile(options: ServiceOptions): string {
   const ports = publishedPorts(node);
   const store = storesOf(options);
   const run = [
+    `--stop-timeout ${stopSeconds(node)}`,
     "--volume walraft:/data",
     ...files.map(({ source, value }) => `--volume ${shellQuote(`${source}:${value}:ro`)}`),
     ...(ports?.map((port) => `--publish ${port}:${port}`) ?? ["--network host"]),

@@ -1,5 +1,6 @@
 import { isAbsolute, resolve } from "node:path";
 import { archivePlace } from "../../common/object_stores/archive_place.ts";
+import { STOP_MS_MAX } from "../node/stop_deadline.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { command, EXIT } from "../command.ts";
 import { formatHostPort, parseHostPort } from "../../common/host_port.ts";
@@ -102,9 +103,12 @@ and --listen select only the ports.`,
 /** Enough for several health checks of a proxy, and for Kubernetes to remove the pod from its services. */
 const SHUTDOWN_DELAY = "5s";
 
-/** Returns how long a node may take to stop. After its delay, it drains its clients and runs a checkpoint. */
+/** The time between a node's own shutdown deadline and SIGKILL, for a busy machine to deliver the signal and exit. */
+const STOP_MARGIN_MS = 5_000;
+
+/** Returns how long the service manager waits for a node to stop. */
 export function stopSeconds({ shutdownDelayMs }: ServeOptions): number {
-  return Math.ceil(shutdownDelayMs / 1_000) + 30;
+  return Math.ceil((shutdownDelayMs + STOP_MS_MAX + STOP_MARGIN_MS) / 1_000);
 }
 
 /** One `serve` flag in the generated file. */
@@ -174,7 +178,7 @@ function readServiceOptions(
     data: CONTAINER_DATA,
     ...(isKubernetes ? { ...addressesOfPod(reader), ...certificatesOfPod(reader) } : {}),
   };
-  // Docker kills a container 10 seconds after SIGTERM, which leaves no time for a delay.
+  // By default, Docker kills a container 10 seconds after SIGTERM, which leaves no time for a delay.
   const setsDelay = form !== "container" && reader.source("shutdown-delay") === "default";
   // A failed readiness probe leaves existing connections open.
   const disconnects = isKubernetes && reader.source("disconnect-when-isolated") === "default";

@@ -232,6 +232,37 @@ Deno.test("systemd accepts the unit", async (test) => {
   });
 });
 
+Deno.test("service relaxes the sandbox only for low ports and for directories in system paths", async () => {
+  const exceptions = async (...words: string[]) =>
+    (await print(words)).unit.match(/^(AmbientCapabilities|ReadWritePaths)=.*$/gm);
+  strictEqual(await exceptions("--data", "/var/lib/a", "--http", "127.0.0.1:0"), null);
+  for (const port of ["--http=127.0.0.1:80", "--raft=127.0.0.1:1023", "--listen=mysql=127.0.0.1:306"]) {
+    deepStrictEqual(await exceptions("--data", "/a", port), ["AmbientCapabilities=CAP_NET_BIND_SERVICE"]);
+  }
+  deepStrictEqual(await exceptions("--data", "/usr/local/a b", "--archive", "/usr2/a", "--fleet", "/etc/f"), [
+    'ReadWritePaths="/usr/local/a b"',
+    "ReadWritePaths=/etc/f",
+  ]);
+});
+
+Deno.test("service allows for the shutdown delay in every format's stop timeout", async () => {
+  match((await print(GIVEN)).unit, /^TimeoutStopSec=35$/m);
+  for (const form of [GIVEN, ["--container"], SAFE_PODS]) {
+    const { unit } = await print([...form, "--shutdown-delay", "1m"]);
+    match(unit, /(TimeoutStopSec=|--stop-timeout |terminationGracePeriodSeconds: )90\s/);
+  }
+});
+
+Deno.test("service --kubernetes prefers separate hosts and zones", async () => {
+  const { affinity } = parseAllDocuments((await print(SAFE_PODS)).unit).at(-1)!.toJS().spec.template.spec;
+  const rules: { podAffinityTerm: { topologyKey: string } }[] =
+    affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution;
+  deepStrictEqual(rules.map((rule) => rule.podAffinityTerm.topologyKey), [
+    "kubernetes.io/hostname",
+    "topology.kubernetes.io/zone",
+  ]);
+});
+
 Deno.test("service sets a memory limit that equals --memory, and none without the option", async () => {
   const forms: readonly (readonly [string[], RegExp])[] = [
     [GIVEN, /^MemoryMax=1073741824$/m],

@@ -41,7 +41,7 @@ async function containerOf(words: readonly string[], machine: number, image: Ima
     const [source = "", target = "", mode] = words[i + 1]!.split(":");
     if (words[i] === "--publish") ports.push([Number(source), Number(target)]);
     else if (words[i] === "--network" && source === "host") usesHostNetwork = true;
-    else {
+    else if (words[i] !== "--stop-timeout") {
       assert.equal(words[i], "--volume");
       const path = source.startsWith("/") ? source : `${Deno.cwd()}/${source}-${machine}`;
       // A new named volume is a copy of the image's directory, including its owner.

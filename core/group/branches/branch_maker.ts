@@ -71,7 +71,7 @@ export class BranchMaker {
   async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfResponse | null> {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey, isTemplate } = request;
-    if (catalog.claims !== undefined) await catalog.claimSecond(name, deadlineMs);
+    if (catalog.fence.claims !== undefined) await catalog.fence.claimSecond(name, deadlineMs);
     const { term } = driver;
     this.#requireLeadership(term);
     // A database name cannot contain a colon, so a branch and a copy of a template never share a key.

@@ -95,7 +95,7 @@ export class FirstUse {
     if (driver.role === "leader" && store.findAtTip(name) === undefined) {
       // The database is created in the cluster that has the template.
       store.placements.requireServed(from);
-      if (writes.catalog.claims !== undefined) await writes.catalog.claim(name, deadlineMs);
+      if (writes.catalog.fence.claims !== undefined) await writes.catalog.fence.claim(name, deadlineMs);
       // Afterward, the published state includes the record of every earlier drop.
       await writes.catalog.confirmTip(deadlineMs);
       await this.#requireAllowed(request, deadlineMs);

@@ -58,7 +58,7 @@ export class GroupFleet {
     this.#target = new MoveTarget(deps, owners);
     this.#steps = { ...this.#rosterSteps(), ...this.#moveSteps() };
     deps.store.placements.suspension = () => this.#suspension();
-    deps.writes.catalog.claims = owners;
+    deps.writes.catalog.fence.claims = owners;
   }
 
   /** Whether the node has passed the check at startup, or need not wait for it. */

@@ -136,7 +136,7 @@ export class MoveSource {
     placements.sealing.add(name);
     try {
       const untilMs = clock.nowMs() + LIMITS.moveLockMsMax;
-      while (catalog.isBeingWritten(rounds.database)) {
+      while (catalog.fence.isBeingWritten(rounds.database)) {
         if (clock.nowMs() >= untilMs) throw stillLocked(name);
         await sleep(clock, POLL_MS);
       }
@@ -146,8 +146,8 @@ export class MoveSource {
       const suspension = placements.suspension?.();
       if (suspension !== undefined) throw suspension;
       const sealed: Placement = { name, state: "sealed", epoch, cluster, arrival: before?.arrival };
-      const committed = catalog.place({ placements: [sealed] }, deadlineMs);
-      catalog.closeWriter(rounds.database, databaseMoving(name));
+      const committed = catalog.fence.place({ placements: [sealed] }, deadlineMs);
+      catalog.fence.closeWriter(rounds.database, databaseMoving(name));
       await committed;
       return epoch;
     } finally {

@@ -156,7 +156,7 @@ export class MoveTarget {
       const { id: databaseId } = catalog.stagedOrThrow(copy.id);
       const arrival = { from: cluster, index: store.publishedIndex, wallMs: Math.floor(clock.wallMs()) };
       const arriving: Placement = { name, state: "arriving", epoch, cluster, arrival, databaseId };
-      const committed = catalog.place({ placements: [arriving] }, deadlineMs);
+      const committed = catalog.fence.place({ placements: [arriving] }, deadlineMs);
       session.hasArrived = true;
       this.sessions.end(move);
       await committed;

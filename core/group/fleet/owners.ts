@@ -5,7 +5,7 @@ import { RecentMap } from "../../base/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { clusterNamed, databaseMoving, isPending, type Placement } from "../../pages/placements.ts";
 import { requireValidName } from "../database_name.ts";
-import type { NameClaims } from "../writes/catalog_changes.ts";
+import type { NameClaims } from "../writes/write_fence.ts";
 import { type FleetDeps, requireMembership } from "./fleet_deps.ts";
 import type { Ownership } from "./fleet_store.ts";
 
@@ -104,7 +104,7 @@ export class Owners implements NameClaims {
       ? { name, state: hasData ? "here" : "lost", epoch, cluster, arrival }
       : { name, state: "away", epoch, cluster: record.cluster };
     if (copy?.isStaged === true) await writes.catalog.finishMove(copy, after, deadlineMs);
-    else await writes.catalog.place({ placements: [after] }, deadlineMs);
+    else await writes.catalog.fence.place({ placements: [after] }, deadlineMs);
     const hasMoved = (before.state === "sealed") === (after.state === "away");
     this.moveCounts[!hasMoved ? "aborted" : after.state === "away" ? "sent" : "received"]++;
     events.event(hasMoved ? "database_moved" : "move_aborted", {
@@ -146,7 +146,7 @@ export class Owners implements NameClaims {
     if (newest === undefined || newest.epoch === (before?.epoch ?? 0)) return;
     this.#requireUnchanged(name, before, term);
     const after = placementFrom(name, cluster, before, records, store.findAtTip(name) !== undefined);
-    await writes.catalog.place({ placements: [after] }, deadlineMs);
+    await writes.catalog.fence.place({ placements: [after] }, deadlineMs);
     if (after.state === "lost") events.event("database_lost", { database: name, epoch: after.epoch });
   }
 

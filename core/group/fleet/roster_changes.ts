@@ -264,7 +264,7 @@ export class RosterChanges {
   }
 
   async #log(membership: FleetMembership, deadlineMs: Milliseconds): Promise<void> {
-    await this.#deps.writes.catalog.place({ membership }, deadlineMs);
+    await this.#deps.writes.catalog.fence.place({ membership }, deadlineMs);
   }
 
   /** @returns whether the range began just now */

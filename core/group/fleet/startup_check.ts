@@ -103,7 +103,7 @@ export class StartupCheck {
     const membership: FleetMembership = { ...logged, cluster, roster };
     if (roster.revision !== logged?.roster.revision) {
       if (!leads || store.placements.membership() !== logged) return false;
-      await writes.catalog.place({ membership }, this.#deadlineMs);
+      await writes.catalog.fence.place({ membership }, this.#deadlineMs);
     }
     // Such a cluster serves nothing, and `replace` reconciles it before it does.
     if (ownEntry(membership).clusterId !== clusterId) return true;

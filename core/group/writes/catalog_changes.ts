@@ -1,7 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Clock } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
 import {
@@ -10,33 +9,18 @@ import {
   encodeBranch,
   encodeCreate,
   encodeDrop,
-  encodeFleet,
 } from "../../pages/entry_body.ts";
-import type { PageStore } from "../../pages/page_store.ts";
-import { databaseMoving, type FleetChange, type Placement } from "../../pages/placements.ts";
+import type { Placement } from "../../pages/placements.ts";
 import { requireValidName } from "../database_name.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
-import type { DatabaseWriters } from "./database_writer.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import type { LeaderLog } from "./leader_log.ts";
+import { WriteFence, type WriteFenceDeps } from "./write_fence.ts";
 
-interface CatalogChangesDeps {
-  readonly log: LeaderLog;
-  readonly store: PageStore;
-  readonly writers: DatabaseWriters;
-  readonly clock: Clock;
+interface CatalogChangesDeps extends WriteFenceDeps {
   readonly quotas: Quotas;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep" | "areInUse" | "carryOver">;
-  /** Whether the first write to an unknown name creates the database. */
-  readonly createDatabases: boolean;
-}
-
-/** In a fleet, a cluster creates a database only under a name that it owns. */
-export interface NameClaims {
-  needsClaim(name: string): boolean;
-  /** @throws NodeError `database_moved` if another cluster owns the name */
-  claim(name: string, deadlineMs: Milliseconds): Promise<void>;
 }
 
 interface ActivateOptions {
@@ -60,39 +44,12 @@ export class CatalogChanges {
    * client creates it explicitly. The set is weak, so that dropped databases do not accumulate.
    */
   #madeForWrites = new WeakSet<Database>();
-  /** Undefined without `--fleet`. */
-  claims: NameClaims | undefined;
+  readonly fence: WriteFence;
 
   constructor(deps: CatalogChangesDeps) {
     this.#deps = deps;
     this.#log = deps.log;
-  }
-
-  /** Call before a change that may create the database. Returns undefined if there is nothing to wait for. */
-  claim(name: string, deadlineMs: Milliseconds): Promise<void> | undefined {
-    if (this.claims?.needsClaim(name) !== true) return undefined;
-    this.#log.requireLeadership();
-    return this.claims.claim(name, deadlineMs);
-  }
-
-  /** Like `claim`, for a write that creates its database implicitly. */
-  claimForWrite(name: string, deadlineMs: Milliseconds): Promise<void> | undefined {
-    return this.#deps.createDatabases ? this.claim(name, deadlineMs) : undefined;
-  }
-
-  /** Like `claim`, for the new name in a request that concerns another database. */
-  async claimSecond(name: string, deadlineMs: Milliseconds): Promise<void> {
-    await this.claim(name, deadlineMs)?.catch((error) => {
-      if (!(error instanceof NodeError) || error.code !== "database_moved") throw error;
-      const message = `Cannot create database ${name}: that name belongs to cluster ${error.details.cluster}`;
-      throw new NodeError("database_exists", `${message}; choose another name`, error.details);
-    });
-  }
-
-  /** @throws NodeError unless the fence admits the name, and this cluster has claimed it */
-  requireOwned(name: string): void {
-    this.#deps.store.placements.requireServed(name);
-    if (this.claims?.needsClaim(name) === true) throw databaseMoving(name);
+    this.fence = new WriteFence(deps);
   }
 
   async create(
@@ -100,10 +57,10 @@ export class CatalogChanges {
     mustBeNew: boolean,
     deadlineMs: Milliseconds,
   ): Promise<{ index: LogIndex; created: boolean }> {
-    const claiming = this.claim(name, deadlineMs);
+    const claiming = this.fence.claim(name, deadlineMs);
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
-    this.requireOwned(name);
+    this.fence.requireOwned(name);
     const existing = this.#deps.store.findAtTip(name);
     if (existing !== undefined) {
       this.#madeForWrites.delete(existing);
@@ -119,10 +76,10 @@ export class CatalogChanges {
 
   async drop(name: string, deadlineMs: Milliseconds, expectedId?: DatabaseId): Promise<{ index: LogIndex }> {
     this.#log.requireLeadership();
-    const found = this.#foundAgain(name);
+    const found = this.fence.foundAgain(name);
     const database = this.#deps.store.findAtTip(name);
     if (database === undefined && found) {
-      return { index: await this.place({ placements: [found] }, deadlineMs) };
+      return { index: await this.fence.place({ placements: [found] }, deadlineMs) };
     }
     if (database === undefined) return await this.notFound(name, deadlineMs);
     if ((expectedId ?? database.id) !== database.id) {
@@ -150,7 +107,9 @@ export class CatalogChanges {
     placement?: Placement,
   ): Promise<LogIndex> {
     let dropped = this.#proposeDrop(database.id);
-    if (placement !== undefined) dropped = this.#log.proposeDrop(this.#encode({ placements: [placement] }));
+    if (placement !== undefined) {
+      dropped = this.#log.proposeDrop(this.fence.encode({ placements: [placement] }));
+    }
     // Append immediately, so that no write can follow the drop and be acknowledged.
     this.#log.appendProposed();
     this.#deps.writers.close(
@@ -160,43 +119,6 @@ export class CatalogChanges {
     const committed = this.#log.committed(dropped, deadlineMs);
     this.#deps.systemTables.keep(name, [], committed);
     return await committed;
-  }
-
-  /**
-   * The fence for a drop or a restore, either of which ends the state `lost`.
-   * @returns the placement to log after the change
-   */
-  #foundAgain(name: string): Placement | undefined {
-    const { placements } = this.#deps.store;
-    const placement = placements.at(name);
-    if (placement?.state === "lost" && placements.suspension?.() === undefined) {
-      return { ...placement, state: "here" };
-    }
-    placements.requireServed(name);
-    return undefined;
-  }
-
-  /** Logs a change to the fleet's state, even on a full disk, because a move is one way to free space. */
-  place(change: FleetChange, deadlineMs: Milliseconds): Promise<LogIndex> {
-    this.#log.requireLeadership();
-    const at = this.#log.proposeDrop(this.#encode(change));
-    // The fence reads the tip, so it does not see an entry that waits for disk space.
-    if (this.#log.appendProposed() !== undefined) this.#deps.store.placements.unappendedIndex = at.index;
-    return this.#log.committed(at, deadlineMs);
-  }
-
-  #encode(change: FleetChange): Uint8Array {
-    return encodeFleet({ change, wallMs: Math.floor(this.#deps.clock.wallMs()) });
-  }
-
-  /** Whether a write is queued or holds the lock. */
-  isBeingWritten({ id }: Database): boolean {
-    const writer = this.#deps.writers.find(id);
-    return writer !== undefined && (!writer.isIdle || writer.isSendingParts);
-  }
-
-  closeWriter({ id }: Database, error: NodeError): void {
-    this.#deps.writers.close(id, error);
   }
 
   /** Creates the staged copy of a database that another cluster still owns. */
@@ -227,7 +149,7 @@ export class CatalogChanges {
   /** Logs the outcome of an arrival, and makes the copy visible or drops it. */
   async finishMove(copy: Database, placement: Placement, deadlineMs: Milliseconds): Promise<void> {
     if (placement.state === "here") return void await this.finishImport(copy.id, deadlineMs, { placement });
-    await this.place({ placements: [placement] }, deadlineMs);
+    await this.fence.place({ placements: [placement] }, deadlineMs);
     await this.abortImport(copy.id, deadlineMs);
   }
 
@@ -241,7 +163,7 @@ export class CatalogChanges {
     const existing = store.findAtTip(name);
     if (existing !== undefined && existing.name !== name) throw beingRenamed(name);
     if (existing !== undefined || !createDatabases || !mayCreate) return existing;
-    this.requireOwned(name);
+    this.fence.requireOwned(name);
     const { database } = this.#create(name, false, PAGE_SIZE_DEFAULT);
     this.#madeForWrites.add(database);
     return database;
@@ -286,10 +208,10 @@ export class CatalogChanges {
 
   /** Creates a staged database, which is invisible until `finishImport`. */
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
-    const claiming = this.claim(name, deadlineMs);
+    const claiming = this.fence.claim(name, deadlineMs);
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
-    if (this.#foundAgain(name) === undefined) this.requireOwned(name);
+    if (this.fence.foundAgain(name) === undefined) this.fence.requireOwned(name);
     return await this.#log.committed(this.#create(name, true, pageSize), deadlineMs);
   }
 
@@ -302,7 +224,7 @@ export class CatalogChanges {
     if (problem !== undefined) throw problem;
     this.#log.requireLeadership();
     store.placements.requireServed(from);
-    this.requireOwned(name);
+    this.fence.requireOwned(name);
     const source = store.findAtTip(from);
     if (source !== undefined) {
       quotas.requireWithinQuota(name, source.tipPageCount * source.pageSize, Infinity);
@@ -390,10 +312,10 @@ export class CatalogChanges {
     const { name } = this.stagedOrThrow(databaseId);
     if (since !== undefined) this.#requireUnchanged(name, since);
     const replaced = store.findAtTip(name);
-    const after = placement ?? this.#foundAgain(name);
+    const after = placement ?? this.fence.foundAgain(name);
     const bodies = [
       encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }),
-      ...after === undefined ? [] : [this.#encode({ placements: [after] })],
+      ...after === undefined ? [] : [this.fence.encode({ placements: [after] })],
     ];
     // A move that is decided must finish even on a full disk, because no other cluster serves the database.
     const activated = placement === undefined

@@ -17,7 +17,7 @@ import type { DatabaseWriters } from "./database_writer.ts";
 import type { LeaderLog } from "./leader_log.ts";
 
 export interface RollbackEntriesDeps {
-  readonly catalog: Pick<CatalogChanges, "claims" | "claimSecond" | "requireOwned">;
+  readonly catalog: Pick<CatalogChanges, "fence">;
   readonly log: LeaderLog;
   readonly store: PageStore;
   readonly writers: DatabaseWriters;
@@ -45,8 +45,8 @@ export class RollbackEntries {
    * @throws NodeError if `swap` would fail now
    */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
-    if (this.#deps.catalog.claims !== undefined) {
-      await this.#deps.catalog.claimSecond(names.keepAs, deadlineMs);
+    if (this.#deps.catalog.fence.claims !== undefined) {
+      await this.#deps.catalog.fence.claimSecond(names.keepAs, deadlineMs);
     }
     const { log, quotas, reads } = this.#deps;
     log.requireLeadership();
@@ -127,7 +127,7 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    this.#deps.catalog.requireOwned(keepAs);
+    this.#deps.catalog.fence.requireOwned(keepAs);
     return undone;
   }
 

@@ -160,7 +160,7 @@ export class WritePath {
     const { clock, quotas, quarantine, store } = this.#deps;
     const queuedMs = clock.nowMs();
     const mayCreate = request.isDry !== true && request.mustExist !== true;
-    const claiming = mayCreate ? this.catalog.claimForWrite(request.database, deadlineMs) : undefined;
+    const claiming = mayCreate ? this.catalog.fence.claimForWrite(request.database, deadlineMs) : undefined;
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
     const runsAlone = quarantine.admit(request);
@@ -299,7 +299,7 @@ export class WritePath {
     const isNew = upgrade === undefined;
     if (isNew && access !== "read") this.gate.requireOpen();
     if (access === "write") {
-      const claiming = this.catalog.claimForWrite(name, deadlineMs);
+      const claiming = this.catalog.fence.claimForWrite(name, deadlineMs);
       if (claiming !== undefined) await claiming;
       const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
       const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn, ...upgrade });
@@ -338,7 +338,7 @@ export class WritePath {
   ): Promise<PageWriter> {
     if (this.#isStopped) throw stopping();
     this.gate.requireOpen();
-    const claiming = this.catalog.claimForWrite(name, deadlineMs);
+    const claiming = this.catalog.fence.claimForWrite(name, deadlineMs);
     if (claiming !== undefined) await claiming;
     const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
     return await this.#turn(database, deadlineMs, (turn) => ({ ...turn, holder, holdMs }));

@@ -8,14 +8,14 @@ import type { Command } from "./command.ts";
 import { COMMAND_GROUPS, COMMANDS } from "./commands.ts";
 import { nameArguments, visibleArguments } from "./connection/url_argument.ts";
 import { CONVENTIONS, describeOption, groupedOptions, helpFooter, usageOf } from "./help.ts";
-import { OptionReader } from "./options/option_reader.ts";
+import { OptionReader } from "../options/option_reader.ts";
 import {
   durationAlias,
   environmentName,
   isTruthValue,
   type OptionSpec,
   readOptionValue,
-} from "./options/option_spec.ts";
+} from "../options/option_spec.ts";
 import { UsageError } from "../common/usage_error.ts";
 
 export interface ParsedCommand {

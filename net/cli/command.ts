@@ -1,6 +1,6 @@
 /** Defines the shape of a CLI command. Each command has its own file, and `commands.ts` lists them. */
-import type { OptionReader } from "./options/option_reader.ts";
-import type { OptionSpec, OptionValues } from "./options/option_spec.ts";
+import type { OptionReader } from "../options/option_reader.ts";
+import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import type { Input, Output } from "./terminal/output.ts";
 
 export type Arguments = readonly {

@@ -1,7 +1,7 @@
 /** Generates shell completion scripts from the command table. */
 import { UsageError } from "../common/usage_error.ts";
 import { type Command, command, EXIT } from "./command.ts";
-import { durationAlias, shownChoices } from "./options/option_spec.ts";
+import { durationAlias, shownChoices } from "../options/option_spec.ts";
 
 const SCRIPTS = { bash: bashScript, zsh: zshScript, fish: fishScript };
 

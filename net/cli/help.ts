@@ -1,7 +1,7 @@
 /** The content and layout of the help pages. They depend only on the command table, so they are deterministic. */
 import type { Command } from "./command.ts";
 import { visibleArguments } from "./connection/url_argument.ts";
-import { durationAlias, type OptionSpec, shownChoices } from "./options/option_spec.ts";
+import { durationAlias, type OptionSpec, shownChoices } from "../options/option_spec.ts";
 
 /** The conventions that apply to every command. Only the overview prints them. */
 export const CONVENTIONS = `Run "walraft COMMAND --help" for a command's options and examples.

@@ -1,5 +1,5 @@
 import { NodeError } from "../../core/base/errors.ts";
-import { serveOptionsOf } from "../cli/node/serve.ts";
+import { serveOptionsOf } from "../options/node/read_serve_options.ts";
 import { Client } from "../client/client.ts";
 import { errorResponse } from "../server/http/error_response.ts";
 import type { HttpHandler, HttpRequest } from "../server/http/http_message.ts";

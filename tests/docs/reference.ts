@@ -5,7 +5,7 @@ import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { BUILT_IN, type BuiltInProcedure } from "../../core/sql/procedures/built_in/built_in.ts";
 import { COMMANDS } from "../../net/cli/commands.ts";
-import { formatDuration, formatSize } from "../../net/cli/options/amount.ts";
+import { formatDuration, formatSize } from "../../net/options/amount.ts";
 import { HTTP_STATUS, retryAdviceOf } from "../../net/common/error_body.ts";
 import { ROUTES } from "../../net/server/api/routes.ts";
 import { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "../../net/server/api/schemas.ts";

@@ -42,9 +42,10 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/client/native/":
     "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
   "net/console/": "net/common/ net/client/",
+  "net/options/": "net/common/ net/server/*.ts",
   "net/cli/":
-    "core/ net/common/ net/client/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts deno.json package.json",
-  "net/embedded/": "net/client/ net/server/ net/node/start_node.ts net/cli/node/",
+    "core/ net/common/ net/options/ net/client/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts deno.json package.json",
+  "net/embedded/": "net/client/ net/server/ net/node/start_node.ts net/options/",
   "main.ts": "core/host/ net/",
 };
 

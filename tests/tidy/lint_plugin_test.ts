@@ -72,6 +72,11 @@ const BROKEN: readonly RuleCase[] = [
   },
   {
     rule: "import-direction",
+    file: "net/embedded/a.ts",
+    source: `import { a } from "../cli/node/a.ts"; a();`,
+  },
+  {
+    rule: "import-direction",
     file: "net/server/serving/a.ts",
     source: `import { a } from "../../node/a.ts"; a();`,
   },

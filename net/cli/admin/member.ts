@@ -2,7 +2,7 @@ import type { ClusterInfo } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { memberTraits } from "../node/member_traits.ts";
+import { memberTraits } from "../../options/node/member_traits.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export const MEMBER = clientCommand({

@@ -2,7 +2,7 @@ import type { Grant, NewToken, TokenInfo } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { DAY_MS } from "../options/amount.ts";
+import { DAY_MS } from "../../options/amount.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";

@@ -2,8 +2,8 @@
 import type { AsOf } from "../../client/mod.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { checkNotFuture, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
+import type { OptionReader } from "../../options/option_reader.ts";
+import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export const replaceOption = (help: string) =>

@@ -1,7 +1,7 @@
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
-import { ARCHIVE_KEY_FILE, readArchiveEncryption } from "../options/archive_encryption.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import { INSTANCE_ROLE } from "../options/shared_options.ts";
+import { ARCHIVE_KEY_FILE, readArchiveEncryption } from "../../options/archive_encryption.ts";
+import type { OptionReader } from "../../options/option_reader.ts";
+import { INSTANCE_ROLE } from "../../options/shared_options.ts";
 import type { ArchiveEncryption } from "../../common/object_stores/archive_encryption.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { copyArguments, type CopyOptions, readCopy, readState, replaceOption } from "./file_options.ts";

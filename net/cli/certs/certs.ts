@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { command } from "../command.ts";
-import { CONFIG } from "../options/shared_options.ts";
+import { CONFIG } from "../../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export interface CertsOptions {

@@ -1,12 +1,17 @@
 import { type HostPort, isLoopback } from "../../common/host_port.ts";
 import { command } from "../command.ts";
-import { checkClusterSecret, NODE_TUNING, readNodeTuning, tuningFlags } from "../node/node_options.ts";
+import {
+  checkClusterSecret,
+  NODE_TUNING,
+  readNodeTuning,
+  tuningFlags,
+} from "../../options/node/node_options.ts";
 import { type NodeTuning, type StartWarning } from "../../server/serve_options.ts";
-import { SafetyChecks } from "../node/older_directory.ts";
+import { SafetyChecks } from "../../options/node/older_directory.ts";
 import { checkArchive } from "../../server/open_archive.ts";
-import { checkListeners, LISTEN, readProtocolAddresses } from "../node/port_options.ts";
-import { OLD_CLUSTER_OPTIONS } from "../options/old_options.ts";
-import { CONFIG } from "../options/shared_options.ts";
+import { checkListeners, LISTEN, readProtocolAddresses } from "../../options/node/port_options.ts";
+import { OLD_CLUSTER_OPTIONS } from "../../options/old_options.ts";
+import { CONFIG } from "../../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { sharedPath } from "./cluster_plan.ts";
 

@@ -13,9 +13,9 @@ import {
   type Given,
   readGiven,
 } from "../command.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import type { OptionSpec } from "../options/option_spec.ts";
-import { CONFIG, TOKEN } from "../options/shared_options.ts";
+import type { OptionReader } from "../../options/option_reader.ts";
+import type { OptionSpec } from "../../options/option_spec.ts";
+import { CONFIG, TOKEN } from "../../options/shared_options.ts";
 import { trustingFetch } from "../../common/trusting_fetch.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";

@@ -1,7 +1,7 @@
 import { checkPort, PORTS } from "../cluster/cluster.ts";
 import { command } from "../command.ts";
-import { STORAGE, tuningFlags } from "../node/node_options.ts";
-import { CONFIG } from "../options/shared_options.ts";
+import { STORAGE, tuningFlags } from "../../options/node/node_options.ts";
+import { CONFIG } from "../../options/shared_options.ts";
 
 export interface DemoOptions {
   /** If undefined, a new temporary directory is used. */

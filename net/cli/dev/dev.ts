@@ -1,10 +1,10 @@
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { command } from "../command.ts";
-import { NODE_TUNING, tuningFlags } from "../node/node_options.ts";
-import { SERVE_OPTIONS } from "../node/serve.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import { type OptionSpec, optionText } from "../options/option_spec.ts";
-import { CONFIG } from "../options/shared_options.ts";
+import { NODE_TUNING, tuningFlags } from "../../options/node/node_options.ts";
+import { SERVE_OPTIONS } from "../../options/node/read_serve_options.ts";
+import type { OptionReader } from "../../options/option_reader.ts";
+import { type OptionSpec, optionText } from "../../options/option_spec.ts";
+import { CONFIG } from "../../options/shared_options.ts";
 import { moduleNameOf } from "../procedures/deploy.ts";
 import { TYPE_OPTIONS } from "../types/types.ts";
 import type { TypeOptions } from "../types/types_file.ts";

@@ -1,5 +1,5 @@
 import { deepStrictEqual, throws } from "node:assert/strict";
-import { OptionReader } from "../options/option_reader.ts";
+import { OptionReader } from "../../options/option_reader.ts";
 import { DEV } from "./dev.ts";
 
 Deno.test("dev takes --databases only from the command line, so --reset drops no other command's databases", () => {

@@ -4,8 +4,8 @@ import type { FleetCluster } from "../../client/mod.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext } from "../connection/client_command.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
+import type { OptionReader } from "../../options/option_reader.ts";
+import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
 import { type NginxRules, nginxRules } from "./routes_nginx.ts";
 
 export const ROUTES_OPTIONS = [

@@ -1,5 +1,5 @@
 import { command, EXIT } from "../command.ts";
-import { CONFIG } from "../options/shared_options.ts";
+import { CONFIG } from "../../options/shared_options.ts";
 
 export const RECOVER = command({
   name: "recover",

@@ -1,6 +1,6 @@
 import type { Finding } from "../../../core/node/start/verify_data.ts";
 import { command, type CommandContext, EXIT } from "../command.ts";
-import { CONFIG } from "../options/shared_options.ts";
+import { CONFIG } from "../../options/shared_options.ts";
 
 export const VERIFY = command({
   name: "verify",

@@ -1,6 +1,6 @@
 import { isCalendarDay } from "../../../core/base/time_text.ts";
 import type { AsOf } from "../../client/mod.ts";
-import { DAY_MS } from "./amount.ts";
+import { DAY_MS } from "../../options/amount.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 /** An example time for help and error messages. */

@@ -4,17 +4,18 @@ import { STOP_MS_MAX } from "../node/stop_deadline.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { command, EXIT } from "../command.ts";
 import { formatHostPort, parseHostPort } from "../../common/host_port.ts";
-import { rejectStandardStream } from "../node/node_options.ts";
-import type { OptionReader } from "../options/option_reader.ts";
+import { rejectStandardStream } from "../../options/node/node_options.ts";
+import type { OptionReader } from "../../options/option_reader.ts";
 import {
   type GivenOption,
   type OptionSpec,
   optionText,
   type OptionValue,
   type OptionValues,
-} from "../options/option_spec.ts";
-import { readProtocolAddresses } from "../node/port_options.ts";
-import { SERVE, SERVE_OPTIONS } from "../node/serve.ts";
+} from "../../options/option_spec.ts";
+import { readProtocolAddresses } from "../../options/node/port_options.ts";
+import { SERVE } from "../node/serve.ts";
+import { SERVE_OPTIONS } from "../../options/node/read_serve_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 /** The manifest adds the program's version to this image name as a tag. */

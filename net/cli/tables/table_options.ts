@@ -1,7 +1,7 @@
 /** The options for reading CSV and JSON files, shared by `walraft load` and the shell's `.import`. */
 import type { ColumnType, ReadOptions } from "../../client/tabular/tabular_types.ts";
 import { shellQuote } from "../backup/shell_word.ts";
-import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
+import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];

@@ -1,5 +1,5 @@
 /** The `--json` option of `status` and the listing commands. */
-import type { OptionSpec } from "../options/option_spec.ts";
+import type { OptionSpec } from "../../options/option_spec.ts";
 
 export const JSON_OPTION = {
   kind: "boolean",

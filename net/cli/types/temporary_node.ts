@@ -2,7 +2,7 @@ import { connect, type Database } from "../../client/mod.ts";
 import { fetchFrom } from "../../embedded/app_fetch.ts";
 import { startNode } from "../../node/start_node.ts";
 import type { CommandContext } from "../command.ts";
-import { serveOptionsOf } from "../node/serve.ts";
+import { serveOptionsOf } from "../../options/node/read_serve_options.ts";
 import { readMigrationFiles } from "../schema/migration_files.ts";
 import { applyPlan, planMigrations } from "../schema/migration_plan.ts";
 

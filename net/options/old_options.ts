@@ -1,6 +1,6 @@
 /** Renamed options. The old names still work, and a warning gives the new name. */
-import type { StartWarning } from "../../server/serve_options.ts";
-import { formatHostPort, isLoopback, parseHostPort } from "../../common/host_port.ts";
+import type { StartWarning } from "../server/serve_options.ts";
+import { formatHostPort, isLoopback, parseHostPort } from "../common/host_port.ts";
 import type { OptionSpec, ResolvedOption } from "./option_spec.ts";
 
 const HIDDEN = { isHidden: true, help: "" } as const;

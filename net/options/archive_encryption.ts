@@ -1,7 +1,7 @@
 /** Options that encrypt an archive. */
-import type { ArchiveEncryption } from "../../common/object_stores/archive_encryption.ts";
-import { withoutComments } from "../../common/secret_file.ts";
-import { UsageError } from "../../common/usage_error.ts";
+import type { ArchiveEncryption } from "../common/object_stores/archive_encryption.ts";
+import { withoutComments } from "../common/secret_file.ts";
+import { UsageError } from "../common/usage_error.ts";
 import type { OptionReader } from "./option_reader.ts";
 import type { OptionSpec } from "./option_spec.ts";
 

@@ -2,8 +2,8 @@
 import { isLoopback } from "../../common/host_port.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { ProviderOptions } from "../../common/identity_provider.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import type { OptionSpec } from "../options/option_spec.ts";
+import type { OptionReader } from "../option_reader.ts";
+import type { OptionSpec } from "../option_spec.ts";
 import { GRANTS, readRules } from "./grant_options.ts";
 
 export const PROVIDER = [

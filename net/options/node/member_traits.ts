@@ -2,7 +2,7 @@
  * The options for a node's role, weight and failure domain. The `serve` command sets these values, and the
  * `member` command changes them.
  */
-import type { OptionSpec } from "../options/option_spec.ts";
+import type { OptionSpec } from "../option_spec.ts";
 
 const ROLES = ["voter", "stand_by", "spare"] as const;
 

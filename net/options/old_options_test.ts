@@ -1,12 +1,12 @@
 /** Tests that command lines from earlier versions still work. */
 import assert from "node:assert/strict";
-import { assertRejected, options, parse } from "../../../tests/support/parsed_line.ts";
-import type { Command } from "../command.ts";
-import { SERVE } from "../node/serve.ts";
-import { CLUSTER } from "../cluster/cluster.ts";
-import { SHELL } from "../shell/shell.ts";
-import { STATUS } from "../admin/status.ts";
-import { SERVICE } from "../service/service.ts";
+import { assertRejected, options, parse } from "../../tests/support/parsed_line.ts";
+import type { Command } from "../cli/command.ts";
+import { SERVE } from "../cli/node/serve.ts";
+import { CLUSTER } from "../cli/cluster/cluster.ts";
+import { SHELL } from "../cli/shell/shell.ts";
+import { STATUS } from "../cli/admin/status.ts";
+import { SERVICE } from "../cli/service/service.ts";
 
 const SECRET = "s".repeat(32);
 

@@ -11,8 +11,8 @@ import {
   type NamePattern,
 } from "../../common/identity_provider.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import type { OptionSpec } from "../options/option_spec.ts";
+import type { OptionReader } from "../option_reader.ts";
+import type { OptionSpec } from "../option_spec.ts";
 
 export const GRANTS = [
   {

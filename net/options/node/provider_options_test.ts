@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { assertRejected, options, type parse } from "../../../tests/support/parsed_line.ts";
-import { CLUSTER } from "../cluster/cluster.ts";
-import { SERVE } from "./serve.ts";
+import { CLUSTER } from "../../cli/cluster/cluster.ts";
+import { SERVE } from "../../cli/node/serve.ts";
 
 const CLAIMS = "--jwks-issuer https://login.example/ --jwks-audience board";
 const LINE = `--data d --token t --jwks-url https://login.example/keys ${CLAIMS}`;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { assertRejected, options } from "../../../tests/support/parsed_line.ts";
-import { readKeys } from "../../server/access/signed_tokens.ts";
-import { STATUS } from "../admin/status.ts";
-import { SERVE } from "../node/serve.ts";
+import { assertRejected, options } from "../../tests/support/parsed_line.ts";
+import { readKeys } from "../server/access/signed_tokens.ts";
+import { STATUS } from "../cli/admin/status.ts";
+import { SERVE } from "../cli/node/serve.ts";
 
 const SECRET = `${"k".repeat(43)}=`;
 const serve = (option: string, f: string) => options(SERVE, `serve --data d ${option} f`, {}, { f });

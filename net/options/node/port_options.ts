@@ -1,8 +1,8 @@
 /** Options for client listeners and TLS, and the check that each listener is protected. */
 import { formatHostPort, type HostPort, isLoopback, parseHostPort } from "../../common/host_port.ts";
 import type { TlsFiles } from "../../common/tcp/credentials.ts";
-import type { OptionReader } from "../options/option_reader.ts";
-import type { OptionSpec } from "../options/option_spec.ts";
+import type { OptionReader } from "../option_reader.ts";
+import type { OptionSpec } from "../option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export const LISTEN = {

@@ -1,8 +1,8 @@
 /** Provides a command's option values and records where each value came from. */
-import { messageOf } from "../../../core/base/thrown.ts";
-import { isOlderDirectory } from "../node/older_directory.ts";
+import { messageOf } from "../../core/base/thrown.ts";
+import { isOlderDirectory } from "./node/older_directory.ts";
 import { withPresentNames } from "./old_options.ts";
-import type { StartWarning } from "../../server/serve_options.ts";
+import type { StartWarning } from "../server/serve_options.ts";
 import {
   environmentName,
   type GivenOption,
@@ -14,9 +14,9 @@ import {
   type ResolvedOption,
   resolveOptions,
 } from "./option_spec.ts";
-import { withoutComments } from "../../common/secret_file.ts";
-import { parseTokenFile, SECRET_LENGTH_MAX, type TokenFile } from "../../common/token_file.ts";
-import { UsageError } from "../../common/usage_error.ts";
+import { withoutComments } from "../common/secret_file.ts";
+import { parseTokenFile, SECRET_LENGTH_MAX, type TokenFile } from "../common/token_file.ts";
+import { UsageError } from "../common/usage_error.ts";
 
 const SOURCE_STRENGTH = { flag: 3, environment: 2, file: 1, default: 0 } as const;
 

@@ -1,6 +1,6 @@
 /** Describes options as data, so that help, flags, environment variables and the config file always agree. */
 import { formatDuration, formatSize, parseDuration, parseSize } from "./amount.ts";
-import { UsageError } from "../../common/usage_error.ts";
+import { UsageError } from "../common/usage_error.ts";
 
 interface BaseSpec {
   /** The flag without its leading dashes, such as `http-port`. It is also the key in the config file. */

@@ -3,7 +3,7 @@ import { messageOf } from "../../base/thrown.ts";
 import { type AddedAggregate, type AddedFunction, ResultCode, SqliteError, StorageClass } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
-import { toHalves, toInteger } from "./wasm_connection.ts";
+import { toHalves, toInteger } from "./int64.ts";
 
 const TEXT = new TextEncoder();
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });

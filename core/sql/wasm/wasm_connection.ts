@@ -22,6 +22,7 @@ import { vectorDistance } from "./vector_distance.ts";
 import type { VfsBridge } from "./vfs_bridge.ts";
 import type { ModuleSource, SqlFunction, SqliteInstance, SqliteModule } from "./sqlite_module.ts";
 import { WasmStatement } from "./wasm_statement.ts";
+import { toHalves, toInteger } from "./int64.ts";
 
 const PREPARE_PERSISTENT = 1;
 const CACHE_STATUS = { hit: 7, miss: 8, write: 9 };
@@ -31,7 +32,6 @@ const PRAGMA_ACTION = 19;
 const VERDICTS: Readonly<Record<AuthorizerVerdict, number>> = { allow: 0, deny: 1, ignore: 2 };
 /** SQLITE_DELETE, SQLITE_INSERT and SQLITE_UPDATE. */
 const ROW_CHANGES: Readonly<Record<number, RowChange>> = { 9: "removed", 18: "added", 23: "changed" };
-const TWO_POWER_32 = 0x1_0000_0000;
 const TEXT = new TextEncoder();
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -332,16 +332,4 @@ class KnownTexts {
     for (let i = 0; i < bytes.length; i++) if (memory[pointer + i] !== bytes[i]) return false;
     return true;
   }
-}
-
-/** Splits a signed 64-bit integer into its low and high halves. */
-export function toHalves(value: number | bigint): [low: number, high: number] {
-  if (typeof value === "bigint") return [Number(value & 0xffff_ffffn), Number(value >> 32n)];
-  return [value % TWO_POWER_32 | 0, Math.floor(value / TWO_POWER_32)];
-}
-
-/** Joins the halves of a signed 64-bit integer. Returns a number if that is exact, and a bigint otherwise. */
-export function toInteger(low: number, high: number): number | bigint {
-  const value = high * TWO_POWER_32 + (low >>> 0);
-  return Number.isSafeInteger(value) ? value : (BigInt(high) << 32n) | BigInt(low >>> 0);
 }

@@ -1,7 +1,8 @@
 import { type ColumnOrigin, type EngineStatement, ResultCode, SqliteError } from "../engine.ts";
 import type { BindingArena } from "./binding_arena.ts";
-import { toHalves, toInteger, type WasmConnection } from "./wasm_connection.ts";
+import type { WasmConnection } from "./wasm_connection.ts";
 import type { ModuleSource, SqliteModule } from "./sqlite_module.ts";
+import { toHalves, toInteger } from "./int64.ts";
 
 const STATUS_FULL_SCAN = 1;
 const STATUS_AUTO_INDEX = 3;

@@ -45,7 +45,7 @@ import {
 import { LiveRouter } from "./live/live_router.ts";
 import { LiveRows, type LiveTarget } from "./live/live_query.ts";
 import type { LiveOptions, LiveQuery, WatchableModule } from "./live/live_types.ts";
-import { query, queryInto, type QueryTarget } from "./query_calls.ts";
+import { query, QUERY_TARGET, queryInto, type QueryTarget } from "./query_calls.ts";
 import { migrate, type Migration, toSteps } from "./migrate.ts";
 import type {
   AsOf,
@@ -129,10 +129,11 @@ export class Database {
 
   /** @internal Lets the shell send its own requests through a database's client. */
   static targetOf(database: Database): QueryTarget {
-    return database.#target;
+    return database[QUERY_TARGET];
   }
 
-  get #target(): QueryTarget {
+  /** @internal */
+  get [QUERY_TARGET](): QueryTarget {
     return { runner: this.#runner, defaults: this.#defaults, path: this.#path };
   }
 
@@ -157,7 +158,7 @@ export class Database {
 
   /** The named consumers of the change feed: `db.consumers.list()`. */
   get consumers(): Consumers {
-    return new Consumers(this.#target);
+    return new Consumers(this[QUERY_TARGET]);
   }
 
   /** Ends the live queries and watched procedures that were started through this handle. */
@@ -186,7 +187,7 @@ export class Database {
   ): Promise<QueryResult<Row>> {
     checkOptions("query", options);
     if (!isGeneratedWrite(text) || options.asOf !== undefined || options.level === "as_of") {
-      return await query<Row>(this.#target, toStatement(text, params), options);
+      return await query<Row>(this[QUERY_TARGET], toStatement(text, params), options);
     }
     const { rows, columns, types, index, timeMs } = await this.execute<Row>(text, params, options);
     return { rows, columns, types, index, timeMs, level: "linearizable", ageMs: undefined };
@@ -203,7 +204,7 @@ export class Database {
     options: QueryOptions = {},
   ): Promise<void> {
     checkOptions("query", options);
-    await queryInto(this.#target, toStatement(text, undefined), options, openSink);
+    await queryInto(this[QUERY_TARGET], toStatement(text, undefined), options, openSink);
   }
 
   /**
@@ -255,7 +256,7 @@ export class Database {
     options: WriteOptions = {},
   ): Promise<ExecuteResult<Row>> {
     const body = toStatementJson(toStatement(text, params), "params");
-    const response = await write(this.#target, "execute", body, options);
+    const response = await write(this[QUERY_TARGET], "execute", body, options);
     return {
       ...toStatementResult<Row>(response, options),
       index: toNumber(response.index),
@@ -320,7 +321,7 @@ export class Database {
       // Omit this field when it has its default value, because older nodes reject it.
       ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
     };
-    const response = await write(this.#target, "batch", body, options);
+    const response = await write(this[QUERY_TARGET], "batch", body, options);
     return {
       results: ((response.results ?? []) as Json[]).map((result) => toStatementResult<Row>(result, options)),
       index: toNumber(response.index),
@@ -336,7 +337,7 @@ export class Database {
    * also be watched: `const stop = board.list.watch({ status: "todo" }, render)`.
    */
   module<Deployed = UnknownModule>(name: string, options: ModuleCallOptions = {}): WatchableModule<Deployed> {
-    return databaseCalls<Deployed>({ ...this.#target, live: this.#liveTarget }, name, options);
+    return databaseCalls<Deployed>({ ...this[QUERY_TARGET], live: this.#liveTarget }, name, options);
   }
 
   /**
@@ -350,7 +351,7 @@ export class Database {
    */
   async transaction<T>(work: (tx: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     checkOptions("transaction", options);
-    return await runTransaction(streamOptions(this.#target, options), work);
+    return await runTransaction(streamOptions(this[QUERY_TARGET], options), work);
   }
 
   /**
@@ -360,7 +361,7 @@ export class Database {
   begin(options: BeginOptions = {}): Promise<ExplicitTransaction> {
     return Promise.resolve().then(() => {
       knownOptions("begin", options, ["mode", "timeoutMs", "signal"], ["asOf", "idempotencyKey", "readOnly"]);
-      return new ExplicitTransaction(streamOptions(this.#target, options), options.mode);
+      return new ExplicitTransaction(streamOptions(this[QUERY_TARGET], options), options.mode);
     });
   }
 
@@ -394,7 +395,7 @@ export class Database {
     const list = Array.isArray(statements) ? statements : [statements];
     const body = { statements: toStatementList(list), queued: true };
     const idempotencyKey = options.idempotencyKey ?? this.#runner.runtime.newIdempotencyKey();
-    await write(this.#target, "batch", body, { ...options, idempotencyKey });
+    await write(this[QUERY_TARGET], "batch", body, { ...options, idempotencyKey });
     return idempotencyKey;
   }
 
@@ -639,7 +640,7 @@ export class Database {
 
   /** Follows inserted, updated and deleted rows: `for await (const change of db.changes({ after }))`. */
   changes<Tables extends object = AnyTables>(options: ChangesOptions<Tables> = {}): ChangeFeed<Tables> {
-    return new ChangeFeed(this.#target, options);
+    return new ChangeFeed(this[QUERY_TARGET], options);
   }
 
   /**

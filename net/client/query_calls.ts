@@ -9,6 +9,9 @@ import { toColumns, toNumber, toRows } from "./values/results.ts";
 import type { QueryOptions, QueryResult, ReadLevel, SqlStatement } from "./values/row_types.ts";
 import { runLongCall, type ToNodeMs } from "./calls/long_call.ts";
 
+/** The key of a `Database`'s target. Modules that `database.ts` imports use it instead of `Database.targetOf`. */
+export const QUERY_TARGET: unique symbol = Symbol("query target");
+
 export interface QueryTarget {
   readonly runner: CallRunner;
   readonly defaults: DatabaseDefaults;

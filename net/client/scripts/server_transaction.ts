@@ -3,10 +3,10 @@ import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_key
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Json } from "../calls/attempt.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
-import { Database } from "../database.ts";
+import type { Database } from "../database.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
 import { isWalraftError, type WalraftError } from "../walraft_error.ts";
-import type { QueryTarget } from "../query_calls.ts";
+import { QUERY_TARGET, type QueryTarget } from "../query_calls.ts";
 import { withMessage } from "../tabular/rejected_row.ts";
 import {
   type HranaResult,
@@ -84,7 +84,7 @@ export class ServerTransaction implements OpenTransaction {
 
   constructor(database: Database, checksOrphans: boolean) {
     this.#checksOrphans = checksOrphans;
-    this.#target = Database.targetOf(database);
+    this.#target = database[QUERY_TARGET];
   }
 
   get state(): TransactionState {

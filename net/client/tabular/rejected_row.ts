@@ -2,7 +2,8 @@
  * Finds the line of the file that caused a constraint error. SQLite's error names only the constraint, not
  * the row.
  */
-import { type CallOptions, type Database, isWalraftError, type SqlStatement, WalraftError } from "../mod.ts";
+import type { CallOptions, Database, SqlStatement } from "../mod.ts";
+import { isWalraftError, WalraftError } from "../walraft_error.ts";
 
 /** The steps that copy staged rows into the table. */
 interface CopySteps {

@@ -1,5 +1,4 @@
-import { membersOf, type MysqlType, scaleOf } from "../values/types.ts";
-import { hasAnyForm } from "./expressions/date_forms.ts";
+import { hasAnyForm, membersOf, type MysqlType, scaleOf } from "../values/types.ts";
 import type { SourceColumn } from "./expressions/scope.ts";
 import type { Column } from "./table_facts.ts";
 import { plainName, toText } from "./literals.ts";

@@ -199,3 +199,10 @@ export function typeOfDeclared(declared: string, collation: Collation): MysqlTyp
   if (/blob|binary/.test(name)) return BINARY;
   return /real|floa|doub/.test(name) ? DOUBLE : UNKNOWN;
 }
+
+export function hasAnyForm(type: MysqlType): boolean {
+  return "hasAnyForm" in type && type.hasAnyForm === true;
+}
+
+/** The type that a datetime is converted to for a comparison. */
+export const COMPARED_DATETIME: MysqlType = { ...DATETIME, scale: TEMPORAL_SCALE_MAX, isCompared: true };

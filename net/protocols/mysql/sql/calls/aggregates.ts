@@ -13,7 +13,7 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
-import { calculate, unrounded } from "../expressions/arithmetic.ts";
+import { calculate } from "../expressions/arithmetic.ts";
 import { groupKey, sortKey } from "../expressions/comparisons.ts";
 import { asCondition, compile, concatenate } from "../expressions/compiler.ts";
 import {
@@ -27,7 +27,15 @@ import {
 } from "../expressions/conversions.ts";
 import { collatedJson } from "../expressions/json_values.ts";
 import { toLocal } from "../expressions/session_zone.ts";
-import { added, addedFor, builtIn, type Context, operand, type Value } from "../expressions/value.ts";
+import {
+  added,
+  addedFor,
+  builtIn,
+  type Context,
+  operand,
+  unrounded,
+  type Value,
+} from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Call, Ordering } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";

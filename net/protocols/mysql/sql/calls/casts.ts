@@ -10,7 +10,6 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
-import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
 import { stringLiteral } from "../expressions/literal_values.ts";
@@ -22,6 +21,7 @@ import {
   isGiven,
   Level,
   operand,
+  unrounded,
   type Value,
 } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";

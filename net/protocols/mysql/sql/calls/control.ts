@@ -10,7 +10,7 @@ import {
   type MysqlType,
 } from "../../values/types.ts";
 import { oneOf, withTypedParameters } from "../expressions/alternatives.ts";
-import { calculate, unpadded, unrounded } from "../expressions/arithmetic.ts";
+import { calculate } from "../expressions/arithmetic.ts";
 import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
 import { asChoice } from "../expressions/compiler.ts";
 import {
@@ -20,8 +20,18 @@ import {
   convert,
   textTypeOf,
   unify,
+  unpadded,
 } from "../expressions/conversions.ts";
-import { added, builtIn, type Context, infix, Level, operand, type Value } from "../expressions/value.ts";
+import {
+  added,
+  builtIn,
+  type Context,
+  infix,
+  Level,
+  operand,
+  unrounded,
+  type Value,
+} from "../expressions/value.ts";
 import { type CallForm, type CallForms, form, typesOf } from "./call_form.ts";
 
 function coalesce(context: Context, given: readonly Value[]): Value {

@@ -4,6 +4,7 @@ import { leadingTime } from "../../functions/date_times.ts";
 import {
   ASCII_TEXT,
   DATE,
+  hasAnyForm,
   isTemporal,
   type MysqlType,
   scaleOf,
@@ -11,7 +12,6 @@ import {
   type TemporalType,
 } from "../../values/types.ts";
 import { convert } from "../expressions/conversions.ts";
-import { hasAnyForm } from "../expressions/date_forms.ts";
 import { added, type Context, precomputed, type Value } from "../expressions/value.ts";
 
 /** Matches the fraction after the seconds, but not the dots in `2026.01.02`. */

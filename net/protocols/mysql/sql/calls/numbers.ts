@@ -13,9 +13,8 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
-import { unrounded } from "../expressions/arithmetic.ts";
 import { asNumber, asSqliteNumber, cast, convert, forSqlite } from "../expressions/conversions.ts";
-import { added, builtIn, type Context, hasRules05, type Value } from "../expressions/value.ts";
+import { added, builtIn, type Context, hasRules05, unrounded, type Value } from "../expressions/value.ts";
 import { type CallForm, type CallForms, form } from "./call_form.ts";
 import { converted, filled, passed, scalar, stringArgument } from "./scalar.ts";
 

@@ -2,9 +2,16 @@
 import type { SqlValue } from "../../../../../core/sql/values.ts";
 import { MYSQL_FUNCTIONS, PREFIX } from "../../functions/mysql_functions.ts";
 import { BIGINT, BINARY, DOUBLE, type MysqlType, TEXT } from "../../values/types.ts";
-import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, textTypeOf } from "../expressions/conversions.ts";
-import { added, type Context, isGiven, operand, precomputed, type Value } from "../expressions/value.ts";
+import {
+  added,
+  type Context,
+  isGiven,
+  operand,
+  precomputed,
+  unrounded,
+  type Value,
+} from "../expressions/value.ts";
 import { type CallForm, form, typesOf } from "./call_form.ts";
 
 interface Implementation {

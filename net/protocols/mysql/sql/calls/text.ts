@@ -12,11 +12,10 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
-import { unrounded } from "../expressions/arithmetic.ts";
 import { concatenate } from "../expressions/compiler.ts";
 import { cast, convert, JSON_TEXT, stringTypeOf, textTypeOf } from "../expressions/conversions.ts";
 import { matchesCase } from "../expressions/patterns.ts";
-import { added, builtIn, constant, type Context, type Value } from "../expressions/value.ts";
+import { added, builtIn, constant, type Context, unrounded, type Value } from "../expressions/value.ts";
 import { type CallForm, type CallForms, form, typesOf } from "./call_form.ts";
 import {
   computed,

@@ -9,16 +9,15 @@ import {
   DATE,
   DECIMAL_SCALE_MAX,
   digitsType,
+  hasAnyForm,
   isNumeric,
   isTemporal,
   type MysqlType,
   TEMPORAL_SCALE_MAX,
   type TemporalType,
 } from "../../values/types.ts";
-import { unpadded, unrounded } from "./arithmetic.ts";
-import { asString, commonType, convert, unify } from "./conversions.ts";
-import { hasAnyForm } from "./date_forms.ts";
-import { type Context, precomputed, type Value } from "./value.ts";
+import { asString, commonType, convert, unify, unpadded } from "./conversions.ts";
+import { type Context, precomputed, unrounded, type Value } from "./value.ts";
 import { convertValue } from "../../values/convert.ts";
 
 /**

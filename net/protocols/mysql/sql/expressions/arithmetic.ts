@@ -14,7 +14,7 @@ import {
 } from "../../values/types.ts";
 import { settingOf } from "../setting_effects.ts";
 import { decimalParameter, withTypedParameters } from "./alternatives.ts";
-import { asNumber, asSqliteNumber, asString, cast, convert } from "./conversions.ts";
+import { asNumber, asSqliteNumber, cast, convert, unpadded } from "./conversions.ts";
 import {
   added,
   addedFor,
@@ -25,6 +25,7 @@ import {
   infix,
   Level,
   operand,
+  unrounded,
   type Value,
 } from "./value.ts";
 
@@ -115,16 +116,6 @@ function checked(context: Context, result: Value): Value {
   return context.isPortable
     ? result
     : added(result.type, "integer", result, (result.type as IntegerType).isUnsigned ? 1 : 0);
-}
-
-/** Returns a decimal with all the digits that MySQL computed, which can be more than MySQL prints. */
-export function unrounded(value: Value): Value {
-  return value.type.kind === "decimal" ? value.intermediate ?? value : value;
-}
-
-/** See `Value.unpadded`. */
-export function unpadded(context: Context, value: Value): Value {
-  return value.unpadded?.() ?? asString(context, unrounded(value));
 }
 
 function exactly(context: Context, left: Value, sign: string, right: Value): Value {

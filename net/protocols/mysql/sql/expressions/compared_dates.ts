@@ -4,8 +4,7 @@ import { MysqlFailure } from "../../failure.ts";
 import { textOf } from "../../functions/arguments.ts";
 import { dateTimeOf, timeOf } from "../../functions/date_times.ts";
 import { convertValue } from "../../values/convert.ts";
-import { isTemporal } from "../../values/types.ts";
-import { hasAnyForm } from "./date_forms.ts";
+import { hasAnyForm, isTemporal } from "../../values/types.ts";
 import { type Context, precomputed, type Value } from "./value.ts";
 
 /** Matches the dates that are valid except that their month may be too short. */

@@ -13,6 +13,7 @@ import {
   COMPARED_NUMBER,
   DATE,
   DOUBLE,
+  hasAnyForm,
   INT,
   isDigits,
   isNumeric,
@@ -24,18 +25,10 @@ import {
   TIME,
   UNKNOWN,
 } from "../../values/types.ts";
-import { unrounded } from "./arithmetic.ts";
 import { comparedDate } from "./compared_dates.ts";
 import { asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
-import { canonicalTime, dateKey, hasAnyForm, withDateIndex } from "./date_forms.ts";
-import {
-  comparableJson,
-  jsonLookup,
-  jsonSortKey,
-  normalized,
-  sqlValueOf,
-  withoutJson,
-} from "./json_values.ts";
+import { canonicalTime, dateKey, withDateIndex } from "./date_forms.ts";
+import { comparableJson, jsonLookup, jsonSortKey, normalized, withoutJson } from "./json_values.ts";
 import {
   added,
   type Context,
@@ -46,6 +39,9 @@ import {
   Level,
   operand,
   precomputed,
+  row,
+  sqlValueOf,
+  unrounded,
   type Value,
 } from "./value.ts";
 import { leadsIndex, onlySpelling } from "./spellings.ts";
@@ -258,12 +254,6 @@ function comparableRows(
     (_, at) => comparable(context, rows.map(({ items }) => items![at]!), isOrdered),
   );
   return rows.map((_, at) => row(columns.map((column) => column[at]!)));
-}
-
-export function row(items: readonly Value[]): Value {
-  return items.length === 1
-    ? items[0]!
-    : { sql: `(${items.map(({ sql }) => sql).join(", ")})`, type: UNKNOWN, items };
 }
 
 export function domainOf(all: readonly Value[]): Domain {

@@ -20,17 +20,9 @@ import { eitherPipes } from "../pipes.ts";
 import { hasWord } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { oneOf } from "./alternatives.ts";
-import {
-  calculate,
-  combineBits,
-  divideWhole,
-  invertBits,
-  negate,
-  unpadded,
-  unrounded,
-} from "./arithmetic.ts";
-import { among, between, comparable, compare, domainOf, needsSpellings, row } from "./comparisons.ts";
-import { asNumber, asString, convert, forSqlite, stringTypeOf } from "./conversions.ts";
+import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
+import { among, between, comparable, compare, domainOf, needsSpellings } from "./comparisons.ts";
+import { asNumber, asString, convert, forSqlite, stringTypeOf, unpadded } from "./conversions.ts";
 import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
 import { indexPart, keyOfName, maySearch, type PrefixValues, requiredValues } from "./key_prefixes.ts";
@@ -48,7 +40,7 @@ import {
   toUtc,
   zoneOf,
 } from "./session_zone.ts";
-import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
+import { added, type Context, infix, isGiven, Level, operand, row, unrounded, type Value } from "./value.ts";
 import { rowSpellings, spellingsIn } from "./spellings.ts";
 
 type Tokens = readonly Token[];

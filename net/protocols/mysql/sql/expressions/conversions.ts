@@ -6,9 +6,11 @@ import {
   BIGINT,
   BINARY,
   Coercibility,
+  COMPARED_DATETIME,
   DATETIME,
   digitsType,
   DOUBLE,
+  hasAnyForm,
   INT,
   isDigits,
   isNumeric,
@@ -17,6 +19,7 @@ import {
   type MysqlType,
   NULL,
   scaleOf,
+  TEMPORAL_SCALE_MAX,
   type TemporalType,
   TEXT,
   type TextType,
@@ -24,10 +27,18 @@ import {
   UNSIGNED,
 } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
-import { canonicalDateTime, hasAnyForm } from "./date_forms.ts";
-import { sqlValueOf } from "./json_values.ts";
 import { withLocalClock } from "./session_zone.ts";
-import { added, builtIn, type Context, Level, operand, precomputed, type Value } from "./value.ts";
+import {
+  added,
+  builtIn,
+  type Context,
+  Level,
+  operand,
+  precomputed,
+  sqlValueOf,
+  unrounded,
+  type Value,
+} from "./value.ts";
 
 /** Converts a value to another type. An expression of unknown type is left for SQLite to convert. */
 export function convert(context: Context, given: Value, to: MysqlType): Value {
@@ -334,4 +345,27 @@ export function toCommonType(context: Context, value: Value, type: MysqlType): V
 /** Prepares a value for a SQLite expression that does not apply MySQL's type rules. */
 export function forSqlite(context: Context, value: Value): Value {
   return isDigits(value.type) ? asSqliteNumber(context, value) : value;
+}
+
+/** See `Value.unpadded`. */
+export function unpadded(context: Context, value: Value): Value {
+  return value.unpadded?.() ?? asString(context, unrounded(value));
+}
+
+/** Returns a datetime in the form that marked tables store. Values that are not dates are unchanged. */
+export function canonicalDateTime(context: Context, value: Value): Value {
+  const type = { ...DATETIME, scale: TEMPORAL_SCALE_MAX };
+  // The built-in SQL repeats its operand, which is too costly for a subquery.
+  if (value.column === undefined && !context.isPortable) {
+    return { sql: convert(context, { ...value, type: TEXT }, COMPARED_DATETIME).sql, type };
+  }
+  const sql = operand(value);
+  const digits = `substr(format('%.6f;', substr(${sql}, 20)), 2)`;
+  const fraction = `rtrim(replace(replace(${digits}, '000;', ';'), '.000;', ';'), ';')`;
+  return {
+    sql: `CASE WHEN ${sql} GLOB '????-??-?? ??:??:??' OR ${sql} NOT GLOB '????-??-??*' THEN ${sql} ` +
+      `WHEN length(${sql}) = 10 THEN ${sql} || ' 00:00:00' ` +
+      `ELSE coalesce(datetime(${sql}) || iif(substr(${sql}, 20, 1) = '.', ${fraction}, ''), ${sql}) END`,
+    type,
+  };
 }

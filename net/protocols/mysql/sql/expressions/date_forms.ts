@@ -3,20 +3,10 @@
  * `2026-01-02 00:00:00`, `2026-01-02 00:00:00.000` or `2026-01-02T00:00:00Z`. The comparisons use built-in
  * SQL, so they also work during an upgrade.
  */
-import {
-  BOOLEAN,
-  DATETIME,
-  type MysqlType,
-  scaleOf,
-  TEMPORAL_SCALE_MAX,
-  TEXT,
-  TIME,
-} from "../../values/types.ts";
+import { BOOLEAN, COMPARED_DATETIME, hasAnyForm, scaleOf, TEXT, TIME } from "../../values/types.ts";
 import type { Query } from "../forms/query.ts";
 import { convert } from "./conversions.ts";
 import { type Context, isGiven, Level, operand, type Value } from "./value.ts";
-
-const COMPARED: MysqlType = { ...DATETIME, scale: TEMPORAL_SCALE_MAX, isCompared: true };
 
 /**
  * The formats that an index lookup tries. Each has a separator, a length and a suffix. Length 0 leaves the
@@ -30,28 +20,6 @@ const FORMS = [
     )
   ),
 ].join(", ");
-
-export function hasAnyForm(type: MysqlType): boolean {
-  return "hasAnyForm" in type && type.hasAnyForm === true;
-}
-
-/** Returns a datetime in the form that marked tables store. Values that are not dates are unchanged. */
-export function canonicalDateTime(context: Context, value: Value): Value {
-  const type = { ...DATETIME, scale: TEMPORAL_SCALE_MAX };
-  // The built-in SQL repeats its operand, which is too costly for a subquery.
-  if (value.column === undefined && !context.isPortable) {
-    return { sql: convert(context, { ...value, type: TEXT }, COMPARED).sql, type };
-  }
-  const sql = operand(value);
-  const digits = `substr(format('%.6f;', substr(${sql}, 20)), 2)`;
-  const fraction = `rtrim(replace(replace(${digits}, '000;', ';'), '.000;', ';'), ';')`;
-  return {
-    sql: `CASE WHEN ${sql} GLOB '????-??-?? ??:??:??' OR ${sql} NOT GLOB '????-??-??*' THEN ${sql} ` +
-      `WHEN length(${sql}) = 10 THEN ${sql} || ' 00:00:00' ` +
-      `ELSE coalesce(datetime(${sql}) || iif(substr(${sql}, 20, 1) = '.', ${fraction}, ''), ${sql}) END`,
-    type,
-  };
-}
 
 function isLegacyTime({ type, column }: Value): boolean {
   return type.kind === "time" && column?.isMarked === false;
@@ -103,7 +71,7 @@ export function withDateIndex(
   }
   if (sign === "<>" || values.length === 0 || !needsIndex(context, subject, values)) return exact;
   const { sql } = subject;
-  const keys = values.map((value) => convert(context, value, COMPARED).sql);
+  const keys = values.map((value) => convert(context, value, COMPARED_DATETIME).sql);
   // A subquery cannot repeat an aggregate of the outer query, so a computed value is looked up as a range.
   const isListed = isEqual && values.every((value) => isGiven(value) || value.column !== undefined);
   if (!isListed && keys.length > 1) return exact;
@@ -119,7 +87,7 @@ export function withDateIndex(
 /** Like `withDateIndex`, for IN with a subquery. */
 export function withQueryDateIndex(context: Context, exact: Value, subject: Value, query: Query): Value {
   if (query.columns?.length !== 1 || !needsIndex(context, subject, query.columns)) return exact;
-  const keys = query.text((value) => convert(context, value, COMPARED));
+  const keys = query.text((value) => convert(context, value, COMPARED_DATETIME));
   const rows = `WITH walraft_keys (k) AS (${keys}) SELECT k, k FROM walraft_keys`;
   return both(`${subject.sql} IN (${formsOf(rows)})`, exact);
 }

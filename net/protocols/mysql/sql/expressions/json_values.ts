@@ -1,9 +1,19 @@
 /** Converts between JSON and SQL values, and compares them. */
 import { JSON_COLLATION } from "../../functions/mysql_functions.ts";
 import { BOOLEAN, isNumeric, isTemporal, JSON_TYPE, TEXT, UNKNOWN } from "../../values/types.ts";
-import { unrounded } from "./arithmetic.ts";
 import { asNumber, asSqliteNumber, asString, convert, forSqlite, textTypeOf } from "./conversions.ts";
-import { added, builtIn, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
+import {
+  added,
+  builtIn,
+  type Context,
+  infix,
+  isGiven,
+  Level,
+  operand,
+  sqlValueOf,
+  unrounded,
+  type Value,
+} from "./value.ts";
 
 /** Returns a JSON value in MySQL's printed form, if that is possible in this context. */
 export function normalized(context: Context, value: Value): Value {
@@ -35,12 +45,6 @@ export function asMember(context: Context, value: Value): Value {
   }
   // SQLite would embed a string as JSON if it came from one of its JSON functions. Concatenation hides the origin.
   return isGiven(value) ? value : infix(type, value, "||", { sql: "''", type }, Level.concatenation);
-}
-
-/** Returns the SQL value of a JSON scalar, using only built-in SQL. */
-export function sqlValueOf(value: Value): Value {
-  return value.extracted ??
-    { sql: `${operand(value, Level.concatenation)} ->> '$'`, type: UNKNOWN, level: Level.concatenation };
 }
 
 export function jsonSortKey(context: Context, value: Value, keepsStrings = false): Value {

@@ -8,8 +8,7 @@ import { DATETIME, isNumeric } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
 import { settingOf, unsupportedMode } from "../setting_effects.ts";
 import type { Column } from "../table_facts.ts";
-import { row } from "./comparisons.ts";
-import { addedFor, type Context, isGiven, precomputed, type Value } from "./value.ts";
+import { addedFor, type Context, isGiven, precomputed, row, type Value } from "./value.ts";
 
 /** Matches a string, or a keyword with which SQLite reads the clock. */
 const CLOCK_OR_STRING = /'[^']*'|\bCURRENT_(TIMESTAMP|DATE|TIME)\b/gi;

@@ -3,7 +3,7 @@ import type { SqlValue } from "../../../../../core/sql/values.ts";
 import type { Release } from "../../../../common/compatibility_table.ts";
 import { unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
-import { Coercibility, isAscii, type MysqlType } from "../../values/types.ts";
+import { Coercibility, isAscii, type MysqlType, UNKNOWN } from "../../values/types.ts";
 import { blob, quoted, toBinary } from "../literals.ts";
 import type { ClientValue, ParameterSource } from "../parameter_sources.ts";
 import type { EffectiveMode } from "../setting_effects.ts";
@@ -225,4 +225,21 @@ export function isGivenUnicode(value: Value): boolean {
   const { type } = value;
   return type.kind === "text" && type.isAscii !== true &&
     (isGiven(value) || type.coercibility === Coercibility.literal);
+}
+
+export function row(items: readonly Value[]): Value {
+  return items.length === 1
+    ? items[0]!
+    : { sql: `(${items.map(({ sql }) => sql).join(", ")})`, type: UNKNOWN, items };
+}
+
+/** Returns the SQL value of a JSON scalar, using only built-in SQL. */
+export function sqlValueOf(value: Value): Value {
+  return value.extracted ??
+    { sql: `${operand(value, Level.concatenation)} ->> '$'`, type: UNKNOWN, level: Level.concatenation };
+}
+
+/** Returns a decimal with all the digits that MySQL computed, which can be more than MySQL prints. */
+export function unrounded(value: Value): Value {
+  return value.type.kind === "decimal" ? value.intermediate ?? value : value;
 }

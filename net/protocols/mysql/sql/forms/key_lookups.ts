@@ -1,10 +1,9 @@
 /** Builds the subqueries that look up a new row's values in unique keys and in the parents of foreign keys. */
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { tooLong } from "../../failure.ts";
-import { UNKNOWN } from "../../values/types.ts";
+import { hasAnyForm, UNKNOWN } from "../../values/types.ts";
 import { withColumns } from "../definition/key_expressions.ts";
 import { compare } from "../expressions/comparisons.ts";
-import { hasAnyForm } from "../expressions/date_forms.ts";
 import { added, type Context, isGiven, operand, type Value } from "../expressions/value.ts";
 import { inBackticks, quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";

@@ -1,12 +1,11 @@
 /** Translates queries: SELECT, UNION, WITH and VALUES. */
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { type MysqlType, UNKNOWN } from "../../values/types.ts";
-import { unrounded } from "../expressions/arithmetic.ts";
 import { groupKey } from "../expressions/comparisons.ts";
 import { commonType, forSqlite, toCommonType } from "../expressions/conversions.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
 import { hasNamedZone, toUtc } from "../expressions/session_zone.ts";
-import type { Value } from "../expressions/value.ts";
+import { unrounded, type Value } from "../expressions/value.ts";
 import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";

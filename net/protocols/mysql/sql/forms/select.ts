@@ -1,9 +1,8 @@
 /** Translates one SELECT. */
 import { syntaxFailure, unsupported } from "../../failure.ts";
-import { BOOLEAN, UNKNOWN } from "../../values/types.ts";
+import { BOOLEAN, hasAnyForm, UNKNOWN } from "../../values/types.ts";
 import { windowText } from "../calls/aggregates.ts";
 import { groupKey, sortKey, sortsAsItIs } from "../expressions/comparisons.ts";
-import { hasAnyForm } from "../expressions/date_forms.ts";
 import { compile } from "../expressions/compiler.ts";
 import { indexedCondition } from "../expressions/functional_keys.ts";
 import type { Scope } from "../expressions/scope.ts";

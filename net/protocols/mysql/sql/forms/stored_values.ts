@@ -15,10 +15,9 @@ import {
 } from "../../values/assignment.ts";
 import { isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
 import { fits, isKept } from "../exact_numbers.ts";
-import { unpadded, unrounded } from "../expressions/arithmetic.ts";
-import { asNumber, forSqlite, textTypeOf, typeArgument } from "../expressions/conversions.ts";
+import { asNumber, forSqlite, textTypeOf, typeArgument, unpadded } from "../expressions/conversions.ts";
 import { holdsUtc, zoneOf } from "../expressions/session_zone.ts";
-import { added, builtIn, constant, isGiven, operand, type Value } from "../expressions/value.ts";
+import { added, builtIn, constant, isGiven, operand, unrounded, type Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
 import { quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";

@@ -8,6 +8,7 @@ import { RECORDING_CANARIES } from "../sim/recording_canaries.ts";
 import { canaryRuns } from "../sim/canary_runs.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
+import { noImportCycles } from "./import_cycles.ts";
 import { noCommitHashes } from "./manual_checks.ts";
 import { plainEnglish } from "./plain_english.ts";
 import { repositoryFiles } from "./repository_files.ts";
@@ -83,6 +84,17 @@ const RULES: readonly TidyRule[] = [
       "core/b_test.ts": `import { b } from "./b.ts";`,
     },
     complaint: /^core\/b\.ts: no entry point imports it/,
+  },
+  {
+    name: "imports of values form no cycles",
+    check: noImportCycles,
+    broken: {
+      "core/a.ts": `import {\n  b,\n  type B,\n} from "./b.ts";\nimport { d } from "./d.ts";`,
+      "core/b.ts": `export * from "./c.ts";`,
+      "core/c.ts": `import "./a.ts";`,
+      "core/d.ts": `import type { A } from "./a.ts";\nconst a = await import("./a.ts");`,
+    },
+    complaint: /^core\/a\.ts, core\/b\.ts, core\/c\.ts import each other/,
   },
   {
     name: "every promise of core/README.md is cited by a test",

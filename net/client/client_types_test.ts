@@ -74,7 +74,8 @@ export function responsesOfNodes(): void {
   type Member = ResponseBody<"Cluster">["members"][number];
   type Busy = ResponseBody<"Activity">["activity"][number];
   type Load = ResponseBody<"Traffic">["members"][number];
-  same<InJson<keyof DatabaseInfo>, keyof ResponseBody<"Database">>();
+  // The client adds `cluster` when it merges the listings of a fleet.
+  same<InJson<Exclude<keyof DatabaseInfo, "cluster">>, keyof ResponseBody<"Database">>();
   same<InJson<keyof ClusterInfo>, keyof ResponseBody<"Cluster">>();
   same<ClusterInfo["role"], ResponseBody<"Cluster">["role"]>();
   same<InJson<keyof MemberInfo>, keyof Member>();

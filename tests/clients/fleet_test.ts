@@ -38,7 +38,14 @@ async function run(cluster: ProcessCluster, ...words: string[]) {
 
 async function startProxy(fleet: Fleet, ...words: string[]) {
   const port = freePorts(1);
-  const { stdout: rules } = await run(fleet.a, "fleet", "routes", "--proxy-listen", `127.0.0.1:${port}`, ...words);
+  const { stdout: rules } = await run(
+    fleet.a,
+    "fleet",
+    "routes",
+    "--proxy-listen",
+    `127.0.0.1:${port}`,
+    ...words,
+  );
   return { ...await startNginx(rules, port), url: `http://127.0.0.1:${port}` };
 }
 
@@ -106,7 +113,14 @@ async function useMysql(fleet: Fleet): Promise<void> {
   const ended = new Promise((resolve) => open.on("error", resolve).on("end", resolve));
   await rejects(open.query("INSERT INTO t VALUES ('lost')"), moved);
   await ended;
-  for (const sql of ["CREATE DATABASE IF NOT EXISTS main", "DROP DATABASE IF EXISTS main", "SHOW TABLES", "SELECT * FROM t"]) {
+  for (
+    const sql of [
+      "CREATE DATABASE IF NOT EXISTS main",
+      "DROP DATABASE IF EXISTS main",
+      "SHOW TABLES",
+      "SELECT * FROM t",
+    ]
+  ) {
     const connection = await connect();
     await rejects(connection.query(sql), moved, sql);
     connection.destroy();
@@ -126,8 +140,14 @@ Deno.test("drivers in a fleet", async (test) => {
   const start = () => ProcessCluster.serving("mysql", 1, ["--token", TOKEN, "--fleet", store]);
   await using cleanup = new AsyncDisposableStack();
   const store = cleanup.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
-  const fleet = { a: cleanup.use(await start()), b: cleanup.use(await start()), c: cleanup.use(await start()) };
-  for (const [name, cluster] of Object.entries(fleet)) await run(cluster, "fleet", name === "a" ? "init" : "join", name);
+  const fleet = {
+    a: cleanup.use(await start()),
+    b: cleanup.use(await start()),
+    c: cleanup.use(await start()),
+  };
+  for (const [name, cluster] of Object.entries(fleet)) {
+    await run(cluster, "fleet", name === "a" ? "init" : "join", name);
+  }
   for (const name of ["shop", "main"]) {
     await run(fleet.a, "shell", "--database", name, "-c", "CREATE TABLE t (value TEXT)");
   }

@@ -11,7 +11,9 @@ export const LACKS_NGINX: boolean = await isMissing("nginx", {
 /** Starts nginx as one process, and waits until it forwards requests to a node. */
 export async function startNginx(rules: string, port: number): Promise<AsyncDisposable> {
   const directory = await Deno.makeTempDir({ prefix: "walraft-nginx-" });
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`);
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) =>
+    `${kind}_temp_path ${kind};`
+  );
   const configuration = `daemon off; master_process off; pid pid; events {}
     http { access_log off; ${paths.join(" ")}\n${rules} }`;
   await Deno.writeTextFile(`${directory}/nginx.conf`, configuration);

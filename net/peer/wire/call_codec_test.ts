@@ -113,6 +113,9 @@ Deno.test("since version 8, a failure keeps every detail and its longest message
     migration: 1,
     created_index: 7,
     leader: "host:1",
+    database: "shop",
+    cluster: "b",
+    location: "http://b:1,http://b:2",
   };
   const error = { code: "sql_error", message: "m".repeat(LIMITS.messageLengthMax), details } as const;
   deepEqual(decodeResponse(receive(encodeFailure(9, error, 8))), { id: 9, kind: "failure", error });

@@ -15,7 +15,7 @@ if (import.meta.main) {
   }
   if (command === "serving") {
     const [{ runServing }, { SQL_ADDITIONS }] = await Promise.all([
-      import("./net/server/serving/serving_program.ts"),
+      import("./net/server/processes/serving_program.ts"),
       import("./net/node/sql_additions.ts"),
     ]);
     await runServing(settings, SQL_ADDITIONS);

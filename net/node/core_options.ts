@@ -21,7 +21,7 @@ import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
 import { memorySharesOf, poolSizes, sessionBytesOf } from "../server/node_memory.ts";
 import type { ServeOptions } from "../server/serve_options.ts";
-import type { ServingPlan } from "../server/serving/serving_plan.ts";
+import type { ServingPlan } from "../server/processes/serving_plan.ts";
 import type { ChildSettings } from "../server/shared_port.ts";
 import { formatHostPort } from "../common/host_port.ts";
 import { callOnce } from "../peer/call_once.ts";

@@ -5,7 +5,7 @@ import { SESSION_BYTES_DEFAULT } from "../../core/executor/open_sessions.ts";
 import { EXTRA_MAX } from "../../core/executor/slots.ts";
 import { DEFAULT_SESSION_LIMITS } from "../../core/sql/session_limits.ts";
 import type { NodeTuning } from "./serve_options.ts";
-import { servingPlan } from "./serving/serving_plan.ts";
+import { servingPlan } from "./processes/serving_plan.ts";
 
 /**
  * The upper limit for the default number of readers. Each reader uses about 50 MiB. Without this limit, a

@@ -12,17 +12,17 @@ import type { HttpMetrics } from "./http/metrics.ts";
 import type { HttpServer, HttpServerOptions } from "./http/server.ts";
 import { memorySharesOf } from "./node_memory.ts";
 import type { ServeOptions } from "./serve_options.ts";
-import { isOwn } from "./serving/own_requests.ts";
-import { PlacePool } from "./serving/place_pool.ts";
-import { threadCpuMs } from "./serving/process_count.ts";
+import { isOwn } from "./processes/own_requests.ts";
+import { PlacePool } from "./processes/place_pool.ts";
+import { threadCpuMs } from "./processes/process_count.ts";
 import {
   SERVING_SESSION_BYTES,
   type ServingPlan,
   servingPlan,
   THIS_MACHINE,
-} from "./serving/serving_plan.ts";
-import { ServingPool, type ServingPoolDeps } from "./serving/serving_pool.ts";
-import { startServing } from "./serving/start_serving.ts";
+} from "./processes/serving_plan.ts";
+import { ServingPool, type ServingPoolDeps } from "./processes/serving_pool.ts";
+import { startServing } from "./processes/start_serving.ts";
 
 /** What serving processes have in common with executors. */
 export interface ChildSettings {

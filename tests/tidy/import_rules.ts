@@ -34,7 +34,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/common/dqlite/": "net/common/tcp/message_stream.ts",
   "net/peer/": "core/codec/ type:core/raft/ net/common/",
   "net/server/*/": SERVER,
-  "net/server/serving/": `${SERVER} core/`,
+  "net/server/processes/": `${SERVER} core/`,
   "net/protocols/*/": SERVER,
   "net/server/": "core/ net/common/",
   "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",

@@ -77,7 +77,7 @@ const BROKEN: readonly RuleCase[] = [
   },
   {
     rule: "import-direction",
-    file: "net/server/serving/a.ts",
+    file: "net/server/processes/a.ts",
     source: `import { a } from "../../node/a.ts"; a();`,
   },
   {

@@ -47,7 +47,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
     CI_TOGETHER,
   ],
   [
-    /^core\/node\/(large_transaction|serving\/borrowed_views|replicas\/embedded_replicas)_test\.ts$/,
+    /^core\/node\/(large_transaction|view_lending\/borrowed_views|replicas\/embedded_replicas)_test\.ts$/,
     CI_TOGETHER,
   ],
   [

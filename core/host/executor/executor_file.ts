@@ -2,7 +2,7 @@
  * The `executors` file in the data directory holds two 32-bit numbers per executor: the ID of the job to
  * cancel, and the process ID. An executor cannot read messages while it runs SQL, but it can poll this file.
  * Each executor holds a shared lock on the file for its whole lifetime. A serving process has a record too, whose
- * first number is its notice (`core/node/serving/view_messages.ts`).
+ * first number is its notice (`core/node/view_lending/view_messages.ts`).
  */
 import { NodeError } from "../../base/errors.ts";
 import { FILE_MODE } from "../deno_disk.ts";

@@ -4,7 +4,11 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { InlineSql } from "../../../core/executor/messages.ts";
 import type { ExecutorSettings } from "../../../core/host/executor/executor_process.ts";
-import type { BorrowedReads, ViewRequest, ViewUpdate } from "../../../core/node/serving/view_messages.ts";
+import type {
+  BorrowedReads,
+  ViewRequest,
+  ViewUpdate,
+} from "../../../core/node/view_lending/view_messages.ts";
 import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../../../core/service/sql.ts";
 import type { HostPort } from "../../common/host_port.ts";
 import type { Principal } from "../../common/principal.ts";

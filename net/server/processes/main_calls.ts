@@ -1,5 +1,5 @@
 import type { Clock } from "../../../core/base/ports.ts";
-import type { LentViews } from "../../../core/node/serving/lent_views.ts";
+import type { LentViews } from "../../../core/node/view_lending/lent_views.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { errorResponse } from "../http/error_response.ts";
 import { bodyLength, type HttpHandler, isStream } from "../http/http_message.ts";

@@ -1,8 +1,8 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
-import type { BorrowedViews } from "../../../core/node/serving/borrowed_views.ts";
-import { counterOf, type Notice } from "../../../core/node/serving/view_messages.ts";
+import type { BorrowedViews } from "../../../core/node/view_lending/borrowed_views.ts";
+import { counterOf, type Notice } from "../../../core/node/view_lending/view_messages.ts";
 import type { Channel } from "../../../core/service/channel.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../../../core/service/sql.ts";

@@ -2,7 +2,7 @@ import { stackOf } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EndOfTurn, EventSink } from "../../../core/base/ports.ts";
 import type { Node } from "../../../core/node/node.ts";
-import { LentViews } from "../../../core/node/serving/lent_views.ts";
+import { LentViews } from "../../../core/node/view_lending/lent_views.ts";
 import { Channel } from "../../../core/service/channel.ts";
 import type { HttpHandler } from "../http/http_message.ts";
 import type { HttpMetrics } from "../http/metrics.ts";

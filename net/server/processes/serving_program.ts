@@ -11,7 +11,7 @@ import { ProcessPipe } from "../../../core/host/process_pipe.ts";
 import { bufferCollector } from "../../../core/host/process_memory.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
-import { BorrowedViews } from "../../../core/node/serving/borrowed_views.ts";
+import { BorrowedViews } from "../../../core/node/view_lending/borrowed_views.ts";
 import { Channel } from "../../../core/service/channel.ts";
 import { enginesOf } from "../../../core/sql/wasm/load_engine.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";

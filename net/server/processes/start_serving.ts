@@ -3,7 +3,7 @@ import { allow, childCommand } from "../../../core/host/child_command.ts";
 import type { ExecutorFile } from "../../../core/host/executor/executor_file.ts";
 import { ProcessPipe } from "../../../core/host/process_pipe.ts";
 import { type ChildProcess, spawnChild } from "../../../core/host/spawn_child.ts";
-import type { Notice } from "../../../core/node/serving/view_messages.ts";
+import type { Notice } from "../../../core/node/view_lending/view_messages.ts";
 import { formatHostPort } from "../../common/host_port.ts";
 import type { ServingSettings } from "./calls.ts";
 

@@ -33,7 +33,7 @@ import { MODULES } from "./procedures/modules.ts";
 import { CREATE } from "./schema/create.ts";
 import { MIGRATE } from "./schema/migrate.ts";
 import { TYPES } from "./types/types.ts";
-import { SERVICE } from "./service/service.ts";
+import { SERVICE } from "./deployment/service.ts";
 import { SHELL } from "./shell/shell.ts";
 import { CHANGES } from "./tables/changes.ts";
 import { EXPORT } from "./tables/export.ts";

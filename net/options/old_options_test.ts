@@ -6,7 +6,7 @@ import { SERVE } from "../cli/node/serve.ts";
 import { CLUSTER } from "../cli/cluster/cluster.ts";
 import { SHELL } from "../cli/shell/shell.ts";
 import { STATUS } from "../cli/admin/status.ts";
-import { SERVICE } from "../cli/service/service.ts";
+import { SERVICE } from "../cli/deployment/service.ts";
 
 const SECRET = "s".repeat(32);
 

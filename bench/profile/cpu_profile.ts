@@ -38,7 +38,7 @@ const STAGE_OF_PATH: readonly (readonly [RegExp, Stage])[] = [
   [/core\/(log|codec)\/|core\/host\/deno_disk\.ts/, "log"],
   [/net\/peer\//, "network"],
   [
-    /core\/(executor\/(pool|reader_pool|writer_pool|slots|messages)|host\/executor)/,
+    /core\/(executor\/(pool\/(pool|reader_pool|writer_pool|slots)|messages)|host\/executor)/,
     "messages to and from SQL",
   ],
   [/core\/sql\/|^wasm:|wa-sqlite|sqlite3/, "SQLite"],

@@ -36,7 +36,7 @@ Deno.test("hottestFunctions: ranks by self time and excludes idle time", () => {
 Deno.test("timeByStage: recognizes source files at their current paths", () => {
   const stages = {
     "net/server/http/app.ts": "parse",
-    "core/executor/pool.ts": "messages to and from SQL",
+    "core/executor/pool/pool.ts": "messages to and from SQL",
     "core/sql/writer/writer_session.ts": "SQLite",
     "core/pages/database.ts": "page index",
     "core/raft/raft.ts": "Raft",

@@ -4,7 +4,7 @@ import { LIMITS } from "../base/limits.ts";
 import type { MemoryShares } from "../base/memory_budget.ts";
 import type { ScriptLimits } from "../sql/procedures/script_engine.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
-import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
+import { SESSION_BYTES_DEFAULT } from "./process/open_sessions.ts";
 
 const MIB = 1024 * 1024;
 /**

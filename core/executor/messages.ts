@@ -11,9 +11,9 @@ import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
 import type { PageCorruption } from "../pages/page_corruption.ts";
-import type { ChangesJob } from "./changes_job.ts";
-import type { DatabaseFile, DiffJob } from "./diff_job.ts";
-import type { LiveJob } from "./live_job.ts";
+import type { ChangesJob } from "./jobs/changes_job.ts";
+import type { DatabaseFile, DiffJob } from "./jobs/diff_job.ts";
+import type { LiveJob } from "./jobs/live_job.ts";
 import type { Rehearsal } from "../sql/journal/rehearser.ts";
 import type { UnreservedRowids } from "../sql/journal/reserved_rowids.ts";
 import type { PackedResults } from "./packed_results.ts";
@@ -23,7 +23,7 @@ import type { SystemTableUpdate } from "../sql/procedures/system_table_changes.t
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 import type { CommitJob, WriteJob } from "../sql/writer/writer_session.ts";
-import type { PartsSummary } from "./transaction_parts.ts";
+import type { PartsSummary } from "./process/transaction_parts.ts";
 import type { Tally } from "../sql/statistics/tally.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;

@@ -1,8 +1,8 @@
 import { NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
-import type { ActiveStatement, CancelOutcome } from "../executor/active_statement.ts";
-import type { SqlPool } from "../executor/pool.ts";
+import type { ActiveStatement, CancelOutcome } from "../executor/monitoring/active_statement.ts";
+import type { SqlPool } from "../executor/pool/pool.ts";
 import type { WritePath } from "../group/writes/write_path.ts";
 import type { PageStore } from "../pages/page_store.ts";
 import { textWithoutValues } from "../sql/text_without_values.ts";

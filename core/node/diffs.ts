@@ -1,12 +1,12 @@
 import type { Milliseconds } from "../base/ids.ts";
-import type { SqlPool } from "../executor/pool.ts";
+import type { SqlPool } from "../executor/pool/pool.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { closing } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
 import type { DiffOptions, DiffResponse } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";
 import type { DiffPlace, DiffTask } from "../sql/diff/diff_types.ts";
-import type { EncodedDiff } from "../executor/diff_job.ts";
+import type { EncodedDiff } from "../executor/jobs/diff_job.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { Past, PastState } from "./past.ts";
 

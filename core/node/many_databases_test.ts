@@ -1,8 +1,8 @@
 /** Tests a node whose requests are spread over many small databases. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_cluster.ts";
-import { SOURCES_WITH_FILES_MAX } from "../executor/executor_core.ts";
-import { TURN_MS_MAX } from "../executor/turn_budget.ts";
+import { SOURCES_WITH_FILES_MAX } from "../executor/process/executor_core.ts";
+import { TURN_MS_MAX } from "../executor/inline/turn_budget.ts";
 import { INSTANCE_BYTES, type InstancePool } from "../sql/instance_pool.ts";
 import { ReaderSession } from "../sql/reader_session.ts";
 import { WriterSession } from "../sql/writer/writer_session.ts";

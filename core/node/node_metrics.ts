@@ -1,6 +1,6 @@
 import { usedBytes } from "../base/disk_usage.ts";
 import { isCleanCopy } from "../group/writes/catalog_changes.ts";
-import type { SqlPool } from "../executor/pool.ts";
+import type { SqlPool } from "../executor/pool/pool.ts";
 import type { Group } from "../group/group.ts";
 import type { StageTotals } from "../group/writes/commit_queue.ts";
 import { fleetMetrics } from "./fleet/fleet_health.ts";

@@ -1,10 +1,10 @@
 import { assertDefined } from "../base/assert.ts";
 import type { GroupId, Milliseconds, NodeId } from "../base/ids.ts";
 import type { Caller, Disk, TransportHandler } from "../base/ports.ts";
-import { SqlPool } from "../executor/pool.ts";
-import { ProcedureFailures } from "../executor/procedure_failures.ts";
-import { SlowStatements } from "../executor/slow_statements.ts";
-import { type EndedExecutors, Quarantine } from "../executor/quarantine.ts";
+import { SqlPool } from "../executor/pool/pool.ts";
+import { ProcedureFailures } from "../executor/monitoring/procedure_failures.ts";
+import { SlowStatements } from "../executor/monitoring/slow_statements.ts";
+import { type EndedExecutors, Quarantine } from "../executor/scheduling/quarantine.ts";
 import { Group } from "../group/group.ts";
 import { Uploads } from "../group/storage/uploads.ts";
 import type { Message } from "../raft/message.ts";
@@ -25,7 +25,7 @@ import { beganWithFirstRelease } from "./start/first_release.ts";
 import type { EmbeddedReplicas } from "./replicas/embedded_replicas.ts";
 import { Ticker } from "./ticker.ts";
 import { Traffic } from "./traffic/traffic.ts";
-import { StatementStatistics } from "../executor/statement_statistics.ts";
+import { StatementStatistics } from "../executor/monitoring/statement_statistics.ts";
 import { StatisticsReports } from "./statistics_reports.ts";
 import { sleepUntil } from "../base/sleep.ts";
 

@@ -1,8 +1,8 @@
 import type { ByteBudget } from "../base/buffer_limits.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { CallOnce, HostUsage, Transport } from "../base/ports.ts";
-import type { StartExecutor } from "../executor/slots.ts";
-import type { InlineWorkOptions } from "../executor/local_executor.ts";
+import type { StartExecutor } from "../executor/pool/slots.ts";
+import type { InlineWorkOptions } from "../executor/inline/local_executor.ts";
 import type { GroupFiles } from "../group/group_files.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { NodeIdentity } from "../log/node_identity.ts";

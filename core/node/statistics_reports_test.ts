@@ -3,7 +3,7 @@ import { deployment } from "../../tests/support/module_text.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { createRows, ViewBorrower } from "../../tests/support/view_borrower.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
-import { IDLE_MS_MAX } from "../executor/pool_timing.ts";
+import { IDLE_MS_MAX } from "../executor/pool/pool_timing.ts";
 import { CREATE_QUOTAS } from "../service/quota_table.ts";
 import type { Transaction } from "../service/sql.ts";
 import type { ModuleTimers } from "../sql/procedures/built_in/timers.ts";

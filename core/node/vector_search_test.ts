@@ -5,8 +5,8 @@ import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_c
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { Subscription } from "../../tests/support/subscription.ts";
 import { VectorWorkload } from "../../tests/support/vector_workload.ts";
-import { CopyHolders } from "../executor/copy_holders.ts";
-import { IDLE_COPY_MS_MAX } from "../executor/pool_timing.ts";
+import { CopyHolders } from "../executor/scheduling/copy_holders.ts";
+import { IDLE_COPY_MS_MAX } from "../executor/pool/pool_timing.ts";
 import { VectorTable } from "../sql/vectors/copy/vector_table.ts";
 
 const RETAIN_MS = 2_000;

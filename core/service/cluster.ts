@@ -1,5 +1,5 @@
 import type { DiskUsage } from "../base/disk_usage.ts";
-import type { RefusedStatement } from "../executor/quarantine.ts";
+import type { RefusedStatement } from "../executor/scheduling/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
 import type { MemberAddresses, MemberPreferences, MemberTraits } from "../raft/membership.ts";
 

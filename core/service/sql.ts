@@ -8,7 +8,7 @@ import type {
   ActivityState,
   CancelOutcome,
   Progress,
-} from "../executor/active_statement.ts";
+} from "../executor/monitoring/active_statement.ts";
 import type {
   ClientState,
   EncodedFields,

@@ -1,5 +1,5 @@
 import type { NodeId } from "../base/ids.ts";
-import type { RecentRun } from "../executor/statement_statistics.ts";
+import type { RecentRun } from "../executor/monitoring/statement_statistics.ts";
 import type { Tally, Totals } from "../sql/statistics/tally.ts";
 
 export type ReportedRun = RecentRun & MysqlText & { readonly database: string; readonly node: NodeId };

@@ -8,9 +8,9 @@ import { crc32 } from "../codec/crc32.ts";
 import { readCheckpointMeta } from "../pages/checkpoint_meta.ts";
 import type { CorruptPageReport, MessageFromExecutor } from "../executor/messages.ts";
 import { unpackResponses } from "../executor/packed_results.ts";
-import { SqlPool } from "../executor/pool.ts";
-import { Quarantine } from "../executor/quarantine.ts";
-import { SlowStatements } from "../executor/slow_statements.ts";
+import { SqlPool } from "../executor/pool/pool.ts";
+import { Quarantine } from "../executor/scheduling/quarantine.ts";
+import { SlowStatements } from "../executor/monitoring/slow_statements.ts";
 
 const PAGE = 4_096;
 const COUNT = "SELECT count(*), sum(length(v)) FROM t";

@@ -13,9 +13,9 @@ import { SystemRandom } from "../../core/host/system_random.ts";
 import { recognizeFirstRelease, usualEngine } from "../../core/node/start/first_release.ts";
 import type { OpenNodeOptions } from "../../core/node/open_node.ts";
 import { type EngineName, UTF16_ENGINE } from "../../core/sql/engine.ts";
-import type { InlineWorkOptions } from "../../core/executor/local_executor.ts";
+import type { InlineWorkOptions } from "../../core/executor/inline/local_executor.ts";
 import { executorBudget } from "../../core/executor/executor_memory.ts";
-import { executorCountMax } from "../../core/executor/pool_options.ts";
+import { executorCountMax } from "../../core/executor/pool/pool_options.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
@@ -117,7 +117,7 @@ function logOptions(
 function inlineWork(engine: () => EngineName, cacheKib: number): InlineWorkOptions {
   const load: InlineWorkOptions["load"] = async () => {
     const [{ ExecutorCore }, { loadEngineAside }] = await Promise.all([
-      import("../../core/executor/executor_core.ts"),
+      import("../../core/executor/process/executor_core.ts"),
       import("../../core/sql/wasm/load_engine.ts"),
     ]);
     const usual = await loadEngineAside(engine());

@@ -1,8 +1,8 @@
 /** Sizes a node's pools and caches from its options and from the container's memory limit. */
 import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../core/base/memory_budget.ts";
 import { cacheBytesMax, openBytesPerProcess } from "../../core/executor/executor_memory.ts";
-import { SESSION_BYTES_DEFAULT } from "../../core/executor/open_sessions.ts";
-import { EXTRA_MAX } from "../../core/executor/slots.ts";
+import { SESSION_BYTES_DEFAULT } from "../../core/executor/process/open_sessions.ts";
+import { EXTRA_MAX } from "../../core/executor/pool/slots.ts";
 import { DEFAULT_SESSION_LIMITS } from "../../core/sql/session_limits.ts";
 import type { NodeTuning } from "./serve_options.ts";
 import { servingPlan } from "./processes/serving_plan.ts";

@@ -2,7 +2,7 @@
  * Runs random statements with the session settings that the main thread uses for inline statements. The
  * tables are worst cases, designed to make a statement block the thread.
  */
-import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/run_guard.ts";
+import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/inline/run_guard.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
 import { loadEngineModule } from "../../core/sql/wasm/load_engine.ts";

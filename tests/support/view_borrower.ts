@@ -2,7 +2,7 @@
 import { SQL_ADDITIONS } from "../../net/node/sql_additions.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock, Disk, DiskFile } from "../../core/base/ports.ts";
-import { SESSION_BYTES_DEFAULT } from "../../core/executor/open_sessions.ts";
+import { SESSION_BYTES_DEFAULT } from "../../core/executor/process/open_sessions.ts";
 import { BorrowedViews } from "../../core/node/view_lending/borrowed_views.ts";
 import { LentViews } from "../../core/node/view_lending/lent_views.ts";
 import type { Notice, ViewRequest, ViewUpdate } from "../../core/node/view_lending/view_messages.ts";

@@ -6,8 +6,13 @@ import type { NodeError } from "../../core/base/errors.ts";
 import { Database } from "../../core/pages/database.ts";
 import type { TransactionResults, WriteResults } from "../../core/executor/messages.ts";
 import { packResponses } from "../../core/executor/packed_results.ts";
-import { SlowStatements } from "../../core/executor/slow_statements.ts";
-import { ExecutorLost, type Running, type TransactionWork, type WriteWork } from "../../core/executor/job.ts";
+import { SlowStatements } from "../../core/executor/monitoring/slow_statements.ts";
+import {
+  ExecutorLost,
+  type Running,
+  type TransactionWork,
+  type WriteWork,
+} from "../../core/executor/pool/job.ts";
 
 const FIELDS = { format: "json", count: 1, bytes: new Uint8Array(0) } as const;
 

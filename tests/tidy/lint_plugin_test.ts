@@ -31,7 +31,7 @@ const BROKEN: readonly RuleCase[] = [
   },
   {
     rule: "import-direction",
-    file: "core/executor/pool.ts",
+    file: "core/executor/a.ts",
     source: `import { a } from "../../sql/disk.ts"; a();`,
   },
   {

@@ -1,5 +1,5 @@
 /**
- * Tests the lock page, which exists only in databases over 1 GiB. `core/executor/pages_job_test.ts` covers
+ * Tests the lock page, which exists only in databases over 1 GiB. `core/executor/jobs/pages_job_test.ts` covers
  * the rest with real databases.
  */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";

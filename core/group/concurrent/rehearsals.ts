@@ -3,7 +3,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { andThen, type MaybePromise } from "../../base/maybe_promise.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { View } from "../../pages/database.ts";
 import type { TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import type { JournalEntry } from "../../sql/journal/journal_entry.ts";

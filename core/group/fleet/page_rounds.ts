@@ -2,7 +2,7 @@ import type { PageNumber } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
-import type { ViewPages } from "../../executor/view_pages.ts";
+import type { ViewPages } from "../../executor/pool/view_pages.ts";
 import type { Database, View } from "../../pages/database.ts";
 import { Field, FIELDS } from "../../pages/feed.ts";
 import type { PageChunk, Round } from "../../service/fleet.ts";

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Disk } from "../../base/ports.ts";
-import type { ExecutorSupervisor } from "../../executor/executor_supervisor.ts";
+import type { ExecutorSupervisor } from "../../executor/pool/executor_supervisor.ts";
 import type { Log } from "../../log/log.ts";
 import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";
 import { LOG_DIRECTORY } from "../../log/segment_header.ts";

@@ -19,7 +19,7 @@ import type { Entry } from "../../raft/message.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
 import type { GroupCalls, GroupMethods, PageRequest, PageResponse } from "../group_calls.ts";
 import type { KnownMembers } from "../members/known_members.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 
 type RepairMethod = "log_entry" | "page";
 

@@ -1,6 +1,6 @@
 import type { ByteBudget } from "../../base/buffer_limits.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { readSetBytes } from "../../executor/live_job.ts";
+import { readSetBytes } from "../../executor/jobs/live_job.ts";
 import { WHOLE_PAGE } from "../../sql/recording/cell_marks.ts";
 import type { ReadSet } from "../../sql/recording/page_recording.ts";
 import type { ChangedPages } from "./changed_pages.ts";

@@ -4,7 +4,7 @@ import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { StoreFixture } from "../../../tests/support/store_fixture.ts";
 import { byteBudget } from "../../base/buffer_limits.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { LiveRun } from "../../executor/live_job.ts";
+import type { LiveRun } from "../../executor/jobs/live_job.ts";
 import { ChangedPages } from "./changed_pages.ts";
 import { Dependencies, type Dependent, LiveMemory } from "./dependencies.ts";
 import { runTurn } from "./steps.ts";

@@ -5,7 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { MemoryShares } from "../../base/memory_budget.ts";
 import { toBytes } from "../../codec/frames.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
-import type { Quarantine } from "../../executor/quarantine.ts";
+import type { Quarantine } from "../../executor/scheduling/quarantine.ts";
 import type { LiveListener, LiveRequest } from "../../service/live.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { ReadPath } from "../reads/read_path.ts";

@@ -7,8 +7,8 @@ import { TRUSTED_CALLER } from "../../base/caller.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../base/memory_budget.ts";
 import { fromBytes, toBytes } from "../../codec/frames.ts";
-import type { PoolQuery } from "../../executor/job.ts";
-import type { LiveOutcomes } from "../../executor/live_job.ts";
+import type { PoolQuery } from "../../executor/pool/job.ts";
+import type { LiveOutcomes } from "../../executor/jobs/live_job.ts";
 import type { LiveRequest } from "../../service/live.ts";
 import { LiveEntry } from "./live_entry.ts";
 

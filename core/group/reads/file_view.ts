@@ -1,6 +1,6 @@
 import type { LogIndex, PageNumber } from "../../base/ids.ts";
-import type { PagesWithCode } from "../../executor/pages_with_code.ts";
-import type { ViewPages } from "../../executor/view_pages.ts";
+import type { PagesWithCode } from "../../executor/jobs/pages_with_code.ts";
+import type { ViewPages } from "../../executor/pool/view_pages.ts";
 import type { PageView } from "../../service/pages.ts";
 import type { View } from "../../pages/database.ts";
 import { emptyDatabasePage, presentAsView } from "../../pages/database_header.ts";

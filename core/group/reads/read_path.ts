@@ -5,7 +5,7 @@ import { AS_ROWS, toRows } from "../../base/settings.ts";
 import type { Log } from "../../log/log.ts";
 import { Database, notCopied, type View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";

@@ -10,7 +10,7 @@ import { nameInFile } from "../../pages/checkpoint_meta.ts";
 import type { Database } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SnapshotMetadata } from "../../raft/message.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { SnapshotDatabase } from "../call_types.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { Driver } from "../driver.ts";

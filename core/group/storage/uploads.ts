@@ -4,7 +4,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Clock, Disk, DiskFile } from "../../base/ports.ts";
 import { encodePages, type Frame } from "../../pages/entry_body.ts";
 import { presentAsWal, settlePageCount } from "../../pages/database_header.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { Commit, FinalCall } from "../final_call.ts";
 import type { LeaderCalls } from "../group_calls.ts";
 import type { PageStore } from "../../pages/page_store.ts";

@@ -7,12 +7,12 @@ import {
   type ActiveStatement,
   cancelledByOthers,
   type CancelOutcome,
-} from "../../executor/active_statement.ts";
+} from "../../executor/monitoring/active_statement.ts";
 import type { Outcome, WriteResults } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
-import { ExecutorLost } from "../../executor/job.ts";
-import type { SlowStatements } from "../../executor/slow_statements.ts";
-import { SpillQuotaError } from "../../executor/spilled_bytes.ts";
+import { ExecutorLost } from "../../executor/pool/job.ts";
+import type { SlowStatements } from "../../executor/monitoring/slow_statements.ts";
+import { SpillQuotaError } from "../../executor/scheduling/spilled_bytes.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";

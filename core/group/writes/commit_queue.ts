@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, Term } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { ActiveStatement } from "../../executor/active_statement.ts";
+import type { ActiveStatement } from "../../executor/monitoring/active_statement.ts";
 import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { describePending, type PendingWrite } from "./pending_write.ts";

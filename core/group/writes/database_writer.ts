@@ -2,7 +2,11 @@ import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type ActiveStatement, cancelledByOthers, type Progress } from "../../executor/active_statement.ts";
+import {
+  type ActiveStatement,
+  cancelledByOthers,
+  type Progress,
+} from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
 import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";

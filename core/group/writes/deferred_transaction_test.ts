@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { Transaction } from "../../service/sql.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { ConcurrentDatabases } from "../concurrent/concurrent_databases.ts";

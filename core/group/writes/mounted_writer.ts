@@ -6,7 +6,7 @@ import {
   type ActiveStatement,
   cancelledByOthers,
   type CancelOutcome,
-} from "../../executor/active_statement.ts";
+} from "../../executor/monitoring/active_statement.ts";
 import type { PageCommit, PageWriter } from "../../service/pages.ts";
 import { encodePages, type Frame } from "../../pages/entry_body.ts";
 import { FileView } from "../reads/file_view.ts";

@@ -9,9 +9,9 @@ import {
   type ActiveStatement,
   cancelledByOthers,
   type CancelOutcome,
-} from "../../executor/active_statement.ts";
+} from "../../executor/monitoring/active_statement.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
-import { ExecutorLost } from "../../executor/job.ts";
+import { ExecutorLost } from "../../executor/pool/job.ts";
 import type { ClientState, EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EntryAt } from "./commit_queue.ts";

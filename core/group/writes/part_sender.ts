@@ -2,12 +2,12 @@ import { assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Progress } from "../../executor/active_statement.ts";
+import type { Progress } from "../../executor/monitoring/active_statement.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
-import type { PartsSummary } from "../../executor/transaction_parts.ts";
+import type { PartsSummary } from "../../executor/process/transaction_parts.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import type { HeldWriter, PartOptions } from "./write_lock_holder.ts";
-import { ExecutorLost } from "../../executor/job.ts";
+import { ExecutorLost } from "../../executor/pool/job.ts";
 
 /** The interval between checks of the other nodes' free space. Their disk reserve must hold this many parts. */
 const PARTS_PER_CHECK = 8;

@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import type { ActiveStatement, CancelOutcome } from "../../executor/active_statement.ts";
+import type { ActiveStatement, CancelOutcome } from "../../executor/monitoring/active_statement.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest } from "../../service/sql.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";

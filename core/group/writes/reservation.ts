@@ -1,5 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
-import type { ActiveStatement } from "../../executor/active_statement.ts";
+import type { ActiveStatement } from "../../executor/monitoring/active_statement.ts";
 import { describePending, type PendingReservation } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 

@@ -6,7 +6,7 @@ import type { EngineName } from "../../sql/engine.ts";
 import type { ExecutorBudget } from "../../executor/executor_memory.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
 import type { SessionLimits } from "../../sql/session_limits.ts";
-import type { Executor, StartExecutor } from "../../executor/slots.ts";
+import type { Executor, StartExecutor } from "../../executor/pool/slots.ts";
 import type { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
 import { allow, childCommand } from "../child_command.ts";

@@ -6,7 +6,7 @@ import type { MessageFromExecutor, ReadJob } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import { scriptFile } from "../../sql/procedures/script_file.ts";
 import { engineFiles } from "../../sql/wasm/engine_file.ts";
-import type { Executor, StartExecutor } from "../../executor/slots.ts";
+import type { Executor, StartExecutor } from "../../executor/pool/slots.ts";
 import { DataDirLock } from "../data_dir_lock.ts";
 import { ExecutorFile } from "./executor_file.ts";
 import { type ExecutorOptions, executorProcesses } from "./executor_process.ts";

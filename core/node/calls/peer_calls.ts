@@ -6,7 +6,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { type ErrorRecord, NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Caller } from "../../base/ports.ts";
-import type { EndedExecutors } from "../../executor/quarantine.ts";
+import type { EndedExecutors } from "../../executor/scheduling/quarantine.ts";
 import type { GroupMethods } from "../../group/group_calls.ts";
 import type { Membership } from "../../raft/membership.ts";
 import type { ChangesRequest, ChangesResponse } from "../../service/changes.ts";

@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import { messageOf } from "../../base/thrown.ts";
-import type { Quarantine } from "../../executor/quarantine.ts";
+import type { Quarantine } from "../../executor/scheduling/quarantine.ts";
 import type { Group } from "../../group/group.ts";
 import { groupHandlers, requireLeadership, withCertificate } from "../../group/group_handlers.ts";
 import type { Activities } from "../activities.ts";

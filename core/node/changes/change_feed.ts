@@ -1,7 +1,7 @@
 import { FIRST_PLACE, formatPosition, parsePosition } from "../../sql/changes/change_position.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import type { SqlPool } from "../../executor/pool.ts";
+import type { SqlPool } from "../../executor/pool/pool.ts";
 import { fromBytes } from "../../codec/frames.ts";
 import type { GroupOptions } from "../../group/group_options.ts";
 import type { ReadPath } from "../../group/reads/read_path.ts";

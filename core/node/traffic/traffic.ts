@@ -3,7 +3,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { attempt } from "../../base/maybe_promise.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import type { StatementStatistics } from "../../executor/statement_statistics.ts";
+import type { StatementStatistics } from "../../executor/monitoring/statement_statistics.ts";
 import type { ReadPath } from "../../group/reads/read_path.ts";
 import type { RemoteCalls } from "../calls/member_calls.ts";
 import type { OwnTraffic } from "../calls/peer_calls.ts";

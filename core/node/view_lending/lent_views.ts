@@ -1,7 +1,7 @@
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { InlineSql, MessageToExecutor } from "../../executor/messages.ts";
-import { type Executor, ExecutorSlot } from "../../executor/slots.ts";
+import { type Executor, ExecutorSlot } from "../../executor/pool/slots.ts";
 import type { View } from "../../pages/database.ts";
 import type { QueryRequest } from "../../service/sql.ts";
 import type { Node } from "../node.ts";

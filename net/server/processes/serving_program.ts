@@ -2,7 +2,7 @@
 import process from "node:process";
 import { setImmediate } from "node:timers";
 import { stackOf } from "../../../core/base/errors.ts";
-import type { ExecutorCoreOptions } from "../../../core/executor/executor_core.ts";
+import type { ExecutorCoreOptions } from "../../../core/executor/process/executor_core.ts";
 import { IS_COMPILED, revokePermissions } from "../../../core/host/compiled.ts";
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { DenoDisk } from "../../../core/host/deno_disk.ts";

@@ -1,0 +1,75 @@
+import type { DatabaseId, GroupId, Milliseconds } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { RecentMap } from "../../base/recent_map.ts";
+import type { InlineSql } from "../messages.ts";
+
+/** Maximum number of distinct SQL strings, which take about 2 MB at most. */
+const TEXTS_MAX = 2_000;
+/** Maximum number of combinations of a database and a SQL string, which take about 200 bytes each. */
+const ENTRIES_MAX = 32_000;
+/** How long a stopped query goes straight to executors. One stop may be due to cold code or a busy machine. */
+const PAUSE_MS = { min: 10, max: 60_000 };
+
+interface Approval {
+  readonly schemaCookie: number;
+  /** A stop quadruples this, and each call to `finished` shortens it by a tenth. */
+  pauseMs: Milliseconds;
+  resumeMs: Milliseconds;
+}
+
+export interface DatabaseKey {
+  readonly groupId: GroupId;
+  readonly id: DatabaseId;
+}
+
+/**
+ * The statements that executors have approved for inline execution. An approval holds for one schema version of
+ * one database, because two databases with the same version number can have different schemas.
+ */
+export class InlineStatements {
+  /** Many databases run the same SQL, so each string is stored once and referred to by a number. */
+  readonly #numbers = new RecentMap<string, number>(TEXTS_MAX);
+  readonly #approvals = new RecentMap<string, Approval>(ENTRIES_MAX);
+  readonly #clock: Clock;
+  #lastNumber = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add({ groupId, databaseId, sql, schemaCookie }: InlineSql): void {
+    if (this.#numbers.get(sql) === undefined) this.#numbers.set(sql, ++this.#lastNumber);
+    const key = this.#keyOf({ groupId, id: databaseId }, sql);
+    if (this.#approvals.get(key)?.schemaCookie === schemaCookie) return;
+    this.#approvals.set(key, { schemaCookie, pauseMs: 0, resumeMs: 0 });
+  }
+
+  /** Returns the schema version under which the statement may run inline, if there is one. */
+  schemaCookie(database: DatabaseKey, sql: string): number | undefined {
+    const approval = this.#approvals.get(this.#keyOf(database, sql));
+    const isPaused = approval !== undefined && approval.pauseMs > 0 &&
+      this.#clock.nowMs() < approval.resumeMs;
+    return isPaused ? undefined : approval?.schemaCookie;
+  }
+
+  finished(database: DatabaseKey, sql: string): void {
+    const approval = this.#approvals.get(this.#keyOf(database, sql));
+    if (approval !== undefined) approval.pauseMs = Math.floor(approval.pauseMs * 0.9);
+  }
+
+  /** Suspends the approval of a query that the guard stopped. */
+  stopped(database: DatabaseKey, sql: string): void {
+    const approval = this.#approvals.get(this.#keyOf(database, sql));
+    if (approval === undefined) return;
+    approval.pauseMs = Math.min(Math.max(PAUSE_MS.min, approval.pauseMs * 4), PAUSE_MS.max);
+    approval.resumeMs = this.#clock.nowMs() + approval.pauseMs;
+  }
+
+  delete(database: DatabaseKey, sql: string): void {
+    this.#approvals.delete(this.#keyOf(database, sql));
+  }
+
+  #keyOf({ groupId, id }: DatabaseKey, sql: string): string {
+    return `${groupId} ${id} ${this.#numbers.get(sql) ?? 0}`;
+  }
+}

@@ -1,0 +1,568 @@
+import { fromErrorRecord, NodeError } from "../../base/errors.ts";
+import type { GroupId, Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Clock, EndOfTurn } from "../../base/ports.ts";
+import type { Database, View } from "../../pages/database.ts";
+import { type ActiveStatement, cancelledByOthers } from "../monitoring/active_statement.ts";
+import type { QueryCosts, ReadLane } from "../scheduling/costs.ts";
+import type { Claim, Isolation } from "../scheduling/isolation.ts";
+import { type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX, workOf } from "./job.ts";
+import type { ReadJob, ReadResults } from "../messages.ts";
+import { unpackResponses } from "../packed_results.ts";
+import type { SlowStatements } from "../monitoring/slow_statements.ts";
+import { statementSize } from "../../sql/statement_size.ts";
+import type { EncodedFields, Statement } from "../../sql/values.ts";
+import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
+import { CopyHolders } from "../scheduling/copy_holders.ts";
+import type { StatementStatistics } from "../monitoring/statement_statistics.ts";
+
+interface ReaderPoolDeps {
+  readonly clock: Clock;
+  readonly endOfTurn: EndOfTurn;
+  readonly slow: SlowStatements;
+  readonly statistics?: StatementStatistics;
+  readonly newJobId: () => number;
+  /** The memory for the sessions of one executor. */
+  readonly sessionBytesMax: number;
+  readonly isolation?: Isolation | undefined;
+}
+
+/** Maximum number of queries per message. The executor hands back any queries that are stuck behind a slow one. */
+const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 8 };
+/**
+ * Maximum estimated time of the long queries in one message. Beyond this, the cost of a message is negligible
+ * compared with the queries.
+ */
+const LONG_MESSAGE_MS_MAX = 10;
+/**
+ * How long new short queries wait for an executor that is already running short queries. After that, they are
+ * sent to another executor.
+ */
+const GATHER_MS = 1;
+/** How long a short query waits for the executor that has its session, if others have no space for one. */
+const HOME_MS = 10;
+
+/** Queues queries and sends them to executors in batches, grouped by expected duration. */
+export class ReaderPool {
+  readonly holders: CopyHolders;
+  readonly #deps: ReaderPoolDeps;
+  readonly #slots: ExecutorSlots;
+  readonly #costs: QueryCosts;
+  readonly #waiting = new ReadQueue<QueryJob>();
+  /** The number of each database's latest turn in `#nextTurn`. */
+  readonly #turns = new WeakMap<Database, number>();
+  /** The executor that last received each database's short queries. */
+  readonly #homes = new WeakMap<Database, ExecutorSlot>();
+  #turnCount = 0;
+  #isDispatchDue = false;
+  #isGathering = false;
+  #stopped = false;
+  /** The executor that most recently received short queries. */
+  #short: { readonly slot: ExecutorSlot; readonly beganMs: Milliseconds } | undefined;
+
+  constructor(deps: ReaderPoolDeps, slots: ExecutorSlots, costs: QueryCosts) {
+    this.#deps = deps;
+    this.#slots = slots;
+    this.#costs = costs;
+    this.holders = new CopyHolders(slots, deps.sessionBytesMax);
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.length;
+  }
+
+  get claims(): Claim[] {
+    return this.#waiting.all().map(claimOf);
+  }
+
+  /**
+   * Runs a query against an open view. The caller closes the view afterward.
+   * @param isOnProbation if true, the query is not batched with other queries, because it may crash its
+   * executor
+   */
+  read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
+    const { length } = this.#waiting;
+    if (length >= LIMITS.readQueueLengthMax && !this.#displaceFor(view.database)) throw queueFull();
+    const { signal, deadlineMs, timeoutMs, tokenId, otherViews, ...rest } = query;
+    if (signal?.aborted) throw cancelled();
+    const jobId = this.#deps.newJobId();
+    const job = { jobId, databaseId: view.database.id, viewIndex: view.index, ...rest };
+    return new Promise((resolve, reject) => {
+      const settle = (outcome: EncodedFields | NodeError): void => {
+        signal?.removeEventListener("abort", onAbort);
+        if (!(outcome instanceof NodeError)) resolve(outcome);
+        else if (outcome.code !== "cancelled" || signal?.aborted) reject(outcome);
+        else reject(cancelledByOthers("Query stopped"));
+      };
+      const onAbort = (): void => void this.#cancel(jobId);
+      signal?.addEventListener("abort", onAbort);
+      const isAlone = isOnProbation || query.kind === "diff";
+      const lane = isAlone ? "long" : query.kind === "live" ? query.live.lane : this.#costs.laneOf(query.sql);
+      const isEstimated = lane === "long" && !isAlone && query.kind !== "pages";
+      const queuedMs = this.#deps.clock.nowMs();
+      this.#waiting.push({
+        kind: "query",
+        lane: this.holders.laneOf(view.database, query.sql, lane),
+        expectedMs: isEstimated ? this.#costs.estimateMs(query.sql) : undefined,
+        job,
+        tokenId,
+        queuedMs,
+        deadlineMs,
+        timeoutMs: timeoutMs ?? deadlineMs - queuedMs,
+        view,
+        otherViews,
+        settle,
+      });
+      this.#dispatchSoon();
+    });
+  }
+
+  /** Frees a place in a full queue, at the expense of a database with a longer backlog. */
+  #displaceFor(database: Database): boolean {
+    const displaced = this.#waiting.takeBehind(database);
+    displaced?.settle(queueFull());
+    return displaced !== undefined;
+  }
+
+  onResults(slot: ExecutorSlot, { jobIds, cpuMs, responses, tallies, isFull = false }: ReadResults): void {
+    slot.isFull = isFull;
+    unpackResponses(responses).forEach((outcome, i) => {
+      const read = slot.finishJob(jobIds[i] as number);
+      if (read?.kind !== "query") return;
+      // Do not record the time of a query that was rejected for trying to write. It never ran, so its time is
+      // only one-time setup.
+      const isRejected = !outcome.ok && outcome.error.code === "read_only";
+      this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
+      if (!read.isPreempted && !read.job.isRerun) {
+        this.#deps.statistics?.add(read.view.database, tallies?.[i]);
+      }
+      if (read.isPreempted) this.#waiting.putBack([asLong(read)]);
+      else read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
+    });
+  }
+
+  #ended({ job, view, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
+    // A cold run overstates the cost, so it may lower the estimate but not raise it.
+    const isCold = slot.isNew || (slot.isCold && !slot.isWarmFor(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
+    if (!isCold || cpuMs < (expectedMs ?? 0)) this.#costs.record(job.sql, cpuMs);
+    if (expectedMs !== undefined) slot.countRun(job.sql);
+    if (job.kind === "pages") return;
+    this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
+  }
+
+  /** Returns the database's waiting and running queries, excluding page jobs such as backups. */
+  active(database: string): ActiveStatement[] {
+    const running = this.#slots.all.flatMap((slot) =>
+      // An executor runs its queries sequentially, so all but the first are waiting.
+      queriesOf(slot).map((read, i) => ({
+        ...read,
+        startedMs: slot.isReady && i === 0 ? slot.beganMs : undefined,
+      }))
+    );
+    const waiting = this.#waiting.all().map((read) => ({ ...read, startedMs: undefined }));
+    return [...running, ...waiting]
+      .filter(({ job, view }) => job.kind !== "pages" && view.database.name === database)
+      .map(({ job, tokenId, queuedMs, startedMs, spilledBytes }) => ({
+        subject: job,
+        tokenId,
+        kind: "query",
+        state: startedMs === undefined ? "waits_for_executor" : "running",
+        sinceMs: queuedMs,
+        stateSinceMs: startedMs ?? queuedMs,
+        sql: job.sql,
+        writtenBytes: spilledBytes,
+        cancel: () => this.#cancel(job.jobId) ? "cancelled" : "stopping",
+      }));
+  }
+
+  /** Stops an executor's query, which then waits with the long queries. */
+  preempt(slot: ExecutorSlot): void {
+    const [read, next] = queriesOf(slot);
+    if (read === undefined || next !== undefined || slot.isCancelled(read.job.jobId)) return;
+    read.isPreempted = true;
+    slot.cancelJob(read.job.jobId);
+  }
+
+  /** Requeues queries that the executor did not start because they were waiting behind a slow query. */
+  onReturned(slot: ExecutorSlot, jobIds: readonly number[]): void {
+    const again: QueryJob[] = [];
+    for (const jobId of jobIds) {
+      const isCancelled = slot.isCancelled(jobId);
+      const read = slot.finishJob(jobId);
+      if (read?.kind !== "query") continue;
+      if (isCancelled) read.settle(cancelled());
+      // The query may have become known as slow. If executors are scarce, it must not hold the last one.
+      else if (this.#slots.isFull && this.#costs.isSlow(read.job.sql)) again.push({ ...read, lane: "long" });
+      else again.push(read);
+    }
+    this.#waiting.putBack(again);
+  }
+
+  /** Rejects waiting queries whose deadline has passed. */
+  rejectLate(nowMs: Milliseconds): void {
+    for (const read of this.#waiting.takeWhere(({ deadlineMs }) => deadlineMs <= nowMs)) {
+      const fix = this.#slots.isFull
+        ? "--memory allows no further one, so raise it or try again"
+        : "try again";
+      read.settle(new NodeError("timeout", `Query timed out while waiting for an executor; ${fix}`));
+    }
+  }
+
+  /**
+   * Handles the queries of a lost executor. If it crashed or hung with only one query, that query fails. If it
+   * had several, any of them may be the cause, so each is retried in a separate message.
+   */
+  onExecutorLost(slot: ExecutorSlot, reason: string, cause: LossCause): void {
+    const reads = queriesOf(slot);
+    const isCulprit = slot.isReady && reads.length === 1;
+    const again: QueryJob[] = [];
+    for (const read of reads) {
+      const { killCount = 0 } = read;
+      const alone = asLong(read);
+      if (slot.isCancelled(read.job.jobId) && !read.isPreempted) read.settle(cancelled());
+      else if (cause === "preempted" || !isCulprit) again.push(alone);
+      else if (cause === "killed" && killCount < RERUNS_MAX) {
+        again.push({ ...alone, killCount: killCount + 1 });
+      } else {
+        const code = this.#deps.clock.nowMs() >= read.deadlineMs ? "timeout" : "engine_failed";
+        const { view: { database }, job } = read;
+        if (job.kind !== "diff" && job.kind !== "changes" && workOf(database, job).statements.length > 0) {
+          this.#deps.statistics?.addLost(database, job.sql, this.#deps.clock.nowMs() - slot.beganMs, code);
+        }
+        read.settle(new NodeError(code, `Query failed: its executor ${reason} and was replaced`));
+      }
+    }
+    this.#waiting.putBack(again);
+    this.rejectLate(this.#deps.clock.nowMs());
+  }
+
+  /**
+   * Fails all queries.
+   * @returns the executors that are still running a query
+   */
+  failAll(error: NodeError): ExecutorSlot[] {
+    const busy = this.#slots.all.filter((slot) => queriesOf(slot).length > 0);
+    for (const read of this.#waiting.takeWhere(() => true)) read.settle(error);
+    for (const slot of busy) {
+      for (const read of queriesOf(slot)) {
+        slot.finishJob(read.job.jobId);
+        read.settle(error);
+      }
+    }
+    return busy;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  #dispatchSoon(): void {
+    if (this.#isDispatchDue) return;
+    this.#isDispatchDue = true;
+    this.#deps.endOfTurn(() => {
+      this.#isDispatchDue = false;
+      this.dispatch();
+    });
+  }
+
+  /** Gives waiting queries to idle executors. */
+  dispatch(): void {
+    if (this.#stopped || this.#waiting.length === 0) return;
+    const nowMs = this.#deps.clock.nowMs();
+    if (this.#deps.isolation?.isUncontended ?? true) this.#dispatchShort(nowMs);
+    else this.#dispatch("short", () => this.#slots.forShort(), nowMs);
+    this.#dispatch("unknown", () => this.#slots.forAny(), nowMs);
+    this.#dispatch("long", () => this.#slots.forLong(), nowMs);
+    if (this.#waiting.length > 0) this.#slots.startAnother();
+  }
+
+  /**
+   * Sends all short queries to the same executor unless that executor falls behind. A message with many
+   * queries costs little more than a message with one.
+   */
+  #dispatchShort(nowMs: Milliseconds): void {
+    if (this.#waiting.lengthOf("short") === 0) return;
+    const free = this.#slots.forShort();
+    if (free.some(({ isFull }) => isFull)) return this.#dispatchHome(free, nowMs);
+    for (const slot of free) {
+      const waiting = this.#waiting.lengthOf("short");
+      if (waiting === 0) return;
+      const last = this.#short;
+      const isComing = last?.slot.isBusy && last.slot.beganMs === last.beganMs &&
+        nowMs - last.beganMs < GATHER_MS;
+      if (isComing && waiting < READS_PER_MESSAGE_MAX.short) return this.#gather();
+      this.#short = { slot, beganMs: nowMs };
+      this.#send(slot, "short", nowMs);
+    }
+  }
+
+  /** Divides the databases among the executors, so that scarce memory does not hold any session twice. */
+  #dispatchHome(free: readonly ExecutorSlot[], nowMs: Milliseconds): void {
+    const isNear = (home: ExecutorSlot): boolean =>
+      home.isBusy
+        ? !home.isLost && home.lane === "short" && nowMs - home.beganMs < HOME_MS
+        : free.includes(home);
+    for (const slot of free) {
+      const hasBacklog = this.#waiting.lengthOf("short") >= READS_PER_MESSAGE_MAX.short;
+      const count = hasBacklog ? Infinity : this.#waiting.promote("short", ({ view, queuedMs }) => {
+        const home = this.#homes.get(view.database) ?? slot;
+        if (home === slot || !isNear(home) || nowMs - queuedMs >= HOME_MS) return true;
+        // A database with concurrent queries is busy enough for several executors.
+        if (!queriesOf(home).some((running) => running.view.database === view.database)) return false;
+        if (nowMs - home.beganMs >= GATHER_MS) return true;
+        this.#gather();
+        return false;
+      });
+      this.#send(slot, "short", nowMs, count);
+    }
+  }
+
+  /**
+   * Sends a lane's waiting queries to the executors that `free` returns. `free` is called again after each
+   * message, because using one executor can make the others ineligible.
+   */
+  #dispatch(lane: ReadLane, free: () => ExecutorSlot[], nowMs: Milliseconds): void {
+    const { isolation } = this.#deps;
+    while (this.#waiting.lengthOf(lane) > 0) {
+      const [slot, count] = isolation === undefined
+        ? [this.holders.choose(this.#waiting.oldest(lane, 1)[0]!, free())[0]]
+        : this.#nextTurn(lane, isolation, free());
+      if (slot === undefined) return;
+      this.#send(slot, lane, nowMs, count);
+    }
+  }
+
+  /**
+   * Finds the least recently served database that may use an executor, and moves its queries to the front.
+   * @returns the executor and the number of those queries
+   */
+  #nextTurn(lane: ReadLane, isolation: Isolation, free: readonly ExecutorSlot[]): [ExecutorSlot?, number?] {
+    if (this.#slots.idle.length === 0) return [];
+    const turnOf = ({ view }: QueryJob): number => this.#turns.get(view.database) ?? 0;
+    let rejected: QueryJob | undefined;
+    for (const read of this.#waiting.oldest(lane, Infinity).sort((a, b) => turnOf(a) - turnOf(b))) {
+      if (rejected !== undefined && isAlike(read, rejected)) continue;
+      const [slot] = read.job.kind === "pages" && free.length > 0
+        ? free
+        : isolation.choose(claimOf(read), this.holders.choose(read, free));
+      if (slot !== undefined) {
+        this.#turns.set(read.view.database, ++this.#turnCount);
+        return [slot, this.#waiting.promote(lane, (other) => isAlike(read, other))];
+      }
+      rejected = read;
+    }
+    return [];
+  }
+
+  #gather(): void {
+    if (this.#isGathering) return;
+    this.#isGathering = true;
+    this.#deps.clock.after(GATHER_MS, () => {
+      this.#isGathering = false;
+      this.dispatch();
+    });
+  }
+
+  #send(slot: ExecutorSlot, lane: ReadLane, nowMs: Milliseconds, eligibleCount = Infinity): void {
+    const countMax = lane === "long" ? this.#longCount() : READS_PER_MESSAGE_MAX[lane];
+    const reads = this.#waiting.take(lane, Math.min(countMax, eligibleCount)).filter(isReadable);
+    if (reads.length === 0) return;
+    const started = reads.map((job) => ({
+      job,
+      jobId: job.job.jobId,
+      runMsMax: job.deadlineMs - nowMs,
+      timeoutMs: job.timeoutMs,
+    }));
+    const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
+    const databases = new Set(reads.map(({ view }) => view.database));
+    if (lane === "short") { for (const database of databases) this.#homes.set(database, slot); }
+    for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
+    const updates = [...databases].flatMap((database) =>
+      slot.follow(database, this.#deps.sessionBytesMax).readAll()
+    );
+    slot.begin(started, lane, nowMs);
+    // This executor may be busy for a while, so keep spares. The exception is an executor that is only
+    // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000
+    // pages.
+    if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.keepSpares();
+    const isColdRun = ({ job, expectedMs }: QueryJob): boolean =>
+      expectedMs !== undefined && !slot.isWarmFor(job.sql);
+    if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
+    else slot.isCold = reads.some(isColdRun);
+    slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
+  }
+
+  /**
+   * Returns how many of the oldest long queries go into the next message. They must belong to one database, so
+   * that a wrong estimate delays no other database, and each executor gets only its share of the queue.
+   */
+  #longCount(): number {
+    const share = Math.ceil(this.#waiting.lengthOf("long") / this.#slots.all.length);
+    const reads = this.#waiting.oldest("long", Math.min(share, READS_PER_MESSAGE_MAX.long));
+    let totalMs = 0;
+    const end = reads.findIndex(({ expectedMs = Infinity, view }) =>
+      (totalMs += expectedMs) > LONG_MESSAGE_MS_MAX || view.database !== reads[0]!.view.database
+    );
+    return end < 0 ? reads.length : Math.max(1, end);
+  }
+
+  /** @returns true if the query was still queued, or false if its executor has to stop it */
+  #cancel(jobId: number): boolean {
+    const [waiting] = this.#waiting.takeWhere(({ job }) => job.jobId === jobId);
+    waiting?.settle(cancelled());
+    // If the query was already sent, wait for its executor to respond, which takes under a millisecond. The
+    // view must stay open until then, because the executor is still reading from it.
+    const slot = this.#slots.all.find((slot) => slot.runs(jobId));
+    const running = slot?.job(jobId);
+    if (running?.kind === "query") running.isPreempted = false;
+    slot?.cancelJob(jobId);
+    return waiting !== undefined;
+  }
+}
+
+function queriesOf(slot: ExecutorSlot): QueryJob[] {
+  return slot.jobs.filter((job) => job.kind === "query");
+}
+
+function asLong(read: QueryJob): QueryJob {
+  return { ...read, lane: "long", expectedMs: undefined, isPreempted: false };
+}
+
+function claimOf({ view: { database }, lane }: QueryJob): Claim {
+  return { kind: "query", database, lane };
+}
+
+/** Whether two queries of one lane may use the same executors. */
+function isAlike(a: QueryJob, b: QueryJob): boolean {
+  return a.view.database === b.view.database &&
+    (a.job.kind === "pages") === (b.job.kind === "pages");
+}
+
+function queueFull(): NodeError {
+  const value = LIMITS.readQueueLengthMax;
+  const message = `Cannot run query: ${value} queries are already waiting; try again later`;
+  return new NodeError("queue_full", message, { limit: { name: "readQueueLengthMax", value } });
+}
+
+function cancelled(): NodeError {
+  return new NodeError("cancelled", "Query stopped: the caller cancelled it");
+}
+
+/**
+ * Rejects the query and returns false if its view has expired. For example, a view expires when a snapshot
+ * replaces its database. The executor must not read the old database after that.
+ */
+function isReadable({ view, otherViews, settle }: QueryJob): boolean {
+  try {
+    view.requireRetained();
+    otherViews?.forEach((other) => other.requireRetained());
+    return true;
+  } catch (error) {
+    settle(error as NodeError);
+    return false;
+  }
+}
+
+const LANES: readonly ReadLane[] = ["short", "unknown", "long"];
+
+/** Maximum size of the SQL and parameters in one message, which is built and copied as a whole. */
+const MESSAGE_BYTES_MAX = 1024 * 1024;
+
+/**
+ * The queries that are waiting for an executor, by lane. A lane is served in rounds of one query per database, so
+ * that a database's backlog delays only that database.
+ */
+export class ReadQueue<
+  T extends {
+    readonly lane: ReadLane;
+    round?: number | undefined;
+    readonly job: { readonly jobId: number } & Statement;
+    readonly view: { readonly database: { readonly groupId: GroupId } };
+  },
+> {
+  readonly #lanes: Readonly<Record<ReadLane, T[]>> = { short: [], unknown: [], long: [] };
+  /** The round of each database's newest query in each lane. A lane starts over when it is empty. */
+  readonly #rounds: Record<ReadLane, WeakMap<object, number>> = {
+    short: new WeakMap(),
+    unknown: new WeakMap(),
+    long: new WeakMap(),
+  };
+
+  get length(): number {
+    const { short, unknown, long } = this.#lanes;
+    return short.length + unknown.length + long.length;
+  }
+
+  all(): T[] {
+    return LANES.flatMap((lane) => this.#lanes[lane]);
+  }
+
+  lengthOf(lane: ReadLane): number {
+    return this.#lanes[lane].length;
+  }
+
+  oldest(lane: ReadLane, countMax: number): T[] {
+    return this.#lanes[lane].slice(0, countMax);
+  }
+
+  push(read: T): void {
+    const { lane, view: { database } } = read;
+    const reads = this.#lanes[lane];
+    if (reads.length === 0) this.#rounds[lane] = new WeakMap();
+    const round = read.round = this.#nextRound(lane, database);
+    this.#rounds[lane].set(database, round);
+    reads.splice(reads.findLastIndex((other) => (other.round ?? 0) <= round) + 1, 0, read);
+  }
+
+  #nextRound(lane: ReadLane, database: object): number {
+    const current = this.#lanes[lane].find(({ round }) => round !== undefined)?.round ?? 0;
+    return Math.max(current, this.#rounds[lane].get(database) ?? 0) + 1;
+  }
+
+  /** Removes the last query of the longest lane, if a new query of the database would be served before it. */
+  takeBehind(database: object): T | undefined {
+    const lane = LANES.reduce((a, b) => this.lengthOf(b) > this.lengthOf(a) ? b : a);
+    const reads = this.#lanes[lane];
+    return (reads.at(-1)?.round ?? 0) > this.#nextRound(lane, database) ? reads.pop() : undefined;
+  }
+
+  /** Returns queries to the front of the queue, because they have already waited. */
+  putBack(reads: readonly T[]): void {
+    for (const read of reads.toReversed()) {
+      read.round = undefined;
+      this.#lanes[read.lane].unshift(read);
+    }
+  }
+
+  /** Moves a lane's matching queries to its front, and returns their number. */
+  promote(lane: ReadLane, fits: (read: T) => boolean): number {
+    return this.#lanes[lane].sort((a, b) => Number(fits(b)) - Number(fits(a))).findLastIndex(fits) + 1;
+  }
+
+  /**
+   * Removes the oldest queries of a lane: at least one, and at most what fits in one message. All belong to
+   * the same group.
+   */
+  take(lane: ReadLane, countMax: number): T[] {
+    const reads = this.#lanes[lane];
+    let count = 0;
+    for (let bytes = 0; count < countMax && count < reads.length; count++) {
+      const { job, view } = reads[count]!;
+      bytes += statementSize(job);
+      if (count === 0) continue;
+      if (bytes > MESSAGE_BYTES_MAX || view.database.groupId !== reads[0]!.view.database.groupId) break;
+    }
+    return reads.splice(0, count);
+  }
+
+  /** Removes and returns the queries that match the predicate. */
+  takeWhere(fits: (read: T) => boolean): T[] {
+    const taken: T[] = [];
+    for (const lane of LANES) {
+      const reads = this.#lanes[lane];
+      if (!reads.some(fits)) continue;
+      for (const read of reads.splice(0)) (fits(read) ? taken : reads).push(read);
+    }
+    return taken;
+  }
+}

@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { forEachConcurrently } from "../../core/base/concurrently.ts";
+import { forEachConcurrently } from "../../core/base/async/concurrently.ts";
 import { moveDatabase, type RunStep } from "../../net/cli/fleet/move_database.ts";
 import { stepsOf } from "../../net/cli/fleet/run_step.ts";
 import type { Database } from "../../net/client/mod.ts";

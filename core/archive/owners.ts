@@ -1,5 +1,5 @@
 /** Determines which cluster may write to an archive. */
-import { isSuccessor } from "../base/cluster_lineage.ts";
+import { isSuccessor } from "../base/history/cluster_lineage.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { DATABASE_NAME_PATTERN } from "../base/limits.ts";

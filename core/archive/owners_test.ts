@@ -2,7 +2,7 @@ import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert
 import { ArchivedStates } from "../../tests/support/archived_states.ts";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { drawSuccessorId } from "../base/cluster_lineage.ts";
+import { drawSuccessorId } from "../base/history/cluster_lineage.ts";
 import { acquireArchive, fingerprintOf, readOwner, takeOverArchive } from "./owners.ts";
 
 const [OLD, NEW, THIRD] = ["f", "5", "a"].map((digit) => digit.repeat(32)) as [string, string, string];

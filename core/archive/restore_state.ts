@@ -1,5 +1,5 @@
 import { NodeError } from "../base/errors.ts";
-import { timeText } from "../base/time_text.ts";
+import { timeText } from "../base/text/time_text.ts";
 import type { AsOf } from "../service/sql.ts";
 import { decodeDropNote, type DropNote } from "./drop_note.ts";
 import type { IsForeign } from "./history/foreign_files.ts";

@@ -1,4 +1,4 @@
-import { CLOCK_STEP_MS_MIN, type ClockRun, positionsAt } from "../base/clock_runs.ts";
+import { CLOCK_STEP_MS_MIN, type ClockRun, positionsAt } from "../base/history/clock_runs.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { LtxHeader } from "./ltx/header.ts";
 import { SNAPSHOT_LEVEL } from "./names.ts";

@@ -3,7 +3,7 @@
  * status. Each code specifies whether a retry is safe and whether the write may have committed despite the
  * error (promise 5).
  */
-import { truncate, truncateStrings } from "./truncate.ts";
+import { truncate, truncateStrings } from "./text/truncate.ts";
 
 /**
  * - `safe`: the request had no effect and can be retried on any node.

@@ -2,7 +2,7 @@
  * The interfaces through which the core reaches the outside world. Each port has a real implementation in
  * `core/host` or `net/peer` and a simulated one. `tests/contracts` runs the same tests against both.
  */
-import type { DirectoryUsage } from "./disk_usage.ts";
+import type { DirectoryUsage } from "./resources/disk_usage.ts";
 import type { Message } from "../raft/message.ts";
 import type { Milliseconds, NodeId } from "./ids.ts";
 

@@ -1,7 +1,7 @@
 /** Turns the shares of a memory budget into limits for executors, and keeps an executor within them. */
 import type { Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
-import type { MemoryShares } from "../base/memory_budget.ts";
+import type { MemoryShares } from "../base/resources/memory_budget.ts";
 import type { ScriptLimits } from "../sql/procedures/script_engine.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import { SESSION_BYTES_DEFAULT } from "./process/open_sessions.ts";

@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { PoolFixture } from "../../tests/support/pool_fixture.ts";
-import { divideMemory } from "../base/memory_budget.ts";
+import { divideMemory } from "../base/resources/memory_budget.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../sql/session_limits.ts";
 import { executorBudget, MemoryKeeper, sessionShare } from "./executor_memory.ts";
 

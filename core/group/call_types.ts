@@ -10,7 +10,7 @@ import type { CatalogDatabase } from "../pages/catalog.ts";
 import type { FleetChange } from "../pages/placements.ts";
 import type { SnapshotMetadata } from "../raft/message.ts";
 import type { ArchiveStatus } from "../service/cluster.ts";
-import type { FirstUseLimits } from "../base/first_use.ts";
+import type { FirstUseLimits } from "../base/tables/first_use.ts";
 
 /** The archive report that the leader sends to each node. */
 export interface ArchiveReport {

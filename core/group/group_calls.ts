@@ -4,7 +4,7 @@
  * the calls.
  */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber } from "../base/ids.ts";
-import type { NameRange } from "../base/name_range.ts";
+import type { NameRange } from "../base/names/name_range.ts";
 import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";

@@ -1,7 +1,7 @@
 import type { ArchiveOptions } from "../archive/archive_options.ts";
 import { ChangedPages } from "../archive/write/changed_pages.ts";
-import { bufferLimits } from "../base/buffer_limits.ts";
-import type { MemoryShares } from "../base/memory_budget.ts";
+import { bufferLimits } from "../base/resources/buffer_limits.ts";
+import type { MemoryShares } from "../base/resources/memory_budget.ts";
 import { NodeError } from "../base/errors.ts";
 import type { GroupId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";

@@ -4,7 +4,7 @@ import type { Caller } from "../base/ports.ts";
 import type { PageStore } from "../pages/page_store.ts";
 import { decodeMembership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
-import { isRevocation } from "../base/revoked_tokens.ts";
+import { isRevocation } from "../base/tables/revoked_tokens.ts";
 import type { Driver } from "./driver.ts";
 import { fleetHandlers } from "./fleet/fleet_handlers.ts";
 import type { Group } from "./group.ts";

@@ -1,5 +1,5 @@
 import type { ArchiveOptions } from "../archive/archive_options.ts";
-import type { MemoryShares } from "../base/memory_budget.ts";
+import type { MemoryShares } from "../base/resources/memory_budget.ts";
 import type { Milliseconds, NodeId } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, PeerAddress, Random, Transport } from "../base/ports.ts";
 import type { SqlPool } from "../executor/pool/pool.ts";

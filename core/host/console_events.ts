@@ -1,5 +1,5 @@
 import type { EventSink } from "../base/ports.ts";
-import { truncateStrings } from "../base/truncate.ts";
+import { truncateStrings } from "../base/text/truncate.ts";
 import { writeLogLine } from "./server_log.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";

@@ -2,7 +2,7 @@
  * Measures a node's files and processes. Processes are measured with standard Unix programs, because Deno
  * cannot read /proc without `--allow-all`.
  */
-import type { DirectoryUsage } from "../base/disk_usage.ts";
+import type { DirectoryUsage } from "../base/resources/disk_usage.ts";
 import type { HostUsage } from "../base/ports.ts";
 import { outputOf } from "./optional_program.ts";
 

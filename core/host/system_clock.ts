@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
-import { TimerDelays } from "../base/timer_delays.ts";
+import { TimerDelays } from "../base/monitoring/timer_delays.ts";
 
 /** A timer that may fire together with any other timer from `earliestMs` on. */
 interface SlackTimer {

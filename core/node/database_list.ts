@@ -1,7 +1,7 @@
 import { LIMITS } from "../base/limits.ts";
-import type { NameRange } from "../base/name_range.ts";
+import type { NameRange } from "../base/names/name_range.ts";
 import type { Clock } from "../base/ports.ts";
-import { sleep } from "../base/sleep.ts";
+import { sleep } from "../base/async/sleep.ts";
 import type { DatabaseDescription } from "../service/databases.ts";
 
 /**

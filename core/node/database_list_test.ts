@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { LIMITS } from "../base/limits.ts";
-import { inRange, type NameRange } from "../base/name_range.ts";
+import { inRange, type NameRange } from "../base/names/name_range.ts";
 
 Deno.test("the database list honors the requested range as databases are created and dropped, including on a spare", async () => {
   const cluster = await NodeCluster.start(1);

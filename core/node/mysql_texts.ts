@@ -1,4 +1,4 @@
-import type { MemoryShares } from "../base/memory_budget.ts";
+import type { MemoryShares } from "../base/resources/memory_budget.ts";
 import type { KeptText } from "../service/statistics.ts";
 import { READ_LENGTH_MAX } from "../sql/statistics/normalized_text.ts";
 import { keyOf } from "../sql/statistics/tally.ts";

@@ -2,7 +2,7 @@ import { trustedStatement, trustedTransaction, trustedWrite } from "./default_ca
 import { callText } from "../sql_text/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
-import { inRange, type NameRange } from "../base/name_range.ts";
+import { inRange, type NameRange } from "../base/names/name_range.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { requireValidName } from "../group/database_name.ts";
 import { markingUndone } from "../group/final_call.ts";

@@ -1,4 +1,4 @@
-import { usedBytes } from "../base/disk_usage.ts";
+import { usedBytes } from "../base/resources/disk_usage.ts";
 import { isCleanCopy } from "../group/writes/catalog_changes.ts";
 import type { SqlPool } from "../executor/pool/pool.ts";
 import type { Group } from "../group/group.ts";

@@ -27,7 +27,7 @@ import { Ticker } from "./ticker.ts";
 import { Traffic } from "./traffic/traffic.ts";
 import { StatementStatistics } from "../executor/monitoring/statement_statistics.ts";
 import { StatisticsReports } from "./statistics_reports.ts";
-import { sleepUntil } from "../base/sleep.ts";
+import { sleepUntil } from "../base/async/sleep.ts";
 
 /** Long enough for several rounds of an election with the default timeout. */
 const ISOLATED_MS_MIN = 5_000;

@@ -1,4 +1,4 @@
-import type { ByteBudget } from "../base/buffer_limits.ts";
+import type { ByteBudget } from "../base/resources/buffer_limits.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { CallOnce, HostUsage, Transport } from "../base/ports.ts";
 import type { StartExecutor } from "../executor/pool/slots.ts";

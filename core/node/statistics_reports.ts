@@ -1,6 +1,6 @@
 import { NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
-import { matches } from "../base/name_pattern.ts";
+import { matches } from "../base/names/name_pattern.ts";
 import type { RecentRun, StatementStatistics } from "../executor/monitoring/statement_statistics.ts";
 import type { KnownMembers } from "../group/members/known_members.ts";
 import type { PageStore } from "../pages/page_store.ts";

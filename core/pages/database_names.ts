@@ -1,4 +1,4 @@
-import { SortedMap } from "../base/sorted_map.ts";
+import { SortedMap } from "../base/collections/sorted_map.ts";
 import { nameInFile } from "./checkpoint_meta.ts";
 import type { Database } from "./database.ts";
 

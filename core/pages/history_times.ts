@@ -1,4 +1,4 @@
-import { CLOCK_STEP_MS_MIN, positionsAt } from "../base/clock_runs.ts";
+import { CLOCK_STEP_MS_MIN, positionsAt } from "../base/history/clock_runs.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 

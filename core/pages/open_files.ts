@@ -1,4 +1,4 @@
-import { RecentMap } from "../base/recent_map.ts";
+import { RecentMap } from "../base/collections/recent_map.ts";
 import type { SumBlock } from "./page_sums.ts";
 
 /** The memory for the checksums of small databases. It covers about 1,000 databases of 512 KiB. */

@@ -4,7 +4,7 @@
  */
 import type { PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
-import type { RecentMap } from "../base/recent_map.ts";
+import type { RecentMap } from "../base/collections/recent_map.ts";
 import { ByteWriter } from "../codec/byte_writer.ts";
 import { crc32 } from "../codec/crc32.ts";
 

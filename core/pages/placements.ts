@@ -1,9 +1,9 @@
 /** A cluster's replicated knowledge of its fleet, and the fence that follows from it. See `core/group/fleet/`. */
 import { NodeError } from "../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
-import { databaseMoved } from "../base/move_errors.ts";
+import { databaseMoved } from "../base/failures/move_errors.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
-import { timeText } from "../base/time_text.ts";
+import { timeText } from "../base/text/time_text.ts";
 
 export interface FleetCluster {
   /** The name is never reused, except by the cluster's replacement. */

@@ -1,5 +1,5 @@
 /** Typed calls in both directions between two processes of one node. Both run the same program, so the messages need no version. */
-import { Abort } from "../base/abort.ts";
+import { Abort } from "../base/async/abort.ts";
 import { type ErrorRecord, fromErrorRecord, NodeError, toErrorRecord } from "../base/errors.ts";
 import type { CancelSignal, EndOfTurn, MessagePipe } from "../base/ports.ts";
 

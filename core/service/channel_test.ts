@@ -2,7 +2,7 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { MemoryPipe } from "../../tests/support/memory_pipe.ts";
-import { Abort } from "../base/abort.ts";
+import { Abort } from "../base/async/abort.ts";
 import { NodeError } from "../base/errors.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import { Channel } from "./channel.ts";

@@ -1,4 +1,4 @@
-import type { DiskUsage } from "../base/disk_usage.ts";
+import type { DiskUsage } from "../base/resources/disk_usage.ts";
 import type { RefusedStatement } from "../executor/scheduling/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
 import type { MemberAddresses, MemberPreferences, MemberTraits } from "../raft/membership.ts";
@@ -36,7 +36,7 @@ export interface Cluster {
   transferLeadership(to: NodeId | undefined, timeoutMs: Milliseconds): Promise<{ leaderId: NodeId }>;
   /**
    * Continues the Raft log in an index range that no earlier cluster used, and returns the range's start. This
-   * causes an election and discards the history in the log. See `core/base/index_range.ts`.
+   * causes an election and discards the history in the log. See `core/base/history/index_range.ts`.
    */
   beginIndexRange(timeoutMs: Milliseconds): Promise<LogIndex>;
   /**

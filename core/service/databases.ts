@@ -1,7 +1,7 @@
 import type { NodeError } from "../base/errors.ts";
-import type { FirstUseLimits } from "../base/first_use.ts";
+import type { FirstUseLimits } from "../base/tables/first_use.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
-import type { NameRange } from "../base/name_range.ts";
+import type { NameRange } from "../base/names/name_range.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { EncodedFields, ResultFormat } from "../sql/values.ts";
 import type { AsOf } from "./sql.ts";

@@ -1,6 +1,6 @@
 /** A fleet is a set of clusters that share one namespace of databases. See `core/group/fleet/README.md`. */
 import type { Milliseconds, PageNumber } from "../base/ids.ts";
-import type { NameRange } from "../base/name_range.ts";
+import type { NameRange } from "../base/names/name_range.ts";
 import type { Arrival, FleetCluster, Placement } from "../pages/placements.ts";
 
 export type { Arrival, FleetCluster };

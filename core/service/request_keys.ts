@@ -1,7 +1,7 @@
-import { isSince05 } from "../base/cluster_lineage.ts";
+import { isSince05 } from "../base/history/cluster_lineage.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
-import { expiredKeyTime, nextKeyTime } from "../base/key_age.ts";
+import { expiredKeyTime, nextKeyTime } from "../base/tables/key_age.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, EventSink } from "../base/ports.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../base/settings.ts";

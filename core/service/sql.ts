@@ -1,7 +1,7 @@
 import type { Caller } from "../base/caller.ts";
 import type { ErrorRecord } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
-import type { MaybePromise } from "../base/maybe_promise.ts";
+import type { MaybePromise } from "../base/async/maybe_promise.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type {
   ActiveStatement,

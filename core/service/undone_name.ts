@@ -1,6 +1,6 @@
 /** A rollback keeps the replaced database under a new name. This module generates the default name. */
 import { LIMITS } from "../base/limits.ts";
-import { timeText } from "../base/time_text.ts";
+import { timeText } from "../base/text/time_text.ts";
 
 const SUFFIX = /-undone-\d{8}-\d{6}(?:-\d+)?$/;
 

@@ -1,4 +1,4 @@
-import { RecentMap } from "../base/recent_map.ts";
+import { RecentMap } from "../base/collections/recent_map.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 
 /** Caches compiled statements by their SQL, and finalizes the least recently used ones. */

@@ -1,5 +1,5 @@
 /** Parses an INSERT whose rows are all written out, so that their rowids can be chosen in advance. */
-import { RecentMap } from "../base/recent_map.ts";
+import { RecentMap } from "../base/collections/recent_map.ts";
 import type { SqlToken } from "./sql_tokens.ts";
 import { keywordOf } from "./statements.ts";
 import { TokenReader } from "./token_reader.ts";

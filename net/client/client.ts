@@ -1,4 +1,4 @@
-import { inRange, type NameRange } from "../../core/base/name_range.ts";
+import { inRange, type NameRange } from "../../core/base/names/name_range.ts";
 import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";

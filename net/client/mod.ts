@@ -62,7 +62,7 @@ export type {
   Statistics,
   StatisticsOptions,
 } from "./cluster/statistics_types.ts";
-export type { DiskUsage } from "../../core/base/disk_usage.ts";
+export type { DiskUsage } from "../../core/base/resources/disk_usage.ts";
 export type { CallSeries, DatabaseTraffic, MemberTraffic, Traffic } from "./cluster/traffic_types.ts";
 export type { Grant, Me, NewToken, TokenInfo } from "./cluster/token_types.ts";
 export type {

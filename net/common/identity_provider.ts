@@ -1,4 +1,4 @@
-import type { FirstUseLimits } from "../../core/base/first_use.ts";
+import type { FirstUseLimits } from "../../core/base/tables/first_use.ts";
 
 /** The identity provider whose tokens identify end users, and what those users may do. */
 export interface ProviderOptions {

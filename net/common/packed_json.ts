@@ -1,9 +1,9 @@
 /**
- * Converts values to and from tagged JSON (`core/base/json_tags.ts`), the encoding for procedures, jobs and
+ * Converts values to and from tagged JSON (`core/base/json/json_tags.ts`), the encoding for procedures, jobs and
  * the cache. These functions also run inside modules, so they use only core JavaScript and no platform APIs.
  */
 import { decodeBytes, encodeBytes } from "../../core/base/base64.ts";
-import { type JsonFields, tagName, validTag } from "../../core/base/json_tags.ts";
+import { type JsonFields, tagName, validTag } from "../../core/base/json/json_tags.ts";
 import { warnOnce } from "./warn_once.ts";
 
 /**

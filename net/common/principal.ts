@@ -5,7 +5,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import type { TenantTemplate } from "./identity_provider.ts";
-import { matches } from "../../core/base/name_pattern.ts";
+import { matches } from "../../core/base/names/name_pattern.ts";
 
 /**
  * Permissions in ascending order. Each permission includes all lower permissions. `schema` also allows

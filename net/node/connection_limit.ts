@@ -1,4 +1,4 @@
-import { connectionCountOf } from "../../core/base/buffer_limits.ts";
+import { connectionCountOf } from "../../core/base/resources/buffer_limits.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { ConsoleEvents } from "../../core/host/console_events.ts";
 import { countFreeFiles } from "../../core/host/open_files.ts";

@@ -1,5 +1,5 @@
 /** Starts a node from its options. `walraft serve` and embedded nodes both use this module. */
-import { bufferLimits } from "../../core/base/buffer_limits.ts";
+import { bufferLimits } from "../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import { reportMissingPermissions } from "../../core/host/system_permissions.ts";
 import type { NewMember } from "../../core/service/cluster.ts";

@@ -2,7 +2,7 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { Clock } from "../../core/base/ports.ts";
-import { sleep } from "../../core/base/sleep.ts";
+import { sleep } from "../../core/base/async/sleep.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { HranaService } from "../protocols/hrana/service.ts";
 import type { Drain } from "../server/waits/drain.ts";

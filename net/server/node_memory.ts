@@ -1,5 +1,9 @@
 /** Sizes a node's pools and caches from its options and from the container's memory limit. */
-import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../core/base/memory_budget.ts";
+import {
+  divideMemory,
+  MEMORY_BYTES_MIN,
+  type MemoryShares,
+} from "../../core/base/resources/memory_budget.ts";
 import { cacheBytesMax, openBytesPerProcess } from "../../core/executor/executor_memory.ts";
 import { SESSION_BYTES_DEFAULT } from "../../core/executor/process/open_sessions.ts";
 import { EXTRA_MAX } from "../../core/executor/pool/slots.ts";

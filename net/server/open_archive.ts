@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
-import { bufferLimits } from "../../core/base/buffer_limits.ts";
+import { bufferLimits } from "../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { EventSink } from "../../core/base/ports.ts";
 import { messageOf } from "../../core/base/thrown.ts";

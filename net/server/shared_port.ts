@@ -1,7 +1,7 @@
 /** Connects a node's HTTP port to its serving processes. */
 import { sessionShare } from "../../core/executor/executor_memory.ts";
 import { setImmediate } from "node:timers";
-import { bufferLimits } from "../../core/base/buffer_limits.ts";
+import { bufferLimits } from "../../core/base/resources/buffer_limits.ts";
 import type { EventSink } from "../../core/base/ports.ts";
 import type { ExecutorFile } from "../../core/host/executor/executor_file.ts";
 import { containerMemoryBytes } from "../../core/host/process_memory.ts";

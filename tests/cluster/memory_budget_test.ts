@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { processMemory } from "../../bench/support/process_memory.ts";
-import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/memory_budget.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
 /** Selects `count` rows of 100,000 bytes. */

@@ -1,7 +1,7 @@
 /** Pins the two records of a cluster's release. Existing clusters store them, so never change these values. */
 import { deepStrictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { drawClusterId, drawSuccessorId, isSince05 } from "../../core/base/cluster_lineage.ts";
+import { drawClusterId, drawSuccessorId, isSince05 } from "../../core/base/history/cluster_lineage.ts";
 import {
   compatibilityOf,
   compatibilityWrites,

@@ -1,7 +1,7 @@
 /** Checks that the healthy nodes serve requests while a minority is sick. */
 import { NodeError } from "../../core/base/errors.ts";
 import type { Clock } from "../../core/base/ports.ts";
-import { sleep } from "../../core/base/sleep.ts";
+import { sleep } from "../../core/base/async/sleep.ts";
 import type { Clients } from "./clients.ts";
 import type { Machine } from "./sim_cluster.ts";
 

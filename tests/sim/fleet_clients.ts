@@ -1,7 +1,7 @@
 /** The applications and the operator in a simulated fleet. They follow redirects, as the real client does. */
 import { NodeError } from "../../core/base/errors.ts";
 import { AS_ROWS, toRows } from "../../core/base/settings.ts";
-import { sleep } from "../../core/base/sleep.ts";
+import { sleep } from "../../core/base/async/sleep.ts";
 import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { moveDatabase, PagesDiffer, type RunStep } from "../../net/cli/fleet/move_database.ts";

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock, Disk, DiskFile } from "../../core/base/ports.ts";
-import { sleep } from "../../core/base/sleep.ts";
+import { sleep } from "../../core/base/async/sleep.ts";
 import { SimCrash } from "../support/sim_disk.ts";
 
 /**

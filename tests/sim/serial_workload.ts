@@ -1,6 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
-import { sleep } from "../../core/base/sleep.ts";
+import { sleep } from "../../core/base/async/sleep.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import { checkSerial, contentsQuery } from "./check_serial.ts";
 import { Clients, Lost } from "./clients.ts";

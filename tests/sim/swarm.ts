@@ -1,6 +1,6 @@
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
-import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/memory_budget.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
 import type { NodeTuning } from "../support/node_cluster.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import { STORE_FAULTS } from "./sim_store.ts";

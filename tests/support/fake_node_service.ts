@@ -1,6 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { ForwardedMessages } from "../../core/node/calls/forwarded_messages.ts";
-import { inRange, type NameRange } from "../../core/base/name_range.ts";
+import { inRange, type NameRange } from "../../core/base/names/name_range.ts";
 import type { ChangesRequest, ChangesResponse } from "../../core/service/changes.ts";
 import type {
   ClusterStatus,

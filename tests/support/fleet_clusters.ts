@@ -2,7 +2,7 @@
 import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { NodeId } from "../../core/base/ids.ts";
-import { sleep } from "../../core/base/sleep.ts";
+import { sleep } from "../../core/base/async/sleep.ts";
 import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { moveDatabase, type MovePlan, type RunStep } from "../../net/cli/fleet/move_database.ts";

@@ -17,7 +17,7 @@ import { SqlPool } from "../../core/executor/pool/pool.ts";
 import type { ExecutorLost, Running, WriteWork } from "../../core/executor/pool/job.ts";
 import { SlowStatements } from "../../core/executor/monitoring/slow_statements.ts";
 import { Quarantine } from "../../core/executor/scheduling/quarantine.ts";
-import type { MemoryShares } from "../../core/base/memory_budget.ts";
+import type { MemoryShares } from "../../core/base/resources/memory_budget.ts";
 import type { WriteJob } from "../../core/sql/writer/writer_session.ts";
 import { ManualClock } from "./manual_clock.ts";
 

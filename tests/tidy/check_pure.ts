@@ -2,6 +2,7 @@
  * Part of `deno task check`: type-checks the pure directories with `pure.json`, which declares neither Deno nor
  * timers. Files are listed individually because `deno check` cannot exclude a directory's tests.
  */
+import { readdirSync } from "node:fs";
 import { isTest } from "./import_rules.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -13,7 +14,7 @@ const PURE_DIRECTORIES = ["core/base", "core/sql_text", "core/raft", "core/codec
 
 let isPure = true;
 for (const directory of PURE_DIRECTORIES) {
-  const names = [...Deno.readDirSync(new URL(directory, ROOT))].map((entry) => entry.name);
+  const names = readdirSync(new URL(directory, ROOT), { recursive: true, encoding: "utf8" });
   const files = names.filter((name) => name.endsWith(".ts") && !isTest(name));
   const { success } = await new Deno.Command(Deno.execPath(), {
     args: [

@@ -2,7 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { messageOf } from "../../base/thrown.ts";
-import { timeText } from "../../base/time_text.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import type { Database } from "../../pages/database.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";

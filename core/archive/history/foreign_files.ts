@@ -1,4 +1,4 @@
-import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import type { FileOrigin } from "../ltx/header.ts";
 import type { ObjectStore } from "../object_store.ts";
 import { clusterHashOf, type Owner, readOwners } from "../owners.ts";

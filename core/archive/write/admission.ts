@@ -2,7 +2,7 @@
  * Decides whether this cluster may write to the archive. Nothing is written or deleted until the cluster is
  * admitted.
  */
-import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";

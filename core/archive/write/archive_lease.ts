@@ -1,8 +1,8 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { DATABASE_NAME_PATTERN } from "../../base/limits.ts";
-import { RecentMap } from "../../base/recent_map.ts";
-import { timeText } from "../../base/time_text.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { markOf } from "../history/foreign_files.ts";
 import type { HistoryMark } from "../history/own_history.ts";
 import type { LtxHeader } from "../ltx/header.ts";

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ArchiveStatus } from "../../service/cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
 import { Admission, type AdmissionDeps, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";

@@ -1,4 +1,4 @@
-import { CLOCK_STEP_MS_MIN } from "../../base/clock_runs.ts";
+import { CLOCK_STEP_MS_MIN } from "../../base/history/clock_runs.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../object_store.ts";
 
 /** The number of objects that S3 lists or deletes per request. */

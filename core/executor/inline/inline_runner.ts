@@ -1,7 +1,7 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { ReaderSession } from "../../sql/reader_session.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { ExecutorCoreOptions } from "../process/executor_core.ts";

@@ -1,6 +1,6 @@
 import type { DatabaseId, GroupId, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { InlineSql } from "../messages.ts";
 
 /** Maximum number of distinct SQL strings, which take about 2 MB at most. */

@@ -1,6 +1,6 @@
 import type { GroupId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { Database } from "../../pages/database.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";

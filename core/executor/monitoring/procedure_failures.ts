@@ -1,8 +1,8 @@
 import { BUILT_IN_PERMISSIONS } from "../../sql_text/call_statement.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import { LimitedEvents } from "../../base/limited_events.ts";
+import { LimitedEvents } from "../../base/monitoring/limited_events.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { identityOf, type Tally } from "../../sql/statistics/tally.ts";
 
 /** The same error is logged once in this period, so that a frequent error does not use up the rate limit. */

@@ -1,5 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
-import { LimitedEvents } from "../../base/limited_events.ts";
+import { LimitedEvents } from "../../base/monitoring/limited_events.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { textWithoutValues } from "../../sql/text_without_values.ts";
 import type { ActiveStatement } from "./active_statement.ts";

@@ -1,6 +1,6 @@
 import { type ErrorCode, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import type { MemoryShares } from "../../base/memory_budget.ts";
+import type { MemoryShares } from "../../base/resources/memory_budget.ts";
 import type { Clock } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";

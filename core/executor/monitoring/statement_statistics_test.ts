@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { MEMORY_BYTES_MIN } from "../../base/memory_budget.ts";
+import { MEMORY_BYTES_MIN } from "../../base/resources/memory_budget.ts";
 import type { Database } from "../../pages/database.ts";
 import { addTally, collect, newTally, p99Of } from "../../sql/statistics/tally.ts";
 import { StatementStatistics } from "./statement_statistics.ts";

@@ -1,5 +1,5 @@
 import type { GroupId } from "../../base/ids.ts";
-import type { MemoryShares } from "../../base/memory_budget.ts";
+import type { MemoryShares } from "../../base/resources/memory_budget.ts";
 import type { Clock, EndOfTurn, EventSink } from "../../base/ports.ts";
 import type { Database } from "../../pages/database.ts";
 import type { CorruptPageReport } from "../messages.ts";

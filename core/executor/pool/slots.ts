@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { GroupId, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
 import type { Database } from "../../pages/database.ts";
 import { FeedCursor } from "../../pages/feed.ts";

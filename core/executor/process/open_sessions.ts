@@ -1,4 +1,4 @@
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { INSTANCE_BYTES, InstancePool } from "../../sql/instance_pool.ts";
 import { ParsedSchemas } from "../../sql/parsed_schemas.ts";
 

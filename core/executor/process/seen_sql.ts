@@ -1,5 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { SLOW_MS_MIN } from "../scheduling/costs.ts";
 import { CHECKS_MAX } from "../inline/run_guard.ts";
 

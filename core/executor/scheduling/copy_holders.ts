@@ -1,5 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { CheckpointOrder } from "../../pages/checkpoint_plan.ts";
 import type { QueryJob } from "../pool/job.ts";
 import { IDLE_COPY_MS_MAX } from "../pool/pool_timing.ts";

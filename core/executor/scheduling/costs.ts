@@ -1,6 +1,6 @@
 import { isCall } from "../../sql_text/call_statement.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { PagesJob } from "../messages.ts";
 
 /**

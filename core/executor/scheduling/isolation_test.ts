@@ -1,7 +1,7 @@
 /** Tests that databases do not delay each other under a memory budget that allows two executors. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { PoolFixture, type ScriptedExecutor } from "../../../tests/support/pool_fixture.ts";
-import { divideMemory } from "../../base/memory_budget.ts";
+import { divideMemory } from "../../base/resources/memory_budget.ts";
 
 class Tenants extends PoolFixture {
   /** Both executors are ready, and the costs of the queries `short` and `long` are known. */

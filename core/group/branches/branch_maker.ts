@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { Database } from "../../pages/database.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import type { RestoreAsOfResponse } from "../../service/databases.ts";

@@ -2,8 +2,13 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
-import { sleep } from "../../base/sleep.ts";
-import { addUsedNames, CREATION_RATE_LIMIT, USED_NAMES_TABLE, type UsedName } from "../../base/first_use.ts";
+import { sleep } from "../../base/async/sleep.ts";
+import {
+  addUsedNames,
+  CREATION_RATE_LIMIT,
+  USED_NAMES_TABLE,
+  type UsedName,
+} from "../../base/tables/first_use.ts";
 import type { RestoreAsOfResponse } from "../../service/databases.ts";
 import { isUndoneName } from "../../service/undone_name.ts";
 import type { FirstUseRequest } from "../call_types.ts";

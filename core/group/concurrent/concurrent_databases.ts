@@ -1,5 +1,5 @@
 import type { LogIndex } from "../../base/ids.ts";
-import type { MaybePromise } from "../../base/maybe_promise.ts";
+import type { MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { Clock } from "../../base/ports.ts";
 import { AS_ROWS, toRows } from "../../base/settings.ts";
 import type { ActiveStatement } from "../../executor/monitoring/active_statement.ts";

@@ -1,5 +1,5 @@
 import { assertDefined } from "../../base/assert.ts";
-import type { ByteBudget } from "../../base/buffer_limits.ts";
+import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { andThen, type MaybePromise } from "../../base/maybe_promise.ts";
+import { andThen, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { View } from "../../pages/database.ts";

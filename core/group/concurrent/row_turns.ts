@@ -1,6 +1,6 @@
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { hashRequest } from "../../sql/writer/request_hash.ts";
 import type { Statement } from "../../sql/values.ts";
 

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import { inRange } from "../../base/name_range.ts";
-import { sleepUntil } from "../../base/sleep.ts";
+import { inRange } from "../../base/names/name_range.ts";
+import { sleepUntil } from "../../base/async/sleep.ts";
 import type { Group } from "../group.ts";
 import type { GroupHandlers } from "../group_calls.ts";
 import type { GroupFleet } from "./group_fleet.ts";

@@ -1,4 +1,4 @@
-import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { clusterNamed, databaseMoving, type FleetMembership, isPending } from "../../pages/placements.ts";
 import type { Location } from "../../service/fleet.ts";

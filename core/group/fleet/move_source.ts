@@ -2,7 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { clusterNamed, databaseMoving, type Placement } from "../../pages/placements.ts";
 import type { FleetSteps, PageChunk, Round, UnfinishedMove } from "../../service/fleet.ts";
 import { type FleetDeps, refusal, requireMembership, startOver } from "./fleet_deps.ts";

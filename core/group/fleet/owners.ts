@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import { databaseMoved } from "../../base/move_errors.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { databaseMoved } from "../../base/failures/move_errors.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { clusterNamed, databaseMoving, isPending, type Placement } from "../../pages/placements.ts";
 import { requireValidName } from "../database_name.ts";

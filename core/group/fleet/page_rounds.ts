@@ -1,6 +1,6 @@
 import type { PageNumber } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { ViewPages } from "../../executor/pool/view_pages.ts";
 import type { Database, View } from "../../pages/database.ts";

@@ -1,9 +1,9 @@
-import { isSuccessor } from "../../base/cluster_lineage.ts";
-import { forEachConcurrently } from "../../base/concurrently.ts";
+import { isSuccessor } from "../../base/history/cluster_lineage.ts";
+import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import { NodeError } from "../../base/errors.ts";
-import { USED_NAMES_TABLE, type UsedName } from "../../base/first_use.ts";
+import { USED_NAMES_TABLE, type UsedName } from "../../base/tables/first_use.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import { nextFleetRange } from "../../base/index_range.ts";
+import { nextFleetRange } from "../../base/history/index_range.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { messageOf } from "../../base/thrown.ts";

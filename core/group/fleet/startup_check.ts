@@ -1,7 +1,7 @@
-import { forEachConcurrently } from "../../base/concurrently.ts";
+import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
-import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { FleetMembership } from "../../pages/placements.ts";

@@ -1,6 +1,6 @@
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { Log } from "../../log/log.ts";
 import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";

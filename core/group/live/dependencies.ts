@@ -1,4 +1,4 @@
-import type { ByteBudget } from "../../base/buffer_limits.ts";
+import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import { readSetBytes } from "../../executor/jobs/live_job.ts";
 import { WHOLE_PAGE } from "../../sql/recording/cell_marks.ts";

@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { StoreFixture } from "../../../tests/support/store_fixture.ts";
-import { byteBudget } from "../../base/buffer_limits.ts";
+import { byteBudget } from "../../base/resources/buffer_limits.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { LiveRun } from "../../executor/jobs/live_job.ts";
 import { ChangedPages } from "./changed_pages.ts";

@@ -1,8 +1,13 @@
-import { bufferLimits, type ByteBudget, byteBudget, orRaiseMemory } from "../../base/buffer_limits.ts";
+import {
+  bufferLimits,
+  type ByteBudget,
+  byteBudget,
+  orRaiseMemory,
+} from "../../base/resources/buffer_limits.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { MemoryShares } from "../../base/memory_budget.ts";
+import type { MemoryShares } from "../../base/resources/memory_budget.ts";
 import { toBytes } from "../../codec/frames.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { Quarantine } from "../../executor/scheduling/quarantine.ts";

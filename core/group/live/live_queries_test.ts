@@ -5,7 +5,7 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { Subscription } from "../../../tests/support/subscription.ts";
 import { TRUSTED_CALLER } from "../../base/caller.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { divideMemory, MEMORY_BYTES_MIN } from "../../base/memory_budget.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../base/resources/memory_budget.ts";
 import { fromBytes, toBytes } from "../../codec/frames.ts";
 import type { PoolQuery } from "../../executor/pool/job.ts";
 import type { LiveOutcomes } from "../../executor/jobs/live_job.ts";

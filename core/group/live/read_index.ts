@@ -1,4 +1,4 @@
-import type { ByteBudget } from "../../base/buffer_limits.ts";
+import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import type { PageNumber } from "../../base/ids.ts";
 import { WHOLE_PAGE } from "../../sql/recording/cell_marks.ts";
 import type { ReadSet } from "../../sql/recording/page_recording.ts";

@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
-import { sleep, sleepUntil } from "../../base/sleep.ts";
+import { sleep, sleepUntil } from "../../base/async/sleep.ts";
 import {
   addressesOf,
   hasAddresses,

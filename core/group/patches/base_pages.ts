@@ -1,6 +1,6 @@
 import { AssertionError } from "../../base/assert.ts";
-import { bufferLimits } from "../../base/buffer_limits.ts";
-import { forEachConcurrently } from "../../base/concurrently.ts";
+import { bufferLimits } from "../../base/resources/buffer_limits.ts";
+import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import type { DatabaseId, LogIndex, PageNumber } from "../../base/ids.ts";
 import type { DiskFile } from "../../base/ports.ts";
 import type { CheckpointState, Database } from "../../pages/database.ts";

@@ -1,6 +1,6 @@
-import { bufferLimits } from "../../base/buffer_limits.ts";
+import { bufferLimits } from "../../base/resources/buffer_limits.ts";
 import type { Milliseconds, PageNumber } from "../../base/ids.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { toError } from "../../base/thrown.ts";
 import { PatchError } from "../../codec/page_patch.ts";
 import { chainHash } from "../../log/record.ts";

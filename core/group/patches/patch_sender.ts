@@ -1,6 +1,6 @@
-import { bufferLimits } from "../../base/buffer_limits.ts";
+import { bufferLimits } from "../../base/resources/buffer_limits.ts";
 import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber, Term } from "../../base/ids.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { EntryBody } from "../../pages/entry_body.ts";
 import type { Entry, LinkProbe, Message, PatchRejection } from "../../raft/message.ts";
 import type { GroupOptions } from "../group_options.ts";

@@ -1,7 +1,7 @@
 /** Tests page patches between whole nodes. The running hash proves that their logs are identical. */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { metric, NodeCluster, type NodeTuning } from "../../../tests/support/node_cluster.ts";
-import { divideMemory, MEMORY_BYTES_MIN } from "../../base/memory_budget.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../base/resources/memory_budget.ts";
 
 const UPDATE = "UPDATE t SET n = n + 1 WHERE id = 1";
 const UPDATE_ALL = "UPDATE t SET n = n + 1";

@@ -4,8 +4,8 @@
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { isFromOtherLog } from "../../base/index_range.ts";
-import { timeText } from "../../base/time_text.ts";
+import { isFromOtherLog } from "../../base/history/index_range.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Arrival } from "../../pages/placements.ts";
 import type { AsOf } from "../../service/sql.ts";

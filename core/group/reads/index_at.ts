@@ -1,8 +1,8 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
-import { timeText } from "../../base/time_text.ts";
+import { sleep } from "../../base/async/sleep.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeEntryBody } from "../../pages/entry_body.ts";
 import type { IndexRange } from "../../pages/history_times.ts";

@@ -1,8 +1,8 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
-import { nextRangeStart } from "../../base/index_range.ts";
+import { nextRangeStart } from "../../base/history/index_range.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Driver } from "../driver.ts";
 import type { Storage } from "./storage.ts";

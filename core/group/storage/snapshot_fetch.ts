@@ -1,4 +1,4 @@
-import { forEachConcurrently } from "../../base/concurrently.ts";
+import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";

@@ -3,7 +3,7 @@
  * commit point. Once it is on disk, the snapshot will be installed, either immediately or at the next
  * startup.
  */
-import { forEachConcurrently } from "../../base/concurrently.ts";
+import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import type { DatabaseId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Disk } from "../../base/ports.ts";

@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { toError } from "../../base/thrown.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import type { Log } from "../../log/log.ts";

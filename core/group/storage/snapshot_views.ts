@@ -3,7 +3,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { Catalog } from "../../pages/catalog.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";

@@ -8,7 +8,7 @@ import {
   REVOKED_TABLE,
   SELECT_ACCESS,
   type TokenAccess,
-} from "../../base/revoked_tokens.ts";
+} from "../../base/tables/revoked_tokens.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { ModuleCodeDeps } from "./module_code.ts";
 

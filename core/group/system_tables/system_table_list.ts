@@ -2,10 +2,10 @@ import { assertDefined } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { isFenced } from "../../base/move_errors.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { isFenced } from "../../base/failures/move_errors.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows, toSettingsError } from "../../base/settings.ts";
-import { addUsedNames, USED_NAMES_TABLE, type UsedName } from "../../base/first_use.ts";
+import { addUsedNames, USED_NAMES_TABLE, type UsedName } from "../../base/tables/first_use.ts";
 import type { Database, View } from "../../pages/database.ts";
 import {
   CODE_PREFIX,

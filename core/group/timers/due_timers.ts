@@ -3,7 +3,7 @@ import { callText } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { LimitedEvents } from "../../base/limited_events.ts";
+import { LimitedEvents } from "../../base/monitoring/limited_events.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { AS_ROWS, isNothingSet, toRows } from "../../base/settings.ts";
 import { ACTIVE_CRON, CRON_SPAN } from "../../sql/procedures/built_in/cron_timers.ts";

@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { andThen, catching, type MaybePromise } from "../../base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { AS_ROWS } from "../../base/settings.ts";
 import { type ActiveStatement, cancelledByOthers } from "../../executor/monitoring/active_statement.ts";

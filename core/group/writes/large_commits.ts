@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { NodeId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 

@@ -2,7 +2,7 @@ import { assert, assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { andThen, catching, type MaybePromise } from "../../base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../base/ports.ts";
 import type { Outcome, TransactionResults, TransactionStep } from "../../executor/messages.ts";
 import {

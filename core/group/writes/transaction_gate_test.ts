@@ -1,7 +1,7 @@
 import { deepStrictEqual, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
 
 const timeoutMs = 30_000;

@@ -1,10 +1,10 @@
 import { assert } from "../../base/assert.ts";
-import { bufferLimits, byteBudget } from "../../base/buffer_limits.ts";
-import type { MemoryShares } from "../../base/memory_budget.ts";
+import { bufferLimits, byteBudget } from "../../base/resources/buffer_limits.ts";
+import type { MemoryShares } from "../../base/resources/memory_budget.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { catching } from "../../base/maybe_promise.ts";
+import { catching } from "../../base/async/maybe_promise.ts";
 import type { CancelSignal, Clock, EndOfTurn } from "../../base/ports.ts";
 import { replacing } from "../../base/replacing.ts";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../base/settings.ts";

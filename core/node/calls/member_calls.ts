@@ -1,4 +1,4 @@
-import { requestRejection } from "../../base/buffer_limits.ts";
+import { requestRejection } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -17,7 +17,7 @@ import {
   type PeerMethods,
   servePeerCall,
 } from "./peer_calls.ts";
-import { sleepUntil } from "../../base/sleep.ts";
+import { sleepUntil } from "../../base/async/sleep.ts";
 
 interface MemberCallsDeps
   extends Pick<NodeRuntimeOptions, "clock" | "nodeId" | "requestBudget" | "electionTimeoutMs"> {

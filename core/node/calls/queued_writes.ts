@@ -1,8 +1,8 @@
 import { assert } from "../../base/assert.ts";
-import { bufferLimits, orRaiseMemory } from "../../base/buffer_limits.ts";
-import type { MemoryShares } from "../../base/memory_budget.ts";
+import { bufferLimits, orRaiseMemory } from "../../base/resources/buffer_limits.ts";
+import type { MemoryShares } from "../../base/resources/memory_budget.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
-import { isWithinFairShare } from "../../base/fair_share.ts";
+import { isWithinFairShare } from "../../base/resources/fair_share.ts";
 import type { Milliseconds, Term } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";

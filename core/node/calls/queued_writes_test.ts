@@ -2,7 +2,7 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../base/errors.ts";
 import type { NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../base/memory_budget.ts";
+import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../base/resources/memory_budget.ts";
 import type { WriteRequest, WriteResponse } from "../../service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";

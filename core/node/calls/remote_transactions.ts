@@ -1,6 +1,6 @@
 import { assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
-import { isWithinFairShare } from "../../base/fair_share.ts";
+import { isWithinFairShare } from "../../base/resources/fair_share.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";

@@ -2,7 +2,7 @@ import { parsePosition } from "../../sql/changes/change_position.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Group } from "../../group/group.ts";
 import {

@@ -1,8 +1,8 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { NameRange } from "../../base/name_range.ts";
-import { sleepUntil } from "../../base/sleep.ts";
+import type { NameRange } from "../../base/names/name_range.ts";
+import { sleepUntil } from "../../base/async/sleep.ts";
 import type { Group } from "../../group/group.ts";
 import { databaseMoving } from "../../pages/placements.ts";
 import type { Fleet, FleetStep, FleetSteps, FleetView, Location } from "../../service/fleet.ts";

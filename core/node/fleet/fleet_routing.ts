@@ -4,13 +4,13 @@
  */
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
-import { isFromOtherLog } from "../../base/index_range.ts";
+import { isFromOtherLog } from "../../base/history/index_range.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { catching, type MaybePromise } from "../../base/maybe_promise.ts";
-import { databaseMoved, isFenced } from "../../base/move_errors.ts";
+import { catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
+import { databaseMoved, isFenced } from "../../base/failures/move_errors.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { notFound } from "../../group/reads/read_path.ts";
 import { databaseLost } from "../../pages/placements.ts";
 import type { Location } from "../../service/fleet.ts";

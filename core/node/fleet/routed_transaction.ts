@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
-import { catching, type MaybePromise } from "../../base/maybe_promise.ts";
-import { isFenced } from "../../base/move_errors.ts";
+import { catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
+import { isFenced } from "../../base/failures/move_errors.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 

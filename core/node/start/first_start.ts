@@ -1,9 +1,9 @@
 import { assert } from "../../base/assert.ts";
-import { drawClusterId } from "../../base/cluster_lineage.ts";
+import { drawClusterId } from "../../base/history/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Caller, CallOnce, Clock, Disk, EventSink, Random } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { beginGroup } from "../../group/group_files.ts";
 import {
   drawId,

@@ -7,7 +7,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { CallOnce, Clock, Disk, EventSink } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import type { DamageError } from "../../log/corruption.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import { clusterIdBytes } from "../../log/node_identity.ts";

@@ -3,10 +3,10 @@
  * node into a single-node cluster that keeps all the data in that node's directory. The cluster gets a new
  * id, so that the former members cannot connect to it.
  */
-import { drawSuccessorId } from "../../base/cluster_lineage.ts";
+import { drawSuccessorId } from "../../base/history/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, LogPosition, Milliseconds, NodeId, Term } from "../../base/ids.ts";
-import { nextRangeStart } from "../../base/index_range.ts";
+import { nextRangeStart } from "../../base/history/index_range.ts";
 import type { Disk, Random } from "../../base/ports.ts";
 import { type CorruptRange, DamageError } from "../../log/corruption.ts";
 import { decodeState, HARD_STATE_PATH, HardStateFile } from "../../log/hard_state.ts";

@@ -7,7 +7,7 @@ import { crc32 } from "../../codec/crc32.ts";
 import { type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
 import { readCatalog } from "../../pages/catalog.ts";
 import { encodeRequest } from "../calls/peer_calls.ts";
-import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { readRemains, recoverData, type RecoveryPlan } from "./recover_data.ts";
 
 const WALL_MS = Date.UTC(2026, 5, 1);

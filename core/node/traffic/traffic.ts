@@ -1,6 +1,6 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { attempt } from "../../base/maybe_promise.ts";
+import { attempt } from "../../base/async/maybe_promise.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { StatementStatistics } from "../../executor/monitoring/statement_statistics.ts";

@@ -1,4 +1,4 @@
-import type { DiskUsage } from "../../base/disk_usage.ts";
+import type { DiskUsage } from "../../base/resources/disk_usage.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";

@@ -1,7 +1,7 @@
 import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
-import { isFromOtherLog } from "../../base/index_range.ts";
+import { isFromOtherLog } from "../../base/history/index_range.ts";
 import type { Clock, EndOfTurn } from "../../base/ports.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/process/executor_core.ts";
 import { InlineRunner } from "../../executor/inline/inline_runner.ts";
 import { DISPLACE_EVERY_MS } from "../../executor/inline/local_executor.ts";

@@ -3,7 +3,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { NodeCluster, type NodeTuning } from "../../../tests/support/node_cluster.ts";
 import { createRows, fillLog, ROW_COUNT, ViewBorrower } from "../../../tests/support/view_borrower.ts";
-import { Abort } from "../../base/abort.ts";
+import { Abort } from "../../base/async/abort.ts";
 import type { NodeId } from "../../base/ids.ts";
 
 const LINEARIZABLE = { level: "linearizable" } as const;

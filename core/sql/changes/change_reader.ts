@@ -2,7 +2,7 @@ import { type ChangePlace, formatPosition, invalidPosition } from "./change_posi
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { schemaCookieOf } from "../../pages/database_header.ts";
 import { type ComparedDatabase, folded } from "../diff/compared_database.ts";
 import type { PageSource } from "../page_source.ts";

@@ -1,4 +1,4 @@
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { type PlainInsert, plainInsertOf } from "../../sql_text/plain_insert.ts";
 import { foldCase, nameOf } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";

@@ -1,4 +1,4 @@
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { explaining } from "../policy/inline_program.ts";
 import type { SqlSession } from "../sql_session.ts";

@@ -1,5 +1,5 @@
 /** QuickJS ignores the locale and options of `toLocale…` and `localeCompare`. These replacements use the host's `Intl`. */
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 
 /** Defaults that do not depend on the node's environment. */

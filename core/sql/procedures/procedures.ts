@@ -1,4 +1,4 @@
-import { readCallInput, readStoredJson, writeCallResult } from "../../base/call_json.ts";
+import { readCallInput, readStoredJson, writeCallResult } from "../../base/json/call_json.ts";
 import { callerText } from "../../base/caller.ts";
 import { isCall, parseCall, type ProcedureCall } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";

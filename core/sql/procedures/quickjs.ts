@@ -10,7 +10,7 @@ import {
 } from "quickjs-emscripten-core";
 import { QuickJSFFI } from "@jitl/quickjs-wasmfile-release-sync/ffi";
 import loadModule from "@jitl/quickjs-wasmfile-release-sync/emscripten-module";
-import { describeRejection, PENDING_WORK } from "../../base/async_failure.ts";
+import { describeRejection, PENDING_WORK } from "../../base/failures/async_failure.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { AsyncWork } from "./async_work.ts";
 import { useSynchronousHostCalls } from "./host_calls.ts";

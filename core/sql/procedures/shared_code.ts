@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { RecentMap } from "../../base/recent_map.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { SqlValue } from "../values.ts";
 import { packCode, unpackCode } from "./packed_code.ts";
 

@@ -1,4 +1,4 @@
-import { wellFormed } from "../../base/utf8.ts";
+import { wellFormed } from "../../base/text/utf8.ts";
 import { OutputBuffer } from "./output_buffer.ts";
 import type { ValueEncoder } from "./value_encoder.ts";
 

@@ -1,4 +1,4 @@
-import { DELIBERATE } from "../../base/deliberate_errors.ts";
+import { DELIBERATE } from "../../base/failures/deliberate_errors.ts";
 import { ERROR_CODES, type ErrorCode, type ErrorRecord } from "../../base/errors.ts";
 
 /** An error whose message quotes no values. */

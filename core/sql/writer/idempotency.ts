@@ -1,5 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
-import { expiredKeyTime, HOUR_MS, nextKeyTime } from "../../base/key_age.ts";
+import { expiredKeyTime, HOUR_MS, nextKeyTime } from "../../base/tables/key_age.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";

@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { errorOf, job, SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { HOUR_MS } from "../../base/key_age.ts";
+import { HOUR_MS } from "../../base/tables/key_age.ts";
 import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 
 const KIB = 1024;

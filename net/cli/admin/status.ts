@@ -1,5 +1,5 @@
 import { messageOf } from "../../../core/base/thrown.ts";
-import { timeText } from "../../../core/base/time_text.ts";
+import { timeText } from "../../../core/base/text/time_text.ts";
 import type {
   ArchiveInfo,
   Client,

@@ -1,5 +1,5 @@
 /** Implements `backup` and `restore` for SQLite files. */
-import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
+import { withoutCaseSuffix } from "../../../core/base/names/case_suffix.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";

@@ -1,6 +1,6 @@
 /** Keeps `restore --all` from reviving what a fleet has left behind: moved databases, old epochs and revoked tokens. */
-import { isFromOtherLog } from "../../../core/base/index_range.ts";
-import { timeText } from "../../../core/base/time_text.ts";
+import { isFromOtherLog } from "../../../core/base/history/index_range.ts";
+import { timeText } from "../../../core/base/text/time_text.ts";
 import { type Client, type DatabaseLocation, type FleetInfo, isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { copyRevocations, copyTokens } from "../fleet/copy_tokens.ts";

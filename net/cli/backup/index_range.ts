@@ -1,4 +1,4 @@
-/** Decides whether `restore --all` moves the cluster to unused log indexes. See `core/base/index_range.ts`. */
+/** Decides whether `restore --all` moves the cluster to unused log indexes. See `core/base/history/index_range.ts`. */
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import { visible } from "../../common/table_format.ts";

@@ -1,4 +1,4 @@
-import { isSince05 } from "../../../core/base/cluster_lineage.ts";
+import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import type { Client, SqlStatement } from "../../client/mod.ts";
 import { importIntoNew, type ImportResult } from "../../client/tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";

@@ -1,4 +1,4 @@
-import { withCaseSuffix } from "../../../core/base/case_suffix.ts";
+import { withCaseSuffix } from "../../../core/base/names/case_suffix.ts";
 import { statOf } from "./file_stream.ts";
 
 /** Returns the file names in a directory, or an empty set if the directory does not exist. */

@@ -1,5 +1,5 @@
 /** Describes the settings that a backup omits, because they are stored in the system database. */
-import { matches } from "../../../core/base/name_pattern.ts";
+import { matches } from "../../../core/base/names/name_pattern.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";

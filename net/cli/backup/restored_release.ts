@@ -2,7 +2,7 @@
  * Carries a database's release through a backup and a restore. MySQL's TIMESTAMP columns hold UTC since release
  * 0.5, and held the client's local time before. A database file does not record which applies.
  */
-import { isSince05 } from "../../../core/base/cluster_lineage.ts";
+import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import { isWalraftError, type QueryOptions } from "../../client/mod.ts";
 import {
   type DatabaseCompatibility,

@@ -1,5 +1,9 @@
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
-import { restoredTokensWarning, SELECT_ACCESS, type TokenAccess } from "../../../core/base/revoked_tokens.ts";
+import {
+  restoredTokensWarning,
+  SELECT_ACCESS,
+  type TokenAccess,
+} from "../../../core/base/tables/revoked_tokens.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { visible } from "../../common/table_format.ts";

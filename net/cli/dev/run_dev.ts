@@ -1,7 +1,7 @@
 /** Runs the node of `walraft dev` as a child process, and keeps its database in sync with the project. */
 import { existsSync } from "node:fs";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
-import { USED_NAMES_TABLE } from "../../../core/base/first_use.ts";
+import { USED_NAMES_TABLE } from "../../../core/base/tables/first_use.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { matchDatabases } from "../../client/database_patterns.ts";
 import { type Client, type Database, isWalraftError } from "../../client/mod.ts";

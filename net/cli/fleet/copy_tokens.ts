@@ -1,6 +1,6 @@
 /** Copies all tokens or revocations from one cluster to another. See `net/client/cluster/fleet_tokens.ts`. */
-import { REVOKED_TABLE } from "../../../core/base/revoked_tokens.ts";
-import { TOKEN_COLUMNS, type TokenRow } from "../../../core/base/token_table.ts";
+import { REVOKED_TABLE } from "../../../core/base/tables/revoked_tokens.ts";
+import { TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import { addingRevocations, addingTokens, type Revocation } from "../../client/cluster/fleet_tokens.ts";
 import { readSettings, writeSettings } from "../../client/cluster/settings_rows.ts";
 import type { Peer } from "./peers.ts";

@@ -4,8 +4,8 @@
  * The other tables stay behind. The target derives `own_tables` and `next_timers` from the database, and the
  * fleet's claims replace `used_names`. Leases and replica generations refer to the source's Raft log.
  */
-import { REVOKED_TABLE } from "../../../core/base/revoked_tokens.ts";
-import { TOKEN_COLUMNS, type TokenRow } from "../../../core/base/token_table.ts";
+import { REVOKED_TABLE } from "../../../core/base/tables/revoked_tokens.ts";
+import { TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import { HOLDS_TABLE, IS_CONSUMER } from "../../../core/group/holds/hold_table.ts";
 import type { QuotaRow } from "../../../core/service/quota_table.ts";
 import { MOVED_PLAN } from "../../../core/service/request_keys.ts";

@@ -1,5 +1,5 @@
 /** Changes which clusters belong to a fleet. Every command can be interrupted and run again. */
-import { isSince05, isSuccessor } from "../../../core/base/cluster_lineage.ts";
+import { isSince05, isSuccessor } from "../../../core/base/history/cluster_lineage.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { toNodeUrl } from "../../client/calls/topology.ts";
 import { writeSettings } from "../../client/cluster/settings_rows.ts";

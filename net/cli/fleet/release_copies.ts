@@ -1,6 +1,6 @@
 /** Drops the old copies of databases that have moved, once their owners have archived them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { forEachConcurrently } from "../../../core/base/concurrently.ts";
+import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
 import type { FleetSteps } from "../../../core/service/fleet.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";

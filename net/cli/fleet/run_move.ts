@@ -1,6 +1,6 @@
 /** Implements `walraft move`: selects the databases, checks them, moves them, and drops the old copies. */
-import { forEachConcurrently } from "../../../core/base/concurrently.ts";
-import { matches } from "../../../core/base/name_pattern.ts";
+import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
+import { matches } from "../../../core/base/names/name_pattern.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { matchDatabases } from "../../client/database_patterns.ts";
 import { formatBytes } from "../../common/table_format.ts";

@@ -1,7 +1,7 @@
 /** Computes the writes that give a database the same settings in the target of its move as in the source. */
-import { isSince05 } from "../../../core/base/cluster_lineage.ts";
-import { matches } from "../../../core/base/name_pattern.ts";
-import type { TokenRow } from "../../../core/base/token_table.ts";
+import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
+import { matches } from "../../../core/base/names/name_pattern.ts";
+import type { TokenRow } from "../../../core/base/tables/token_table.ts";
 import { HOLDS_TABLE } from "../../../core/group/holds/hold_table.ts";
 import { ALL_DATABASES, CREATE_QUOTAS } from "../../../core/service/quota_table.ts";
 import { addingTokens } from "../../client/cluster/fleet_tokens.ts";

@@ -1,4 +1,4 @@
-import { isCalendarDay } from "../../../core/base/time_text.ts";
+import { isCalendarDay } from "../../../core/base/text/time_text.ts";
 import type { AsOf } from "../../client/mod.ts";
 import { DAY_MS } from "../../options/amount.ts";
 import { UsageError } from "../../common/usage_error.ts";

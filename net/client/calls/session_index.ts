@@ -1,4 +1,4 @@
-import { isFromOtherLog } from "../../../core/base/index_range.ts";
+import { isFromOtherLog } from "../../../core/base/history/index_range.ts";
 
 /**
  * The log index that a read at level `index` must reach in one cluster. An index from another cluster's Raft log

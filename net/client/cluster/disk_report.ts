@@ -1,5 +1,5 @@
 /** The disk figures and warnings that `walraft status --disk` and the console share. */
-import { type DiskUsage, usedBytes } from "../../../core/base/disk_usage.ts";
+import { type DiskUsage, usedBytes } from "../../../core/base/resources/disk_usage.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import type { MemberTraffic } from "./traffic_types.ts";
 

@@ -2,9 +2,14 @@
  * Keeps tokens equal in the clusters of a fleet. Each cluster has its own copy of every token and of every
  * revocation. A revocation is never removed and always wins, so the copies can be merged in any order.
  */
-import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE, revokeToken } from "../../../core/base/revoked_tokens.ts";
+import {
+  CREATE_REVOKED,
+  IS_REVOKED,
+  REVOKED_TABLE,
+  revokeToken,
+} from "../../../core/base/tables/revoked_tokens.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/token_table.ts";
+import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import type { Client } from "../client.ts";
 import type { CallOptions, SqlStatement } from "../mod.ts";
 import { isWalraftError, WalraftError } from "../walraft_error.ts";

@@ -1,4 +1,4 @@
-import type { DiskUsage } from "../../../core/base/disk_usage.ts";
+import type { DiskUsage } from "../../../core/base/resources/disk_usage.ts";
 import type { Json } from "../calls/attempt.ts";
 
 /**

@@ -1,5 +1,5 @@
 /** Lists the databases of all clusters in a fleet. */
-import type { NameRange } from "../../../core/base/name_range.ts";
+import type { NameRange } from "../../../core/base/names/name_range.ts";
 import type { Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";

@@ -1,6 +1,6 @@
 /** Tests calls that follow a move. */
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
-import { sleep } from "../../../core/base/sleep.ts";
+import { sleep } from "../../../core/base/async/sleep.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { Client } from "../client.ts";
 import { ServerTransaction } from "../scripts/server_transaction.ts";

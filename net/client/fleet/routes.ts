@@ -1,5 +1,5 @@
 /** Tracks which cluster of a fleet has each database. It is pure: the caller sends the requests. */
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { ClusterLink } from "../calls/cluster_link.ts";
 import { Topology, trustedUrls } from "../calls/topology.ts";
 import type { DatabaseLocation, FleetCluster, FleetInfo } from "../cluster/fleet_types.ts";

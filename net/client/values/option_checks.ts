@@ -2,7 +2,12 @@
  * Reports options that a call would otherwise ignore silently. TypeScript catches such options only in object
  * literals.
  */
-import { closestName, FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../core/base/unknown_fields.ts";
+import {
+  closestName,
+  FIELD_LENGTH_MAX,
+  isMistake,
+  suggestName,
+} from "../../../core/base/json/unknown_fields.ts";
 import { warnOnce } from "../../common/warn_once.ts";
 import { invalidArgument } from "../walraft_error.ts";
 

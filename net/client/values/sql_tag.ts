@@ -2,7 +2,7 @@
  * The `sql` template tag. Interpolated values become parameters, which prevents SQL injection. SQL text comes
  * only from the template itself, from `sql.raw`, and from `sql.identifier`, which quotes its input.
  */
-import { toPlainText } from "../../../core/base/json_tags.ts";
+import { toPlainText } from "../../../core/base/json/json_tags.ts";
 import { type ListPosition, misplacedLists } from "./list_positions.ts";
 import { pack } from "../../common/packed_json.ts";
 import { warnOnce } from "../../common/warn_once.ts";

@@ -1,6 +1,6 @@
 /** Translates the HTTP client's requests to the calls in `call.ts`, and their results back to HTTP responses. */
 import { callText } from "../../../core/sql_text/call_statement.ts";
-import { isCalendarDay } from "../../../core/base/time_text.ts";
+import { isCalendarDay } from "../../../core/base/text/time_text.ts";
 import { decodeValue, encodeParameter } from "../values/json_values.ts";
 import type { SqlValue } from "../values/row_types.ts";
 import { invalidArgument, WalraftError, type WalraftErrorFields } from "../walraft_error.ts";

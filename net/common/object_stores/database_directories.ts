@@ -1,4 +1,4 @@
-import { withCaseSuffix } from "../../../core/base/case_suffix.ts";
+import { withCaseSuffix } from "../../../core/base/names/case_suffix.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";

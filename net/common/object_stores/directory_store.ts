@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
+import { withoutCaseSuffix } from "../../../core/base/names/case_suffix.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";

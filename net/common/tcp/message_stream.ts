@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers";
-import { type ByteBudget, requestRejection } from "../../../core/base/buffer_limits.ts";
+import { type ByteBudget, requestRejection } from "../../../core/base/resources/buffer_limits.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { BegunStream, type ByteStream, closeSocket } from "./byte_stream.ts";

@@ -1,4 +1,4 @@
-import type { ByteBudget } from "../../../core/base/buffer_limits.ts";
+import type { ByteBudget } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";

@@ -1,4 +1,4 @@
-import { usedBytes } from "../../../core/base/disk_usage.ts";
+import { usedBytes } from "../../../core/base/resources/disk_usage.ts";
 import { useState } from "preact/hooks";
 import type { Client, MemberTraffic, Traffic } from "../../client/mod.ts";
 import { formatBytes, formatCount, formatDuration, formatRate } from "../parts/format.ts";

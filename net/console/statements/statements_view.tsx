@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { isDeliberate } from "../../../core/base/deliberate_errors.ts";
+import { isDeliberate } from "../../../core/base/failures/deliberate_errors.ts";
 import {
   isWalraftError,
   type RecentStatement,

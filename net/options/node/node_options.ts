@@ -1,6 +1,6 @@
 /** Node options shared by `serve`, `cluster` and `demo`. */
 import { LIMITS } from "../../../core/base/limits.ts";
-import { MEMORY_BYTES_MIN } from "../../../core/base/memory_budget.ts";
+import { MEMORY_BYTES_MIN } from "../../../core/base/resources/memory_budget.ts";
 import { standardStreamOf } from "../../common/special_files.ts";
 import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../amount.ts";

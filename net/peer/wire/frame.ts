@@ -1,6 +1,6 @@
 /** Defines and encodes frames, the unit of the peer protocol. `frame_reader.ts` decodes them. */
 import { crc32 } from "../../../core/codec/crc32.ts";
-import { pooledBytes } from "../../../core/base/byte_pool.ts";
+import { pooledBytes } from "../../../core/base/collections/byte_pool.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 

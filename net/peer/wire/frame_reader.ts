@@ -2,7 +2,7 @@ import { crc32 } from "../../../core/codec/crc32.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { type Frame, FRAME_HEAD_BYTES, FRAME_REST_BYTES_MIN } from "./frame.ts";
 import { WireError } from "./wire_error.ts";
-import { pooledBytes } from "../../../core/base/byte_pool.ts";
+import { pooledBytes } from "../../../core/base/collections/byte_pool.ts";
 
 /** The size of each connection's read buffer, which lets one read receive many small frames. */
 const CHUNK_BYTES = 64 * 1024;

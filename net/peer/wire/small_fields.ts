@@ -2,7 +2,7 @@
  * Encodes and decodes control parts that hold at most 15 booleans and 32-bit unsigned integers, as nearly all
  * Raft messages do. The bytes equal the MessagePack library's, whose setup costs more than such a message.
  */
-import { pooledBytes } from "../../../core/base/byte_pool.ts";
+import { pooledBytes } from "../../../core/base/collections/byte_pool.ts";
 
 const FIELD_COUNT_MAX = 15;
 const ARRAY = 0x90;

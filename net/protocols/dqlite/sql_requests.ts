@@ -1,6 +1,6 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
-import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import type { Sql } from "../../../core/service/sql.ts";

@@ -1,6 +1,6 @@
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { TemporaryFile, TemporarySpace } from "../../../core/sql/temporary_file.ts";
 import type { Access } from "../../server/access/access.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";

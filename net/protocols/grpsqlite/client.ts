@@ -1,6 +1,6 @@
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { Pages } from "../../../core/service/pages.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { leaseLost, Mount } from "./mount.ts";

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { Pages } from "../../../core/service/pages.ts";
 import type { Access } from "../../server/access/access.ts";
 import type { Principal } from "../../common/principal.ts";

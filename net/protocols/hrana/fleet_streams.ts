@@ -4,7 +4,7 @@
  */
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { databaseMoved } from "../../../core/base/move_errors.ts";
+import { databaseMoved } from "../../../core/base/failures/move_errors.ts";
 import type { FleetCluster } from "../../../core/service/fleet.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { ADMIN } from "../../common/principal.ts";

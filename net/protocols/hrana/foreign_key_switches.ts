@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Statement } from "../../../core/sql/values.ts";

@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { AS_ROWS, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";

@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { isFenced } from "../../../core/base/move_errors.ts";
+import { isFenced } from "../../../core/base/failures/move_errors.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";

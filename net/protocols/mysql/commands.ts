@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { andThen, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/sessions/client_memory.ts";

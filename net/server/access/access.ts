@@ -1,6 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { type Caller, decodeClaims, encodeClaims, type Identity } from "../../../core/base/caller.ts";
 import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { CREATION_RATE_LIMIT } from "../../../core/base/first_use.ts";
+import { CREATION_RATE_LIMIT } from "../../../core/base/tables/first_use.ts";
 import { may, type Principal } from "../../common/principal.ts";
 
 /** Returns a verified JSON Web Token's claims as compact JSON, without rounding large integers. */

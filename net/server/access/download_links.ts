@@ -1,5 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { isWithinFairShare } from "../../../core/base/fair_share.ts";
+import { isWithinFairShare } from "../../../core/base/resources/fair_share.ts";
 import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";

@@ -2,7 +2,7 @@ import { isCall, parseCall } from "../../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
-import { andThen, catching } from "../../../core/base/maybe_promise.ts";
+import { andThen, catching } from "../../../core/base/async/maybe_promise.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { LiveListener } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";

@@ -1,4 +1,4 @@
-import type { NameRange } from "../../../core/base/name_range.ts";
+import type { NameRange } from "../../../core/base/names/name_range.ts";
 import type { Grant } from "../../common/principal.ts";
 
 /**

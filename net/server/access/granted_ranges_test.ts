@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { inRange, type NameRange } from "../../../core/base/name_range.ts";
+import { inRange, type NameRange } from "../../../core/base/names/name_range.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";

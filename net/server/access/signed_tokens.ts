@@ -3,7 +3,7 @@ import { errors, jwtVerify } from "jose";
 import { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { Grant, Principal, Right } from "../../common/principal.ts";
 import { withoutComments } from "../../common/secret_file.ts";
 import { claimsOf, userOf } from "./callers.ts";

@@ -10,11 +10,11 @@ import {
   toRows,
   toSettingsError,
 } from "../../../core/base/settings.ts";
-import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/token_table.ts";
+import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import type { Fleet } from "../../../core/service/fleet.ts";
 import type { KeyedRequest, RequestKeys } from "../../../core/service/request_keys.ts";
-import { revokeToken } from "../../../core/base/revoked_tokens.ts";
+import { revokeToken } from "../../../core/base/tables/revoked_tokens.ts";
 import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "../../common/principal.ts";

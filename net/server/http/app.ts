@@ -58,7 +58,7 @@ import { HttpMetrics, type RouteLabel } from "./metrics.ts";
 import { BodySpace } from "./read_body.ts";
 import { upgradeToRequests } from "./request_socket.ts";
 import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
-import { andThen, attempt, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { Drain } from "../waits/drain.ts";
 
 export interface AppOptions {

@@ -1,4 +1,4 @@
-import { Abort } from "../../../core/base/abort.ts";
+import { Abort } from "../../../core/base/async/abort.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -27,7 +27,7 @@ import {
 import type { HttpMetrics } from "./metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
 import { type ResponseFacts, writeResponse } from "./response_writer.ts";
-import { attempt, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 
 /** The limits for one connection. The defaults are in core/base/limits/requests.ts. */
 export interface ConnectionLimits {

@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import { sleep } from "../../../core/base/sleep.ts";
+import { sleep } from "../../../core/base/async/sleep.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { KeyedRequest } from "../../../core/service/request_keys.ts";
 import type { Access } from "../access/access.ts";
@@ -36,7 +36,7 @@ import type { HttpRequest, HttpResponse } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { type BodyDecoders, type BodySpace, readAll, readValue, VALUES } from "./read_body.ts";
 import type { RouteMatch } from "./router.ts";
-import { andThen, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { Drain } from "../waits/drain.ts";
 
 /** One of `QUERY_SCHEMAS`. */

@@ -4,7 +4,7 @@ import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { HttpVersion } from "./head_parser.ts";
 import type { BodySpace } from "./read_body.ts";
-import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 
 /** A request body that is not in memory yet. */
 export interface BodyReader {

@@ -1,4 +1,4 @@
-import { TimerDelays } from "../../../core/base/timer_delays.ts";
+import { TimerDelays } from "../../../core/base/monitoring/timer_delays.ts";
 import type { Metric } from "../../../core/service/cluster.ts";
 import type { RouteId } from "../api/route.ts";
 import { ClientMemory } from "../sessions/client_memory.ts";

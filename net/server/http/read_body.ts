@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { createGunzip } from "node:zlib";
-import { type ByteBudget, requestRejection } from "../../../core/base/buffer_limits.ts";
+import { type ByteBudget, requestRejection } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { decodeJsonBody } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";

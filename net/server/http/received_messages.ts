@@ -1,4 +1,4 @@
-import { orRaiseMemory } from "../../../core/base/buffer_limits.ts";
+import { orRaiseMemory } from "../../../core/base/resources/buffer_limits.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ClientMemory } from "../sessions/client_memory.ts";
 

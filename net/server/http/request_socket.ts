@@ -1,7 +1,7 @@
 /** Serves a browser's event streams and long polls over a WebSocket. See `net/common/socket_requests.ts`. */
 import { Buffer } from "node:buffer";
 import { z } from "zod";
-import { Abort } from "../../../core/base/abort.ts";
+import { Abort } from "../../../core/base/async/abort.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import {
   REQUESTS_PROTOCOL,

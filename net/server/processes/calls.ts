@@ -1,5 +1,5 @@
 /** The calls between a node's main process and one of its serving processes. */
-import type { BufferLimits } from "../../../core/base/buffer_limits.ts";
+import type { BufferLimits } from "../../../core/base/resources/buffer_limits.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { InlineSql } from "../../../core/executor/messages.ts";

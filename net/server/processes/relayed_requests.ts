@@ -1,4 +1,4 @@
-import { Abort } from "../../../core/base/abort.ts";
+import { Abort } from "../../../core/base/async/abort.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EndOfTurn } from "../../../core/base/ports.ts";
 import type { Channel } from "../../../core/service/channel.ts";

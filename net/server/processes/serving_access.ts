@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { BorrowedViews } from "../../../core/node/view_lending/borrowed_views.ts";
 import { counterOf, type Notice } from "../../../core/node/view_lending/view_messages.ts";
 import type { Channel } from "../../../core/service/channel.ts";

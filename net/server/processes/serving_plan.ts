@@ -1,5 +1,5 @@
 /** Decides how many serving processes a node may run, and how much of `--memory` they get. */
-import { MEMORY_BYTES_MIN } from "../../../core/base/memory_budget.ts";
+import { MEMORY_BYTES_MIN } from "../../../core/base/resources/memory_budget.ts";
 import { CAN_SHARE_PORTS } from "../../common/tcp/listen.ts";
 import { UsageError } from "../../common/usage_error.ts";
 

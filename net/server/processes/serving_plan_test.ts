@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, ok, throws } from "node:assert/strict";
-import { MEMORY_BYTES_MIN } from "../../../core/base/memory_budget.ts";
+import { MEMORY_BYTES_MIN } from "../../../core/base/resources/memory_budget.ts";
 import { type Machine, servingPlan } from "./serving_plan.ts";
 
 const MIB = 1024 * 1024;

@@ -3,7 +3,7 @@ import {
   type ByteBudget,
   byteBudget,
   orRaiseMemory,
-} from "../../../core/base/buffer_limits.ts";
+} from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { PendingResponses } from "./pending_responses.ts";

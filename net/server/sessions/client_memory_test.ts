@@ -1,6 +1,6 @@
 import { doesNotMatch, equal, match, throws } from "node:assert/strict";
-import { bufferLimits } from "../../../core/base/buffer_limits.ts";
-import { divideMemory } from "../../../core/base/memory_budget.ts";
+import { bufferLimits } from "../../../core/base/resources/buffer_limits.ts";
+import { divideMemory } from "../../../core/base/resources/memory_budget.ts";
 import { ClientMemory, Kept } from "./client_memory.ts";
 
 const MIB = 1024 * 1024;

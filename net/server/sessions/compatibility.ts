@@ -1,8 +1,8 @@
-import { isSince05 } from "../../../core/base/cluster_lineage.ts";
+import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";

@@ -1,4 +1,4 @@
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { statementSize } from "../../../core/sql/statement_size.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 

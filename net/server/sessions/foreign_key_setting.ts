@@ -4,7 +4,7 @@ import {
   type ForeignKeyMode,
   modeStatement,
 } from "../../../core/sql_text/foreign_keys_switch.ts";
-import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { toRows } from "../../../core/base/settings.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import type { CompatibilitySettings } from "./compatibility.ts";

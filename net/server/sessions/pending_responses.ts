@@ -1,4 +1,8 @@
-import { type BufferLimits, type ByteBudget, orRaiseMemory } from "../../../core/base/buffer_limits.ts";
+import {
+  type BufferLimits,
+  type ByteBudget,
+  orRaiseMemory,
+} from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 

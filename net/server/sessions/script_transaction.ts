@@ -2,7 +2,7 @@ import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { type ForeignKeyMode, modeOf, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { andThen } from "../../../core/base/maybe_promise.ts";
+import { andThen } from "../../../core/base/async/maybe_promise.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import type {

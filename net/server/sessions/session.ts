@@ -7,7 +7,7 @@ import {
 } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { QueryRequest, QueryResponse, Sql, TransactionAccess } from "../../../core/service/sql.ts";

@@ -1,4 +1,4 @@
-import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { copiedBy, CopiedTables } from "../../../core/sql_text/copied_tables.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";

@@ -2,7 +2,7 @@ import { assert } from "../../../core/base/assert.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { andThen, catching, type MaybePromise } from "../../../core/base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Control } from "../../../core/sql_text/control.ts";

@@ -1,6 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
-import type { MaybePromise } from "../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type {
   Sql,
   Transaction,

@@ -1,6 +1,6 @@
 import { callText, parseCall } from "../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
-import { RecentMap } from "../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 
 /** The maximum number of cached procedures. Each takes a few dozen bytes. */
 const KNOWN_MAX = 10_000;

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import { sleepUntil } from "../../../core/base/sleep.ts";
+import { sleepUntil } from "../../../core/base/async/sleep.ts";
 
 /** Client work that spans requests on the HTTP port, such as a WebSocket or a transaction. */
 export interface Drainable {

@@ -1,4 +1,4 @@
-import { type ByteBudget, orRaiseMemory } from "../../../core/base/buffer_limits.ts";
+import { type ByteBudget, orRaiseMemory } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Live, LiveRequest, LiveUpdate } from "../../../core/service/live.ts";
 import { statementsSize } from "../../../core/sql/statement_size.ts";

@@ -1,4 +1,4 @@
-import { writeCallResult } from "../../../base/call_json.ts";
+import { writeCallResult } from "../../../base/json/call_json.ts";
 import type { ProcedureCall } from "../../../sql_text/call_statement.ts";
 import type { ErrorDetails } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";

@@ -1,6 +1,6 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/unknown_fields.ts";
+import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/json/unknown_fields.ts";
 import type { SystemTables } from "./built_in.ts";
 import { isJobName, PRIORITY_MAX } from "./job_table.ts";
 

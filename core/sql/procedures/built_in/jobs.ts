@@ -1,4 +1,4 @@
-import { readStoredJson } from "../../../base/call_json.ts";
+import { readStoredJson } from "../../../base/json/call_json.ts";
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SqlParameter } from "../../values.ts";

@@ -1,7 +1,7 @@
 import type { ProcedureCall } from "../../../sql_text/call_statement.ts";
 import type { Caller } from "../../../base/caller.ts";
 import { NodeError } from "../../../base/errors.ts";
-import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/unknown_fields.ts";
+import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/json/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
 import { isCron, type ModuleTimers } from "./timers.ts";
 

@@ -5,8 +5,8 @@
  */
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
-import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/revoked_tokens.ts";
-import { USED_NAMES_TABLE } from "../../../../core/base/first_use.ts";
+import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/tables/revoked_tokens.ts";
+import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { HOLDS_TABLE, IS_CONSUMER } from "../../../../core/group/holds/hold_table.ts";
 import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";

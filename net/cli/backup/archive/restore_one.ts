@@ -1,7 +1,7 @@
 /** Restores one database from an archive. */
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
-import { timeText } from "../../../../core/base/time_text.ts";
+import { timeText } from "../../../../core/base/text/time_text.ts";
 import type { AsOf } from "../../../../core/service/sql.ts";
 import { EXIT } from "../../command.ts";
 import type { ClientContext } from "../../connection/client_command.ts";

@@ -1,4 +1,4 @@
-import { describeRejection, PENDING_WORK } from "../../../../core/base/async_failure.ts";
+import { describeRejection, PENDING_WORK } from "../../../../core/base/failures/async_failure.ts";
 
 type AnyPromise = Promise<unknown>;
 

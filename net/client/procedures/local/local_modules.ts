@@ -1,4 +1,4 @@
-import { readCallInput, writeCallResult } from "../../../../core/base/call_json.ts";
+import { readCallInput, writeCallResult } from "../../../../core/base/json/call_json.ts";
 import { parseCall, type ProcedureCall } from "../../../../core/sql_text/call_statement.ts";
 import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
 import { type Caller, callerText, TRUSTED_CALLER } from "../../../../core/base/caller.ts";

@@ -1,5 +1,5 @@
 /** The functions behind MATCH … AGAINST. See `sql/calls/full_text.ts`. */
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { FullTextSearch, SearchFlag } from "../values/full_text.ts";
 import { type Functions, lenient, numberOf, strict, textOf } from "./arguments.ts";

@@ -1,5 +1,5 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { AddedFunction } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";

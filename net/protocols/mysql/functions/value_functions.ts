@@ -1,6 +1,6 @@
 /** Internal functions that implement conversions and operators. They have no MySQL names. */
 import { isUtf8 } from "node:buffer";
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure, nullRejected, unsupported } from "../failure.ts";
 import { type Assign, assignerOf, type Destination, validPrefix } from "../values/assignment.ts";

@@ -1,6 +1,6 @@
 import { MessageError, type MessageReader } from "../../../common/tcp/message_stream.ts";
 import { HEAD_BYTES, PACKET_BYTES_MAX } from "./packet_writer.ts";
-import { pooledBytes } from "../../../../core/base/byte_pool.ts";
+import { pooledBytes } from "../../../../core/base/collections/byte_pool.ts";
 
 export interface Packet {
   /** The packet's sequence number. The response starts with the next number. */

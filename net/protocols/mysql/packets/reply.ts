@@ -1,7 +1,7 @@
 import type { MysqlFailure } from "../failure.ts";
 import { HEAD_BYTES, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
-import { pooledBytes } from "../../../../core/base/byte_pool.ts";
+import { pooledBytes } from "../../../../core/base/collections/byte_pool.ts";
 import { Status } from "./protocol.ts";
 import type { QueryTables } from "../sql/query_tables.ts";
 import type { Warning } from "../values/assignment.ts";

@@ -1,5 +1,5 @@
 import { NodeError } from "../../../../core/base/errors.ts";
-import { andThen, catching, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";

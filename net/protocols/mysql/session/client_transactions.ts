@@ -4,7 +4,7 @@ import { isWritingPragma } from "../../../../core/sql_text/pragma.ts";
 import { TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import { andThen, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Fleet } from "../../../../core/service/fleet.ts";

@@ -1,4 +1,4 @@
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 
 export interface DescribedColumn {

@@ -1,4 +1,4 @@
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";

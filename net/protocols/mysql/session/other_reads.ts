@@ -1,7 +1,7 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";

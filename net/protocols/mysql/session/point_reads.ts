@@ -1,4 +1,4 @@
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";

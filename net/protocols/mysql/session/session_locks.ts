@@ -1,4 +1,4 @@
-import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";

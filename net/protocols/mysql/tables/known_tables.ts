@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../../../core/base/ids.ts";
-import { catching, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { type TableFacts, TableNeeded } from "../sql/table_facts.ts";

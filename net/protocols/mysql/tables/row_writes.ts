@@ -1,5 +1,5 @@
 /** Runs writes, and derives the counts and ids that MySQL reports but SQLite does not. */
-import type { MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";

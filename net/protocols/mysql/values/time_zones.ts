@@ -1,5 +1,5 @@
 /** Converts datetimes between time zones. A zone is an offset such as `+02:00`, or a name such as `Europe/Paris`. */
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { textOf } from "../functions/arguments.ts";
 import { dateTimeAt, DAY_SECONDS, inUtc, realDateTime, secondsOf } from "../functions/date_times.ts";

@@ -2,7 +2,7 @@ import { decodeJwt, errors, type JWTPayload, jwtVerify, type JWTVerifyOptions } 
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
-import { RecentMap } from "../../../../core/base/recent_map.ts";
+import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
 import type { Principal } from "../../../common/principal.ts";
 import type { ProviderOptions } from "../../../common/identity_provider.ts";

@@ -1,5 +1,5 @@
 /** In a fleet, a database's quota and compatibility settings take effect only in the cluster that has it. */
-import { databaseMoved } from "../../../../core/base/move_errors.ts";
+import { databaseMoved } from "../../../../core/base/failures/move_errors.ts";
 import { ALL_DATABASES } from "../../../../core/service/quota_table.ts";
 import type { Exchange } from "../exchange.ts";
 

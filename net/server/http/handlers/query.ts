@@ -5,7 +5,7 @@ import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { withPlace } from "../../../common/error_position.ts";
 import { streamQuery } from "./live.ts";
-import { andThen, attempt, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import { andThen, attempt, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { Output } from "../../api/validate.ts";
 
 const CSV_HEADER = "content-type: text/csv; charset=utf-8; header=present";

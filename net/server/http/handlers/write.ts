@@ -8,7 +8,7 @@ import type { HttpResponse } from "../http_message.ts";
 import { requireWhere } from "../../../common/change_guard.ts";
 import { requireOutcomes } from "../../../common/principal.ts";
 import { withPlace } from "../../../common/error_position.ts";
-import { andThen, type MaybePromise } from "../../../../core/base/maybe_promise.ts";
+import { andThen, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 
 /** `POST /v1/databases/{database}/execute` */
 export function execute(exchange: Exchange): MaybePromise<HttpResponse> {

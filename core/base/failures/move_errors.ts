@@ -1,5 +1,5 @@
 /** The errors of a fleet's fence that the protocols need too. */
-import { NodeError } from "./errors.ts";
+import { NodeError } from "../errors.ts";
 
 export function databaseMoved(
   name: string,

@@ -1,5 +1,5 @@
 /** Divides a node's memory budget (`--memory`) into shares. The node and its executors use it together. */
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 
 const MIB = 1024 * 1024;
 

@@ -2,7 +2,7 @@
  * Finds a time in a history whose clock has stepped back. Each step starts a new run of ascending times. Either
  * the run before the step was fast or the run after it is slow, so several runs can claim the same time.
  */
-import type { Milliseconds } from "./ids.ts";
+import type { Milliseconds } from "../ids.ts";
 
 /** Smaller steps are ordinary skew between leaders, or the delay between stamping an entry and appending it. */
 export const CLOCK_STEP_MS_MIN = 1_000;

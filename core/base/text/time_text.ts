@@ -1,4 +1,4 @@
-import type { Milliseconds } from "./ids.ts";
+import type { Milliseconds } from "../ids.ts";
 
 /** Formats a timestamp as ISO 8601 for use in messages. */
 export function timeText(wallMs: Milliseconds): string {

@@ -2,7 +2,7 @@
  * The table of revoked tokens in the settings database, which keeps a restore from reviving them. A row includes
  * the token's creation time, because a MySQL account can be recreated under the same ID.
  */
-import { SETTINGS_DATABASE } from "./settings.ts";
+import { SETTINGS_DATABASE } from "../settings.ts";
 
 /** The table name includes the format version. Older releases replicate the table without reading it. */
 export const REVOKED_TABLE = "revoked_tokens_1";

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { NodeError, toErrorRecord } from "./errors.ts";
-import { LIMITS } from "./limits.ts";
+import { NodeError, toErrorRecord } from "../errors.ts";
+import { LIMITS } from "../limits.ts";
 import { truncate } from "./truncate.ts";
 
 Deno.test("truncate() keeps both ends of a long string, and splits no character", () => {

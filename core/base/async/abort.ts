@@ -1,4 +1,4 @@
-import type { CancelSignal } from "./ports.ts";
+import type { CancelSignal } from "../ports.ts";
 
 /** A `CancelSignal` with its controller. Creating an AbortController would cost more than parsing a request. */
 export class Abort implements CancelSignal {

@@ -1,4 +1,4 @@
-import { LIMITS } from "./limits.ts";
+import { LIMITS } from "../limits.ts";
 
 /** The end of a message is preserved because it contains the source line or the fix. */
 const TAIL_LENGTH = 1_000;

@@ -3,10 +3,10 @@
  * tagged JSON. The conversion runs in the node rather than in the module, so it also works for modules that
  * were deployed with an earlier version.
  */
-import type { ProcedureCall } from "../sql_text/call_statement.ts";
-import { NodeError } from "./errors.ts";
+import type { ProcedureCall } from "../../sql_text/call_statement.ts";
+import { NodeError } from "../errors.ts";
 import { type JsonFields, tagName, toPlainText, validTag } from "./json_tags.ts";
-import { LIMITS } from "./limits.ts";
+import { LIMITS } from "../limits.ts";
 
 /** The input of a call as tagged JSON. */
 export interface CallInput {

@@ -1,4 +1,4 @@
-import type { Milliseconds } from "./ids.ts";
+import type { Milliseconds } from "../ids.ts";
 
 /** Upper bounds of the histogram buckets. An implicit last bucket holds longer delays. */
 const BOUNDS_MS = [1, 5, 20, 100] as const;

@@ -4,7 +4,7 @@
  * backup does not show how far its cluster's log grew later, or how often it was restored, so the range is
  * derived from the time.
  */
-import type { LogIndex, Milliseconds } from "./ids.ts";
+import type { LogIndex, Milliseconds } from "../ids.ts";
 
 /** The start of 2025. */
 const EPOCH_MS = 1_735_689_600_000;

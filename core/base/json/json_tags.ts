@@ -4,7 +4,7 @@
  * form wraps an ordinary object that looks like a tag. Nodes, the client and stored modules share this file,
  * so it uses only standard JavaScript and no runtime APIs.
  */
-import { isBase64 } from "./base64.ts";
+import { isBase64 } from "../base64.ts";
 
 export type JsonTag = "int64" | "base64" | "real" | "object";
 

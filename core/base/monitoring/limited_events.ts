@@ -1,5 +1,5 @@
-import type { Milliseconds } from "./ids.ts";
-import type { Clock, EventSink } from "./ports.ts";
+import type { Milliseconds } from "../ids.ts";
+import type { Clock, EventSink } from "../ports.ts";
 
 interface LimitedEventsDeps {
   readonly clock: Pick<Clock, "nowMs">;

@@ -1,6 +1,6 @@
 /** Derives the limits on the main process's buffers from the shares of `--memory`. */
-import { NodeError } from "./errors.ts";
-import { LIMITS } from "./limits.ts";
+import { NodeError } from "../errors.ts";
+import { LIMITS } from "../limits.ts";
 import type { MemoryShares } from "./memory_budget.ts";
 
 const MIB = 1024 * 1024;

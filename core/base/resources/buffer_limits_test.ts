@@ -6,7 +6,7 @@ import {
   connectionCountOf,
   requestRejection,
 } from "./buffer_limits.ts";
-import { LIMITS } from "./limits.ts";
+import { LIMITS } from "../limits.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "./memory_budget.ts";
 
 const MIB = 1024 * 1024;

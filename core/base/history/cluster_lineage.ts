@@ -4,7 +4,7 @@
  * Since version 0.5, the first half ends with a tag, so that every node knows that the cluster never had the
  * behavior of an earlier release.
  */
-import type { Random } from "./ports.ts";
+import type { Random } from "../ports.ts";
 
 const HALF_BYTES = 8;
 /**

@@ -12,7 +12,8 @@ import { figureRow, relativeCpuRow, type ScenarioOptions, type ScenarioRow } fro
 
 /** Each tenant has one connection, so that its writes are batched equally in one cluster and in two. */
 const TENANTS = ["left", "right"].flatMap((half) => Array.from({ length: 8 }, (_, at) => `${half}-${at}`));
-const LINK_MBITS = 10;
+/** The limit is so low that two cores can saturate the links of both clusters. */
+const LINK_MBITS = 2;
 /** The two layouts alternate this many times. */
 const ROUNDS = 3;
 
@@ -61,7 +62,7 @@ export async function cpuRows(fleet: ProcessFleet, { smoke }: ScenarioOptions): 
     fleet.cluster(name).nodes.map(({ processId }) => processId)
   );
   const used = (): number[] => processIds.map((id) => cpuMs([id]) ?? NaN);
-  const work = (): Promise<number> => writeWhile(client, (count) => count < (smoke ? 10 : 1_000));
+  const work = (): Promise<number> => writeWhile(client, (count) => count < (smoke ? 10 : 200));
   const { one, two } = await alternate(fleet, smoke ? 1 : ROUNDS, async () => {
     await work();
     const before = used();

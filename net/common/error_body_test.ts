@@ -19,6 +19,7 @@ Deno.test("an error body contains the code, message, retry advice and details", 
 const CLIENT_SPECIFIC_CODES = new Set([
   "request_timeout",
   "database_mounted",
+  "database_moved",
   "view_expired",
   "transaction_conflict",
   "rate_limited",

@@ -95,6 +95,11 @@ async function pauseRows(fleet: ProcessFleet, megabytes: number, moves: number):
       await runMove(fleet, name, move % 2 === 0 ? "b" : "a");
       seconds.push((performance.now() - startMs) / 1_000);
       pauses.push(await writer.takeLongest());
+      console.error(
+        `${name}: move ${move + 1} took ${seconds[move]!.toFixed(0)} s, longest write ${
+          pauses[move]!.toFixed(0)
+        } ms`,
+      );
     }
   } finally {
     await writer.stop();

@@ -47,6 +47,10 @@ function golden(name: string): string {
   return Deno.readTextFileSync(new URL(`./v10/${name}`, import.meta.url));
 }
 
+function textOf({ objects }: MemoryObjectStore): string {
+  return [...objects].map(([name, { bytes }]) => `${name}\n${new TextDecoder().decode(bytes)}`).join("");
+}
+
 Deno.test("the fleet entry keeps its encoding", () => {
   const bytes = encodeFleet({ change: CHANGE, wallMs: WALL_MS });
   strictEqual(bytes.toHex(), golden("fleet_entry.hex").trim());
@@ -67,8 +71,7 @@ Deno.test("the objects in a fleet's store keep their names and contents", async 
   await store.announce("Shop", 1);
   await store.decide("Shop", 1, { cluster: "b", arrival: ARRIVAL });
   await store.announce("blog", 1);
-  const texts = [...memory.objects].map(([name, { bytes }]) => `${name}\n${new TextDecoder().decode(bytes)}`);
-  strictEqual(texts.join(""), golden("fleet_store.txt"));
+  strictEqual(textOf(memory), golden("fleet_store.txt"));
   deepStrictEqual(await store.roster(), ROSTER);
   deepStrictEqual(await store.recordsFrom("Shop", 0), [{ cluster: "a", epoch: 0 }, {
     cluster: "b",
@@ -79,4 +82,14 @@ Deno.test("the objects in a fleet's store keep their names and contents", async 
     { name: "Shop", epoch: 1, hasIntent: false },
     { name: "blog", epoch: 0, hasIntent: true },
   ]);
+});
+
+Deno.test("a leader's note keeps its name and content", async () => {
+  const memory = new MemoryObjectStore();
+  const store = new FleetStore(memory, { wallMs: () => WALL_MS });
+  const { clusterId } = ROSTER.clusters[0]!;
+  const note = { kind: "call", leader: "0a1b2c3d4e5f6071", address: "a:4001" } as const;
+  await store.addLeaderNote(clusterId, 0, note);
+  strictEqual(textOf(memory), golden("fleet_leader_note.txt"));
+  deepStrictEqual([await store.leaderNoteCount(clusterId), await store.leaderNote(clusterId, 0)], [1, note]);
 });

@@ -8,7 +8,7 @@ import type { NodeService } from "../../core/service/node_service.ts";
 import { moveDatabase, type MovePlan, type RunStep } from "../../net/cli/fleet/move_database.ts";
 import { MemoryObjectStore } from "./memory_object_store.ts";
 import { MemoryNetwork } from "./memory_transport.ts";
-import { metric, NodeCluster, type NodeTuning } from "./node_cluster.ts";
+import { type Member, metric, newShell, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
 /** A store that a test can turn off. */
 export class SwitchedStore extends MemoryObjectStore {
@@ -68,6 +68,19 @@ export class FleetClusters {
     await this.ready(name);
     await this.until(() => metric(cluster.node(1), "voters") === size);
     return cluster;
+  }
+
+  /** Starts a copy of a running cluster's disks, on a network of its own. */
+  async copy(original: string, name: string): Promise<void> {
+    const number = this.#numbers.size;
+    const copy = new NodeCluster(1 + number, { fleet: { store: this.store } }, this.clock);
+    this.clusters.set(name, copy);
+    this.#numbers.set(copy, number);
+    for (const { id, disk } of this.cluster(original).members) {
+      copy.members.push(newShell(id, disk.clone(id)) as Member);
+    }
+    for (const { id } of copy.members) await copy.boot(id);
+    await this.ready(name);
   }
 
   cluster(name: string): NodeCluster {

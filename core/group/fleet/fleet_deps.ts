@@ -26,7 +26,7 @@ export interface FleetDeps extends
   > {
   readonly shared: FleetStore;
   readonly driver: Driver;
-  readonly known: Pick<KnownMembers, "current" | "isSpare">;
+  readonly known: Pick<KnownMembers, "current" | "httpAddressOf" | "isSpare">;
   readonly reads: ReadPath;
   readonly writes: Pick<WritePath, "catalog" | "confirmTip">;
   readonly storage: Pick<Storage, "checkpoints" | "install">;

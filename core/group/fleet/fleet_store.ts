@@ -30,6 +30,15 @@ export interface MovedName {
   readonly hasIntent: boolean;
 }
 
+/** A leader's message to any running copy of its cluster. See `RollCall`. */
+export interface LeaderNote {
+  readonly kind: "call" | "reply";
+  /** A random ID for one term of one leader. */
+  readonly leader: string;
+  /** The leader's advertised HTTP address. */
+  readonly address: string;
+}
+
 /** Every method rejects with `fleet_unavailable` if the store fails. */
 export class FleetStore {
   readonly #store: ObjectStore;
@@ -124,6 +133,26 @@ export class FleetStore {
     if (last !== undefined) yield last;
   }
 
+  /** A cluster's notes are numbered from 0, without gaps. */
+  async leaderNoteCount(clusterId: string): Promise<number> {
+    let count = 0;
+    try {
+      for await (const _ of this.#store.list(leaderNotesOf(clusterId))) count++;
+    } catch (error) {
+      throw this.#failure(messageOf(error), error);
+    }
+    return count;
+  }
+
+  leaderNote(clusterId: string, number: number): Promise<LeaderNote | undefined> {
+    return this.#get(leaderNotesOf(clusterId) + padded(number));
+  }
+
+  /** Does nothing if the number is taken. */
+  async addLeaderNote(clusterId: string, number: number, note: LeaderNote): Promise<void> {
+    await this.#put(leaderNotesOf(clusterId) + padded(number), note);
+  }
+
   /** Some S3-compatible servers ignore the condition of a write. Two clusters could then own one database. */
   async requireWriteOnce(random: Random): Promise<void> {
     const object = `probes/${random.bytes(16).toHex()}`;
@@ -170,6 +199,10 @@ export class FleetStore {
 
 function rosterObject(revision: number): string {
   return `clusters/${padded(revision)}`;
+}
+
+function leaderNotesOf(clusterId: string): string {
+  return `leaders/${clusterId}/`;
 }
 
 /** Claims are kept apart from moves, so that the check at startup lists only the names that have moved. */

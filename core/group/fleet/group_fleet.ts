@@ -13,6 +13,7 @@ import { MoveSource } from "./move_source.ts";
 import { MoveTarget } from "./move_target.ts";
 import { Owners } from "./owners.ts";
 import { CHUNK_BYTES } from "./page_rounds.ts";
+import { RollCall } from "./roll_call.ts";
 import { RosterChanges } from "./roster_changes.ts";
 import { type FleetReport, StartupCheck } from "./startup_check.ts";
 
@@ -30,6 +31,14 @@ const SETTLE_MS = 250;
 /** Changes to the roster take turns like the changes to a name. No database has this name. */
 const ROSTER_TURN = "";
 
+/** The steps that would make a running copy of the cluster act for the original. */
+const EXCLUSIVE_STEPS: Partial<Record<FleetStep, string>> = {
+  open: "move a database from this cluster",
+  stage: "move a database to this cluster",
+  advertise: "change the cluster's URLs",
+  leave: "remove a cluster from the fleet",
+};
+
 /** A group's part in its fleet. It exists only on nodes that were started with `--fleet`. */
 export class GroupFleet {
   readonly #deps: FleetDeps;
@@ -44,6 +53,7 @@ export class GroupFleet {
   /** When this node first saw each pending placement, and when it next reads the store for it. */
   readonly #pending = new WeakMap<Placement, { readonly sinceMs: Milliseconds; nextMs: Milliseconds }>();
   #refreshMs: Milliseconds = 0;
+  #rollCall: RollCall | undefined;
   /** Why the leader's last periodic read of the store failed. */
   storeProblem: string | undefined;
 
@@ -135,8 +145,12 @@ export class GroupFleet {
       const reason = this.#check.problem ?? "the leader has just started; try again";
       throw new NodeError("fleet_unavailable", `Cannot change the fleet yet: ${reason}`);
     }
+    const { clock, shared, store } = this.#deps;
+    const action = EXCLUSIVE_STEPS[step];
+    if (action !== undefined && store.placements.membership() !== undefined) {
+      await (this.#rollCall ??= new RollCall(this.#deps)).requireAlone(action, deadlineMs);
+    }
     // A request to the store can take minutes. The step continues in the background, as if its response were lost.
-    const { clock, shared } = this.#deps;
     const late = Promise.withResolvers<never>();
     const work = this.#steps[step](request, deadlineMs);
     const cancel = clock.after(Math.max(0, deadlineMs - clock.nowMs()), () => {
@@ -222,6 +236,7 @@ export class GroupFleet {
     const { clock, driver, store: { placements } } = this.#deps;
     this.#check.tick();
     if (driver.role !== "leader" || !this.#check.isPassed || placements.membership() === undefined) return;
+    (this.#rollCall ??= new RollCall(this.#deps)).tick();
     this.#source.sessions.endIdle();
     this.#target.sessions.endIdle();
     for (const name of placements.mayBePending) this.#settleIfDue(name);
@@ -250,6 +265,7 @@ export class GroupFleet {
 
   onLeadershipLost(): void {
     this.storeProblem = undefined;
+    this.#rollCall = undefined;
     this.#deps.store.placements.unappendedIndex = 0;
     this.#source.sessions.endAll();
     this.#target.sessions.endAll();

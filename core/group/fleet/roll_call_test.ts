@@ -1,0 +1,70 @@
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
+
+const IS_COPY = { code: "fleet_refused", message: /copy of this cluster's disks is running/ };
+
+async function withCopyOf(name: string, size = 1): Promise<FleetClusters> {
+  const fleet = await FleetClusters.start({ a: size, b: 1 });
+  await fleet.execute("a", "shop", "CREATE TABLE t (a)");
+  await fleet.advance(5_000);
+  await fleet.copy(name, "copy");
+  await fleet.execute("a", "shop", "INSERT INTO t VALUES ('after the copy')");
+  return fleet;
+}
+
+Deno.test("a database moves neither from a running copy of its cluster nor from the original", async () => {
+  await using fleet = await withCopyOf("a", 3);
+  await rejects(fleet.move("shop", "copy", "b"), IS_COPY);
+  await rejects(fleet.move("shop", "a", "b"), IS_COPY);
+  await fleet.advance(20_000);
+  await rejects(fleet.move("shop", "copy", "b"), IS_COPY);
+  await rejects(fleet.execute("b", "shop", "INSERT INTO t VALUES (1)"), { code: "database_moved" });
+
+  const copy = fleet.cluster("copy");
+  for (const { id } of copy.members) copy.crash(id);
+  await fleet.advance(5_000);
+  await fleet.move("shop", "a", "b");
+  deepStrictEqual(await fleet.rows("b", "shop", "SELECT a FROM t"), [["after the copy"]]);
+});
+
+Deno.test("a running copy of a cluster cannot receive a database, leave the fleet or change its URLs", async () => {
+  await using fleet = await withCopyOf("b");
+  const copy = fleet.steps("copy");
+  await rejects(fleet.move("shop", "a", "b", { target: copy }), IS_COPY);
+  await rejects(fleet.finish(copy("leave", { cluster: "b" })), IS_COPY);
+  await rejects(fleet.finish(copy("advertise", { urls: fleet.urlsOf("copy") })), IS_COPY);
+  deepStrictEqual(await fleet.rows("a", "shop", "SELECT a FROM t"), [["after the copy"]]);
+});
+
+Deno.test("a running copy adds no objects to the store while no command runs", async () => {
+  await using fleet = await withCopyOf("a");
+  await fleet.advance(10_000);
+  const count = fleet.store.objects.size;
+  await fleet.advance(30_000, 50);
+  strictEqual(fleet.store.objects.size, count);
+});
+
+Deno.test("a deposed leader that still reaches the store is not mistaken for a copy", async () => {
+  await using fleet = await FleetClusters.start({ a: 3, b: 1 });
+  await fleet.execute("a", "shop", "CREATE TABLE t (a)");
+  const a = fleet.cluster("a");
+  const deposed = a.leaderId;
+  await fleet.advance(5_000);
+  // The leader's next read of the store is delayed until its successor has written a call.
+  const successorCalled = Promise.withResolvers<void>();
+  const get = fleet.store.get.bind(fleet.store);
+  let isDelayed = false;
+  fleet.store.get = async (name) => {
+    if (!isDelayed && name.startsWith(`leaders/${a.node(deposed).clusterId}/`)) {
+      isDelayed = true;
+      await successorCalled.promise;
+    }
+    return await get(name);
+  };
+  await fleet.until(() => isDelayed);
+  const count = fleet.store.objects.size;
+  a.network.partition([deposed], [1, 2, 3].filter((id) => id !== deposed));
+  await fleet.until(() => fleet.store.objects.size > count);
+  successorCalled.resolve();
+  await fleet.move("shop", "a", "b");
+});

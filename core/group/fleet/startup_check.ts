@@ -4,7 +4,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
-import type { FleetMembership } from "../../pages/placements.ts";
+import type { FleetMembership, Roster } from "../../pages/placements.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
 import type { MovedName } from "./fleet_store.ts";
 import type { Owners } from "./owners.ts";
@@ -101,13 +101,20 @@ export class StartupCheck {
       )?.name;
     if (roster === undefined || cluster === undefined) return true;
     const membership: FleetMembership = { ...logged, cluster, roster };
+    const isListed = ownEntry(membership).clusterId === clusterId;
     if (roster.revision !== logged?.roster.revision) {
-      if (!leads || store.placements.membership() !== logged) return false;
+      if (!leads) return false;
+      // A cluster that has left no longer names the databases that it sent here. The older roster is the only
+      // sign of that, so it stays in the log until they are found.
+      if (isListed && logged !== undefined && leftCount(roster) > leftCount(logged.roster)) {
+        await this.reconcileAll(true);
+      }
+      if (store.placements.membership() !== logged) return false;
       await writes.catalog.fence.place({ membership }, this.#deadlineMs);
     }
     // Such a cluster serves nothing, and `replace` reconciles it before it does.
-    if (ownEntry(membership).clusterId !== clusterId) return true;
-    if (leads) return await this.reconcileAll().then(() => true);
+    if (!isListed) return true;
+    if (leads) return await this.reconcileAll(logged === undefined).then(() => true);
     for await (const moved of shared.movedNames()) if (this.#differs(moved)) return false;
     return true;
   }
@@ -147,4 +154,8 @@ export class StartupCheck {
   get #deadlineMs(): Milliseconds {
     return this.#deps.clock.nowMs() + LIMITS.requestMsDefault;
   }
+}
+
+function leftCount({ clusters }: Roster): number {
+  return clusters.filter(({ state }) => state === "left").length;
 }

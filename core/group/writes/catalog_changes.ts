@@ -128,15 +128,22 @@ export class CatalogChanges {
       name,
       encodeCreate({ name, staged: true, pageSize, wallMs: this.#deps.clock.wallMs() }),
     );
+    await this.#stagingCommitted(created, deadlineMs);
+    return created.database;
+  }
+
+  #stagingCommitted(
+    created: EntryAt & { readonly database: Database },
+    deadlineMs: Milliseconds,
+  ): Promise<LogIndex> {
     const { database } = created;
-    await this.#log.committed(created, deadlineMs).catch((error) => {
+    return this.#log.committed(created, deadlineMs).catch((error) => {
       // The entry can still commit, and the caller never learns of the copy. If this fails, the next leader drops it.
       if (this.#deps.store.get(database.id) === database) {
         this.abortImport(database.id, deadlineMs).catch(() => {});
       }
       throw error;
     });
-    return database;
   }
 
   /** Unlike the pages of an upload, these can replace earlier ones, and no quota applies. */
@@ -212,7 +219,7 @@ export class CatalogChanges {
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
     if (this.fence.foundAgain(name) === undefined) this.fence.requireOwned(name);
-    return await this.#log.committed(this.#create(name, true, pageSize), deadlineMs);
+    return await this.#stagingCommitted(this.#create(name, true, pageSize), deadlineMs);
   }
 
   /** Returns the database to pass to `beginBranch` in the same turn, or undefined if `from` does not exist. */

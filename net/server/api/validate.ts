@@ -100,7 +100,9 @@ function expectation(issue: Issue): string {
     case "invalid_type":
       return `must be ${TYPE_NAMES[issue.expected] ?? issue.expected}`;
     case "invalid_value":
-      return `must be one of ${issue.values.map((value) => JSON.stringify(value)).join(", ")}`;
+      return oneOf(issue.values);
+    case "invalid_union":
+      return "options" in issue && issue.options !== undefined ? oneOf(issue.options) : issue.message;
     case "too_big":
       return `must ${issue.origin === "array" ? "have" : "be"} at most ${issue.maximum}${unit(issue.origin)}`;
     case "too_small":
@@ -110,6 +112,10 @@ function expectation(issue: Issue): string {
     default:
       return issue.message;
   }
+}
+
+function oneOf(values: readonly unknown[]): string {
+  return `must be one of ${values.map((value) => JSON.stringify(value)).join(", ")}`;
 }
 
 const TYPE_NAMES: Readonly<Record<string, string>> = {

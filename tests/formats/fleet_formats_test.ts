@@ -4,6 +4,7 @@ import { FleetStore } from "../../core/group/fleet/fleet_store.ts";
 import { decodeCatalog, encodeCatalog } from "../../core/pages/catalog.ts";
 import { decodeEntryBody, encodeFleet } from "../../core/pages/entry_body.ts";
 import type { FleetChange, Roster } from "../../core/pages/placements.ts";
+import { savedOrigin } from "../../net/cli/backup/backup_origin.ts";
 import { MemoryObjectStore } from "../support/memory_object_store.ts";
 
 const WALL_MS = 1_798_550_000_123;
@@ -92,4 +93,10 @@ Deno.test("a leader's note keeps its name and content", async () => {
   await store.addLeaderNote(clusterId, 0, note);
   strictEqual(textOf(memory), golden("fleet_leader_note.txt"));
   deepStrictEqual([await store.leaderNoteCount(clusterId), await store.leaderNote(clusterId, 0)], [1, note]);
+});
+
+Deno.test("the origin file of a fleet's backup stays readable", async () => {
+  const origin = await savedOrigin(`${import.meta.dirname}/v10`);
+  strictEqual(origin?.clusterId, ROSTER.clusters[0]!.clusterId);
+  deepStrictEqual(origin.stateOf("Shop"), { index: ARRIVAL.index, timeMs: WALL_MS });
 });

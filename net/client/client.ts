@@ -30,7 +30,9 @@ import {
   type FleetInfo,
   toDatabaseLocation,
 } from "./cluster/fleet_types.ts";
-import { createFleetToken, ifFleet, listFleetTokens, revokeFleetToken } from "./cluster/fleet_tokens.ts";
+import { createFleetToken, listFleetTokens, revokeFleetToken } from "./cluster/fleet_tokens.ts";
+import { listFleetSettings } from "./cluster/fleet_settings.ts";
+import { ifFleet } from "./cluster/fleet_visit.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import { FleetListing, listQuery } from "./fleet/list_fleet.ts";
 import { type CallLimits, templateElsewhere } from "./fleet/router.ts";
@@ -481,7 +483,10 @@ export class Client {
 
   /** Lists the configured quotas. */
   async quotas(options: CallOptions = {}): Promise<DatabaseQuota[]> {
-    return toQuotas(await this.#read("/v1/quotas", options));
+    return await this.#read("/v1/quotas", options).then(
+      toQuotas,
+      ifFleet(() => listFleetSettings(this, (each) => each.quotas(options), "list the quotas", options)),
+    );
   }
 
   /**
@@ -506,7 +511,11 @@ export class Client {
 
   /** Lists the configured compatibility settings. */
   async compatibility(options: CallOptions = {}): Promise<DatabaseCompatibility[]> {
-    return toCompatibility(await this.#read("/v1/compatibility", options));
+    const action = "list the compatibility settings";
+    return await this.#read("/v1/compatibility", options).then(
+      toCompatibility,
+      ifFleet(() => listFleetSettings(this, (each) => each.compatibility(options), action, options)),
+    );
   }
 
   /**

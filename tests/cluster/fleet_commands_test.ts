@@ -159,7 +159,7 @@ async function movesSettings(fleet: ProcessFleet): Promise<void> {
   deepStrictEqual((await createOnce("b")).body, created.body);
   const quota = { database: "shop", sizeBytes: 0, writesPerSecond: 5_000, executorPercent: 50 };
   deepStrictEqual((await b.quotas()).at(-1), quota);
-  deepStrictEqual((await a.quotas()).map(({ database }) => database), ["*"]);
+  deepStrictEqual((await a.pinned().quotas()).map(({ database }) => database), ["*"]);
   deepStrictEqual((await b.database("shop").consumers.list()).map(({ name }) => name), ["search"]);
   deepStrictEqual(await changesIn(b), ["reset"]);
 

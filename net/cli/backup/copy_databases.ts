@@ -188,7 +188,7 @@ async function lacksSettings({ client, signal }: ClientContext): Promise<boolean
 }
 
 async function lacksTokensAndQuotas({ client, signal }: ClientContext): Promise<boolean> {
-  const lists = await Promise.all([client.tokens({ signal }), client.quotas({ signal })]);
+  const lists = await Promise.all([client.tokens({ signal }), client.pinned().quotas({ signal })]);
   return lists.every(({ length }) => length === 0);
 }
 

@@ -12,7 +12,7 @@ export async function omittedWith(
   if (name === SETTINGS_DATABASE) return undefined;
   const [consumers, quotas, tokens] = await Promise.all([
     client.database(name).consumers.list({ signal }).catch(noneVisible),
-    client.quotas({ signal }).catch(noneVisible),
+    client.pinned().quotas({ signal }).catch(noneVisible),
     client.tokens({ signal }).catch(noneVisible),
   ]);
   const granting = tokens.filter(({ grants }) => grants.some((grant) => matches(grant.database, name)));

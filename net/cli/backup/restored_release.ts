@@ -52,7 +52,7 @@ async function currentRelease(
   name: string,
   { client, signal }: ClientContext,
 ): Promise<{ readonly release: KeptRelease; readonly isSet: boolean }> {
-  const set = releaseIn(await client.compatibility({ signal }), name);
+  const set = releaseIn(await client.pinned().compatibility({ signal }), name);
   return {
     release: set ?? initialRelease((await client.cluster({ signal })).clusterId),
     isSet: set !== undefined,

@@ -18,9 +18,9 @@ export async function settingsOwner(
     output.stderr(
       `Note: these settings are for cluster ${fleet.cluster}; each cluster has its own defaults\n`,
     );
-    return client;
+    return client.pinned();
   }
-  let owner = client;
+  let owner = client.pinned();
   for (let hops = 0; hops < HOPS_MAX; hops++) {
     const { cluster } = await owner.locate(database, { signal });
     if (cluster === undefined) break;

@@ -88,3 +88,41 @@ Deno.test("a listing also fails if the cluster that lost a database is the only 
   await rejects(fleet.finish(list(fixture)), { code: "data_damaged", message: /team-0/ });
   deepStrictEqual(await fleet.finish(list(fixture, { prefix: "other-" })), "");
 });
+
+Deno.test("quotas and compatibility settings cover the fleet, and come from each database's cluster", async () => {
+  await using fixture = await withTeams();
+  const { fleet } = fixture;
+  const [a, b] = [fixture.client("a"), fixture.client("b")];
+  await fleet.finish(a.setQuota("*", { writesPerSecond: 100 }));
+  await fleet.finish(b.setQuota("*", { writesPerSecond: 200 }));
+  await fleet.finish(a.setQuota("team-2", { writesPerSecond: 2 }));
+  await fleet.finish(a.setCompatibility("team-4", { mysqlDialect: "sqlite" }));
+  // Both clusters get a quota for a name that is not used yet.
+  await fleet.finish(a.setQuota("team-6", { writesPerSecond: 5 }));
+  await fleet.finish(b.setQuota("team-6", { writesPerSecond: 6 }));
+  await fleet.execute("b", "team-6", "CREATE TABLE t (a)");
+  const quotas = await fleet.finish(a.quotas());
+  deepStrictEqual(quotas.map((each) => [each.database, each.writesPerSecond]), [
+    ["*", 100],
+    ["team-2", 2],
+    ["team-6", 6],
+  ]);
+  deepStrictEqual((await fleet.finish(a.compatibility())).map(({ database }) => database), ["team-4"]);
+  fixture.unreachable.add("b");
+  await rejects(fleet.finish(a.quotas()), { code: "fleet_unavailable", message: /cluster b/ });
+});
+
+Deno.test("a listing fails if a cluster has lost a database whose former cluster has left", async () => {
+  await using fixture = await ClientFleet.start({ a: 1, b: 1 });
+  const { fleet } = fixture;
+  await fleet.execute("b", "team-0", "CREATE TABLE t (a)");
+  const a = fleet.cluster("a");
+  const disk = a.member(1).disk.clone(1);
+  await fleet.move("team-0", "b", "a");
+  await fleet.finish(fleet.steps("b")("leave", { cluster: "b" }));
+  a.crash(1);
+  Object.assign(a.member(1), { disk });
+  await a.boot(1);
+  await fleet.ready("a");
+  await rejects(fleet.finish(list(fixture)), { code: "data_damaged" });
+});

@@ -10,6 +10,7 @@ import { whileOwned, withoutMoved } from "./owned_settings.ts";
 /** `GET /v1/compatibility` */
 export async function listCompatibility(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("list compatibility settings");
+  await exchange.requireClusterScope("list the compatibility settings");
   const rows = await readCompatibility(exchange.node, "linearizable", exchange.timeoutMs);
   const settings = (await withoutMoved(exchange, rows, ({ database }) => database)).map((row) => ({
     database: row.database,

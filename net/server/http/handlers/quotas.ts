@@ -15,6 +15,7 @@ import { whileOwned, withoutMoved } from "./owned_settings.ts";
 /** `GET /v1/quotas` */
 export async function listQuotas(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("list quotas");
+  await exchange.requireClusterScope("list the quotas");
   const quotas = (await withoutMoved(exchange, await readQuotas(exchange), ([database]) => database)).map(
     ([database, size_bytes, writes_per_second, executor_percent]) => ({
       database,

@@ -31,6 +31,12 @@ export interface CsvDialect {
 /** The maximum cell length. Without this limit, an unclosed quote could consume all memory. */
 const CELL_CHARACTERS_MAX = 16 * 1024 * 1024;
 
+/**
+ * Each row starts as a copy of this array. V8 tracks the lifetime of arrays from a literal. Because the rows of
+ * the layout sample live long, it would allocate all later rows in the old generation, which is much slower.
+ */
+const EMPTY_ROW: readonly Cell[] = [];
+
 const SPACE = 32;
 const LF = 10;
 const CR = 13;
@@ -247,7 +253,7 @@ export class CsvScanner {
     this.#line++;
     this.#rows.cells.push(this.#row);
     this.#rows.lines.push(this.#rowLine);
-    this.#row = [];
+    this.#row = EMPTY_ROW.slice();
     this.#rowLine = this.#line;
   }
 

@@ -18,11 +18,20 @@ const ROWS = 530_000;
 const TIME_FACTOR_MAX = 2;
 /** The target for the peak memory of an export, as a multiple of the peak for a quarter of the rows. */
 const GROWTH_MAX = 1.25;
+/** The programs take turns, so that a change in background load affects them all. Times are medians. */
+const TURNS = 3;
 const CITIES = ["Oslo", "Zürich", "New York", "Lima", "Cape Town"];
 
 interface Usage {
   readonly seconds: number;
   readonly peakBytes: number;
+}
+
+/** The seconds that each import took. `native` is NaN if sqlite3 is not installed. */
+interface Turn {
+  readonly native: number;
+  readonly fresh: number;
+  readonly populated: number;
 }
 
 export async function run({ smoke }: ScenarioOptions): Promise<ScenarioRow[]> {
@@ -35,24 +44,30 @@ export async function run({ smoke }: ScenarioOptions): Promise<ScenarioRow[]> {
   const [small, large] = [`${directory}/small.csv`, `${directory}/large.csv`];
   const [smallSize, largeSize] = [writeCsv(small, count / 4), writeCsv(large, count)].map(megabytes);
 
-  const native = await measure("sqlite3", [`${directory}/native.db`, `.import --csv "${large}" large`])
-    .catch((error) => {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-      console.error("Notice: sqlite3 is not installed, so the imports have no baseline");
-    });
-  const rows: ScenarioRow[] = [];
-  for (const [table, place] of [["large", "a new database"], ["second", "a database with tables"]] as const) {
-    const { seconds } = await walraft("load", "shop", large, "--table", table);
-    const stored = await connect(url).database("shop").first(`SELECT max(rowid) AS count FROM ${table}`);
-    strictEqual(stored?.count, count);
-    const ratio = native && TIME_FACTOR_MAX * native.seconds / seconds;
-    rows.push({
-      workload: `CSV import of ${largeSize} into ${place}`,
-      measured: `${seconds.toFixed(1)} s${native ? `; sqlite3 ${native.seconds.toFixed(1)} s` : ""}`,
-      target: `${TIME_FACTOR_MAX}× sqlite3's time`,
-      ...(ratio === undefined ? { isMet: null } : { ratio, isMet: ratio >= 1 }),
-    });
+  /** Imports a file with sqlite3, then into a new database, and then into a second table of that database. */
+  const importAll = async (file: string, rowCount: number, database: string): Promise<Turn> => {
+    const load = async (table: string): Promise<number> => {
+      const { seconds } = await walraft("load", database, file, "--table", table);
+      const stored = await connect(url).database(database).first(`SELECT max(rowid) AS count FROM ${table}`);
+      strictEqual(stored?.count, rowCount);
+      return seconds;
+    };
+    const native = await importNatively(file, `${directory}/native.db`);
+    return { native, fresh: await load("large"), populated: await load("second") };
+  };
+  if (!smoke) await importAll(small, count / 4, "warmup");
+  const turns = [await importAll(large, count, "shop")];
+  while (!smoke && turns.length < TURNS) turns.push(await importAll(large, count, `shop${turns.length}`));
+  const medianOf = (key: keyof Turn): number =>
+    turns.map((turn) => turn[key]).sort((a, b) => a - b)[turns.length >> 1]!;
+  const native = medianOf("native");
+  if (Number.isNaN(native)) {
+    console.error("Notice: sqlite3 is not installed, so the imports have no baseline");
   }
+  const rows = [
+    importRow(`CSV import of ${largeSize} into a new database`, medianOf("fresh"), native),
+    importRow(`CSV import of ${largeSize} into a database with tables`, medianOf("populated"), native),
+  ];
 
   await walraft("load", "shop", small);
   for (const format of ["csv", "json", "ndjson", "sql"]) {
@@ -69,6 +84,28 @@ export async function run({ smoke }: ScenarioOptions): Promise<ScenarioRow[]> {
     });
   }
   return rows;
+}
+
+/** Returns the seconds that sqlite3 takes to import into a new file, or NaN if it is not installed. */
+async function importNatively(file: string, database: string): Promise<number> {
+  const usage = await measure("sqlite3", [database, `.import --csv "${file}" large`]).catch((error) => {
+    if (!(error instanceof Deno.errors.NotFound)) throw error;
+  });
+  if (usage === undefined) return NaN;
+  await Deno.remove(database);
+  return usage.seconds;
+}
+
+function importRow(workload: string, seconds: number, nativeSeconds: number): ScenarioRow {
+  const row = { workload, measured: `${seconds.toFixed(2)} s`, target: `${TIME_FACTOR_MAX}× sqlite3's time` };
+  if (Number.isNaN(nativeSeconds)) return { ...row, isMet: null };
+  const factor = seconds / nativeSeconds;
+  return {
+    ...row,
+    measured: `${factor.toFixed(2)}× (${row.measured} against ${nativeSeconds.toFixed(2)} s)`,
+    ratio: TIME_FACTOR_MAX / factor,
+    isMet: factor <= TIME_FACTOR_MAX,
+  };
 }
 
 const megabytes = (bytes: number): string => `${Math.round(bytes / 1e6)} MB`;

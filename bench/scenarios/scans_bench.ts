@@ -11,9 +11,8 @@ import { parseArgs } from "node:util";
 import type { NodeProcess, ProcessCluster } from "../../tests/cluster/process_cluster.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
 import { childProcessIds, processSeconds } from "../support/process_memory.ts";
-import { whole } from "../support/report.ts";
-import { postToRqlite, startRqlite } from "../baselines/rqlite_baseline.ts";
-import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
+import { postToRqlite, RQLITE, startRqlite } from "../baselines/rqlite_baseline.ts";
+import { printScenario, relativeCpuRow, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
 import { versionsOf } from "../support/versions.ts";
 
@@ -22,6 +21,8 @@ interface Query {
   readonly sql: string;
   /** The number of runs before measuring. V8 needs about this many to optimize the code in every executor. */
   readonly warmups: number;
+  /** The target for a commit and the query, as a multiple of native SQLite's CPU time. */
+  readonly nativeFactorMax?: number;
 }
 
 const QUERIES: readonly Query[] = [
@@ -29,21 +30,22 @@ const QUERIES: readonly Query[] = [
     title: "full-text query",
     sql: "SELECT rowid, title FROM docs WHERE docs MATCH 'w7' ORDER BY rank, rowid LIMIT 10",
     warmups: 2_000,
+    nativeFactorMax: 2.5,
   },
   { title: "table scan", sql: "SELECT count(*), sum(k) FROM items WHERE k % 10 < 3", warmups: 100 },
 ];
 /** Changes one page of the scanned table without changing any query's result. */
 const COMMIT = "UPDATE items SET changes = changes + 1 WHERE id = 1";
-/** The queries are already warm when the commits start, so only the write path needs these runs. */
-const COMMIT_WARMUPS = 200;
+const NATIVE = "native SQLite";
 const ITEMS = 100_000;
 const DOCS = 10_000;
 /** Each document has this many of the 500 distinct words, so a word matches about 400 documents. */
 const WORDS_PER_DOC = 20;
 const SMOKE_DIVISOR = 100;
 const CONNECTIONS = 16;
-/** The systems take turns, so that a change in background load affects them all. */
+/** The systems take turns, so that a change in background load affects them all. The median turn counts. */
 const TURNS = 3;
+const WARMUP_TURNS = 5;
 
 /** A system under test. */
 interface System {
@@ -120,7 +122,7 @@ function openNative(directory: string): System & AsyncDisposable {
     return Promise.resolve(statements.get(sql)!.all().map((row) => Object.values(row)));
   };
   return {
-    name: "native SQLite",
+    name: NATIVE,
     execute: query,
     query,
     cpuMs: () => {
@@ -134,7 +136,7 @@ function openNative(directory: string): System & AsyncDisposable {
 async function openRqlite(servers: ServerProcesses, program: string): Promise<System> {
   const port = await startRqlite(servers, program, 1);
   return {
-    name: "rqlite",
+    name: RQLITE,
     execute: (sql) => postToRqlite(port, "/db/execute", sql),
     query: async (sql) => JSON.parse(await postToRqlite(port, "/db/query", sql)).results[0].values ?? [],
     cpuMs: () => processSeconds(servers.processIds[0]!) * 1_000,
@@ -169,27 +171,26 @@ async function measure(
 ): Promise<number[]> {
   const expected = await systems[0]!.query(sql);
   const connections = commits ? 1 : CONNECTIONS;
-  const totals = systems.map((system) => {
+  const runs = systems.map((system) => {
     const step = async (): Promise<void> => {
       if (commits) await system.execute(COMMIT);
       deepStrictEqual(await system.query(sql), expected, `${system.name} returned different rows for ${sql}`);
     };
-    return { system, step, cpuMs: 0, count: 0 };
+    return { system, step, turnsUs: [] as number[] };
   });
-  const warmupCount = smoke ? 1 : commits ? COMMIT_WARMUPS : warmups;
-  for (const { step } of totals) await repeat(connections, step, (count) => count < warmupCount);
+  // The warm-up alternates too, because an executor exits if it waits too long for the other systems.
+  const warmupCount = smoke ? 1 : warmups / WARMUP_TURNS;
+  for (let turn = 0; turn < WARMUP_TURNS; turn++) {
+    for (const { step } of runs) await repeat(connections, step, (count) => count < warmupCount);
+  }
   for (let turn = 0; turn < TURNS; turn++) {
-    for (const total of totals) {
-      const [startCpuMs, endMs] = [total.system.cpuMs(), performance.now() + seconds * 1_000 / TURNS];
-      total.count += await repeat(
-        connections,
-        total.step,
-        (count) => count === 0 || performance.now() < endMs,
-      );
-      total.cpuMs += total.system.cpuMs() - startCpuMs;
+    for (const { system, step, turnsUs } of runs) {
+      const [startCpuMs, endMs] = [system.cpuMs(), performance.now() + seconds * 1_000 / TURNS];
+      const count = await repeat(connections, step, (count) => count === 0 || performance.now() < endMs);
+      turnsUs.push((system.cpuMs() - startCpuMs) * 1_000 / count);
     }
   }
-  return totals.map(({ cpuMs, count }) => cpuMs * 1_000 / count);
+  return runs.map(({ turnsUs }) => turnsUs.sort((a, b) => a - b)[TURNS >> 1]!);
 }
 
 /** @param before the source directory of another version to measure as well */
@@ -208,16 +209,13 @@ export async function run(options: ScenarioOptions, before?: string): Promise<Sc
   const rows: ScenarioRow[] = [];
   for (const commits of [false, true]) {
     for (const query of QUERIES) {
-      const us = await measure(systems, query, commits, options);
-      const row = {
-        workload: `${commits ? "commit and " : ""}${query.title}, CPU time`,
-        measured: systems.map(({ name }, at) => `${name} ${whole(us[at]!)} µs`).join(", "),
-        target: "at most rqlite's",
-      };
-      const ratio = us.at(-1)! / us[0]!;
-      rows.push(
-        options.rqlite === undefined ? { ...row, isMet: null } : { ...row, ratio, isMet: ratio >= 1 },
-      );
+      const [ownUs, ...othersUs] = await measure(systems, query, commits, options);
+      const title = `${commits ? "commit and " : ""}${query.title}`;
+      for (const [at, { name }] of systems.slice(1).entries()) {
+        const nativeFactorMax = commits && name === NATIVE ? query.nativeFactorMax : undefined;
+        const factorMax = name === RQLITE ? 1 : nativeFactorMax;
+        rows.push(relativeCpuRow(`${title}, CPU time ÷ ${name}`, ownUs!, othersUs[at]!, factorMax));
+      }
     }
   }
   const executors = String(walraft.executors.size);

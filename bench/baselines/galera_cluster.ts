@@ -1,4 +1,4 @@
-/** Starts a three-node MariaDB Galera cluster on loopback, with default durability. */
+/** Starts a three-node MariaDB Galera cluster on loopback, with default durability: each node syncs each commit. */
 import { cp } from "node:fs/promises";
 import { eventually } from "../../tests/cluster/process_cluster.ts";
 import { PacketClient } from "../../tests/mysql/packet_client.ts";
@@ -108,6 +108,7 @@ function serverFlags(directory: string, port: number, peer: string): string[] {
     `--wsrep-node-incoming-address=127.0.0.1:${port}`,
     `--wsrep-sst-receive-address=127.0.0.1:${port + 3}`,
     "--wsrep-sst-method=position",
+    "--wsrep-slave-threads=4",
     "--binlog-format=ROW",
     "--innodb-autoinc-lock-mode=2",
   ];

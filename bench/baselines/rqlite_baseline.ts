@@ -1,76 +1,90 @@
 /**
- * The rqlite baseline. It runs three `rqlited` processes (version 8 or later) with the same table and
- * statement over rqlite's HTTP API.
+ * The rqlite baseline. It runs three `rqlited` processes (version 8 or later) with default options. Requests are
+ * parameterized, and writes are not queued, so rqlite acknowledges them after a majority has synced its Raft log.
  */
 import { eventually } from "../../tests/cluster/process_cluster.ts";
 import { freePorts } from "../../tests/support/free_ports.ts";
-import { type BenchLine, NO_COSTS, toBenchLine } from "../main/bench_line.ts";
-import { LoadClient } from "../support/load_client.ts";
+import type { Chunk } from "../../net/cli/bench/request_template.ts";
+import type { HttpSystem } from "../main/http_system.ts";
 import { ServerProcesses } from "./server_processes.ts";
 import { cpuMs } from "../support/usage.ts";
 import {
   fillIndexed,
-  INSERT_INDEXED,
-  KEY_BELOW,
+  fillPoint,
+  type HttpApi,
   type RequestShape,
-  ROW_TEXT,
   SCHEMA,
-  SELECT_POINT,
+  type WorkloadId,
+  workloads,
+  type WorkloadSizes,
 } from "../main/workloads.ts";
 
-export interface RqliteOptions {
-  readonly program: string;
-  readonly seconds: number;
-  readonly warmupMs: number;
-  readonly connections: readonly number[];
-  /** Initial number of rows in the table. */
-  readonly rows: number;
-}
-
 export const RQLITE = "rqlite";
+/** rqlite's default read level, at which the leader does not confirm that it is still the leader. */
+export const RQLITE_WEAK = "rqlite, weak";
 const NODES = 3;
+const COMPARED: readonly WorkloadId[] = [
+  "insert_append",
+  "insert_indexed",
+  "update_hot",
+  "read_linearizable_leader",
+  "read_stale_follower",
+  "bulk",
+];
 
-export const RQLITE_INSERT: RequestShape = {
-  path: "/db/execute",
-  body: [
-    `[[${JSON.stringify(INSERT_INDEXED)},`,
-    { slot: "random", below: KEY_BELOW },
-    `,"${ROW_TEXT[0]}`,
-    { slot: "sequence" },
-    `${ROW_TEXT[1]}"]]`,
-  ],
-  weight: 1,
+/** rqlite's level `none` corresponds to a stale read. */
+export const RQLITE_API: HttpApi = {
+  execute: (sql, parameters) => request("/db/execute", sql, parameters),
+  query: (sql, parameters, level) =>
+    request(`/db/query?level=${level === "stale" ? "none" : "linearizable"}`, sql, parameters),
 };
 
-/** @param level rqlite's read consistency level; `none` corresponds to a stale read */
-export function rqlitePointRead(level: "none" | "linearizable", rows: number): RequestShape {
-  return {
-    path: `/db/query?level=${level}`,
-    body: [`[[${JSON.stringify(SELECT_POINT)},`, { slot: "random", below: rows + 1 }, "]]"],
-    weight: 1,
-  };
+const WEAK_API: HttpApi = {
+  ...RQLITE_API,
+  query: (sql, parameters) => request("/db/query?level=weak", sql, parameters),
+};
+
+function request(path: string, sql: string, parameters: readonly Chunk[]): RequestShape {
+  const body = [`[[${JSON.stringify(sql)}${parameters.length === 0 ? "" : ","}`, ...parameters, "]]"];
+  return { path, body, weight: 1 };
 }
 
-export async function measureRqlite(
-  options: RqliteOptions,
-  onLine: (line: BenchLine) => void = () => {},
-): Promise<BenchLine[]> {
-  await using servers = await ServerProcesses.open("rqlite");
-  const first = await startRqlite(servers, options.program, NODES);
-  const tables = SCHEMA.filter((sql) => / indexed/.test(sql));
-  for (const sql of [...tables, ...fillIndexed(options.rows)]) await postToRqlite(first, "/db/execute", sql);
-  await using client = new LoadClient();
-  const lines: BenchLine[] = [];
-  for (const connections of options.connections) {
-    const line = await measure(first, connections, options, client, servers);
-    lines.push(line);
-    onLine(line);
+/** Starts a cluster if any of its workloads is selected. The returned systems share that cluster. */
+export async function startRqliteSystems(
+  program: string,
+  sizes: WorkloadSizes,
+  only: (system: string, id: WorkloadId) => boolean,
+  stack: AsyncDisposableStack,
+): Promise<HttpSystem[]> {
+  const equal = workloads(sizes, RQLITE_API).filter(({ id }) => COMPARED.includes(id) && only(RQLITE, id));
+  const weak = workloads(sizes, WEAK_API)
+    .filter(({ id }) => id === "read_linearizable_leader" && only(RQLITE_WEAK, id))
+    .map((workload) => ({ ...workload, title: "point read, weak, leader" }));
+  if (equal.length + weak.length === 0) return [];
+  const servers = stack.use(await ServerProcesses.open(RQLITE));
+  const [leader, follower] = await startNodes(servers, program, NODES) as [number, number];
+  for (const sql of [...SCHEMA, ...fillPoint(sizes.rows), ...fillIndexed(sizes.rows)]) {
+    await postToRqlite(leader, "/db/execute", sql);
   }
-  return lines;
+  const cluster: Omit<HttpSystem, "name" | "workloads"> = {
+    ports: { leader, follower },
+    usage: () =>
+      Promise.resolve({ serverCpuMs: cpuMs(servers.processIds), logBytes: null, networkBytes: null }),
+    async queryValue(sql) {
+      return JSON.parse(await postToRqlite(leader, "/db/query?level=linearizable", sql)).results[0]
+        .values[0][0];
+    },
+  };
+  return [{ ...cluster, name: RQLITE, workloads: equal }, { ...cluster, name: RQLITE_WEAK, workloads: weak }];
 }
 
 /** Starts a cluster and returns the HTTP port of its first node, which is the leader. */
 export async function startRqlite(servers: ServerProcesses, program: string, nodes: number): Promise<number> {
+  return (await startNodes(servers, program, nodes))[0]!;
+}
+
+/** Returns the nodes' HTTP ports. */
+async function startNodes(servers: ServerProcesses, program: string, nodes: number): Promise<number[]> {
   const ports = Array.from({ length: nodes }, () => freePorts(2));
   const [first] = ports as [number];
   for (const [at, port] of ports.entries()) {
@@ -82,7 +96,7 @@ export async function startRqlite(servers: ServerProcesses, program: string, nod
     }
     await eventually(`rqlite node ${at + 1} is ready`, () => isReady(port));
   }
-  return first;
+  return ports;
 }
 
 async function isReady(port: number): Promise<boolean> {
@@ -101,32 +115,4 @@ export async function postToRqlite(port: number, path: string, sql: string): Pro
   const text = await response.text();
   if (response.status !== 200 || text.includes('"error"')) throw new Error(`rqlite returned ${text}`);
   return text;
-}
-
-async function measure(
-  port: number,
-  connections: number,
-  options: RqliteOptions,
-  client: LoadClient,
-  servers: ServerProcesses,
-): Promise<BenchLine> {
-  const before = cpuMs(servers.processIds);
-  const load = {
-    port,
-    connections,
-    durationMs: options.seconds * 1_000,
-    warmupMs: options.warmupMs,
-    requests: [RQLITE_INSERT],
-  };
-  const [outcome] = await client.run({ loads: [load] });
-  if (outcome === undefined) throw new Error("The load generator returned no result");
-  const after = cpuMs(servers.processIds);
-  const used = before === null || after === null ? null : (after - before) / outcome.callsInAll;
-  return toBenchLine({
-    head: { system: RQLITE, workload: "insert_indexed", title: "insert, random indexed key", connections },
-    latency: outcome.latency,
-    seconds: outcome.seconds,
-    errors: outcome.failures,
-    firstFailure: outcome.firstFailure,
-  }, { ...NO_COSTS, serverCpuMs: used });
 }

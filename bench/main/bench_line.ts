@@ -26,6 +26,8 @@ export interface BenchLine {
   readonly logBytes: number | null;
   /** Bytes sent between nodes per call. */
   readonly networkBytes: number | null;
+  /** The fastest round's rate divided by the slowest round's, if there were several rounds. */
+  readonly spread?: number;
 }
 
 /** The fields that identify a result. */

@@ -5,12 +5,10 @@ import { measureWire } from "../baselines/dqlite_baseline.ts";
 import { type Lifecycle, measureLifecycle } from "./lifecycle.ts";
 import { describeMachine, type Machine } from "../support/machine.ts";
 import { measureNative, medianSyncMs, nativeName } from "../baselines/native_baseline.ts";
-import { measureRqlite } from "../baselines/rqlite_baseline.ts";
 import { runScenarios, type ScenarioResult } from "../scenarios/scenarios.ts";
 import { judgeTargets, type TargetResult } from "./targets.ts";
-import { versionsOf } from "../support/versions.ts";
-import { DQLITE, LEASE_FLAGS, WALRAFT_WIRE, WALRAFT_WIRE_LEASES } from "../baselines/wire_systems.ts";
-import { type WorkloadId, workloads, type WorkloadSizes } from "./workloads.ts";
+import { DQLITE, WALRAFT_WIRE, WALRAFT_WIRE_LEASES } from "../baselines/wire_systems.ts";
+import type { WorkloadSizes } from "./workloads.ts";
 
 export interface RunOptions {
   readonly seconds: number;
@@ -62,8 +60,7 @@ export async function runBench(
   onScenario: (result: ScenarioResult) => void = () => {},
 ): Promise<BenchRun> {
   const machine = describeMachine();
-  const lines: BenchLine[] = [];
-  const wants = (name: string): boolean => options.only.test(name);
+  const only = (system: string, workload: string): boolean => options.only.test(`${system}/${workload}`);
   let syncMs = medianSyncMs(SYNCS);
   let baseline = native(options);
   let drift: number | null = null;
@@ -71,22 +68,10 @@ export async function runBench(
   const dqlite = await measureWire([DQLITE, WALRAFT_WIRE, WALRAFT_WIRE_LEASES], {
     ...options,
     rows: options.sizes.rows,
-    only: (system, workload) => wants(`${system}/${workload}`),
+    only,
   }, onLine);
-  const rqlite = wants("rqlite/insert_indexed") && options.rqlite !== undefined
-    ? await measureRqlite({ ...options, rows: options.sizes.rows, program: options.rqlite }, onLine)
-    : [];
-  if (wantsCluster(options)) {
-    const versions = versionsOf(options.before);
-    const plain = { ...options, versions, only: (id: WorkloadId) => wants(`walraft/${id}`) };
-    lines.push(...await measureCluster(plain, onLine));
-    const leased = {
-      versions,
-      variant: ", leases",
-      flags: [...options.flags, ...LEASE_FLAGS],
-      only: (id: WorkloadId) => id.startsWith("read_linearizable") && wants(`walraft, leases/${id}`),
-    };
-    lines.push(...await measureCluster({ ...options, ...leased }, onLine));
+  const lines = await measureCluster({ ...options, only }, onLine);
+  if (lines.length > 0) {
     // Measure the baseline again and keep the faster result. A burst of background load may have slowed the
     // first measurement.
     const again = native(options);
@@ -94,8 +79,8 @@ export async function runBench(
     baseline = fasterOf(baseline, again);
     syncMs = Math.min(syncMs, medianSyncMs(SYNCS));
   }
-  const lifecycle = wants("lifecycle") ? await measureLifecycle(options) : null;
-  const figures = { lines: [...lines, ...baseline, ...dqlite, ...rqlite], syncMs, lifecycle };
+  const lifecycle = options.only.test("lifecycle") ? await measureLifecycle(options) : null;
+  const figures = { lines: [...lines, ...baseline, ...dqlite], syncMs, lifecycle };
   const { seconds, smoke } = options;
   const scenarios = await runScenarios(options.only, {
     seconds,
@@ -104,10 +89,6 @@ export async function runBench(
     before: options.before,
   }, onScenario);
   return { machine, nodes: 3, seconds, drift, ...figures, targets: judgeTargets(figures), scenarios };
-}
-
-function wantsCluster({ sizes, only }: RunOptions): boolean {
-  return workloads(sizes).some(({ id }) => only.test(`walraft/${id}`) || only.test(`walraft, leases/${id}`));
 }
 
 function native(options: RunOptions): BenchLine[] {

@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { type BenchRun, runBench, type RunOptions, SMOKE } from "./bench_run.ts";
 import { SIZES } from "./cluster_lines.ts";
 import { describeMachine, machineText } from "../support/machine.ts";
+import { peerComparison, programVersions } from "./peers.ts";
 import { rateChart } from "./rate_chart.ts";
 import { lineTable, progressText, targetTable, whole } from "../support/report.ts";
 import { scenarioTable } from "../scenarios/scenario.ts";
@@ -54,7 +55,7 @@ function optionsFrom(args: string[]) {
   return { run, json: values.json, chart: values.chart, isProfile: values.profile };
 }
 
-function runText(run: BenchRun): string {
+function runText(run: BenchRun, versions: readonly string[]): string {
   const { machine, lines, lifecycle, syncMs, drift } = run;
   const unrest = drift === null ? [] : [
     `Native SQLite's rate changed by a factor of up to ${drift.toFixed(1)} during this run because of ` +
@@ -66,10 +67,11 @@ function runText(run: BenchRun): string {
   ];
   return [
     machineText(machine),
+    versions.join(", "),
     `4 KiB append and fsync: ${syncMs.toFixed(2)} ms`,
     ...unrest,
     ...life,
-    ...(lines.length === 0 ? [] : [lineTable(lines), ...comparison(lines)]),
+    ...(lines.length === 0 ? [] : [...peerComparison(lines), lineTable(lines), ...comparison(lines)]),
     ...(lines.length === 0 && lifecycle === null ? [] : [targetTable(run.targets)]),
     ...run.scenarios.map(scenarioText),
   ].join("\n\n");
@@ -87,13 +89,16 @@ if (import.meta.main) {
     const only = (id: WorkloadId) => profiled.test(`walraft/${id}`);
     console.log(`${machine}\n\n${profileText(await profileStages({ ...options, only }))}`);
   } else {
+    const versions = await programVersions(options.rqlite);
     const run = await runBench(
       options,
       (line) => console.error(progressText(line)),
       ({ name, failure }) => console.error(`scenario/${name} ${failure === null ? "finished" : "failed"}`),
     );
-    console.log(runText(run));
-    if (json !== undefined) await Deno.writeTextFile(json, JSON.stringify(run, undefined, 2) + "\n");
+    console.log(runText(run, versions));
+    if (json !== undefined) {
+      await Deno.writeTextFile(json, JSON.stringify({ versions, ...run }, undefined, 2) + "\n");
+    }
     if (chart !== undefined) {
       await Deno.writeTextFile(chart, rateChart(run.lines, machineText(run.machine)));
     }

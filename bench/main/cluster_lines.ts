@@ -1,6 +1,9 @@
 import type { NodeProcess, ProcessCluster } from "../../tests/cluster/process_cluster.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
 import { type BenchLine, type Measured, toBenchLine } from "./bench_line.ts";
+import type { HttpSystem } from "./http_system.ts";
+import { startRqliteSystems } from "../baselines/rqlite_baseline.ts";
+import { LEASE_FLAGS } from "../baselines/wire_systems.ts";
 import { LoadClient } from "../support/load_client.ts";
 import type { Load, LoadOutcome } from "../support/load_process.ts";
 import { costs, cpuMs, metricIn, type Usage } from "../support/usage.ts";
@@ -24,16 +27,14 @@ export interface ClusterBenchOptions {
   readonly settleMs?: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
-  /** Selects the workloads to run. */
-  readonly only?: (id: WorkloadId) => boolean;
-  /**
-   * The versions to measure, by default only the current version. Multiple versions are measured alternately,
-   * and each result is the median of several rounds.
-   */
-  readonly versions?: readonly Version[];
-  /** Extra node options. The results are labeled by appending `variant` to the version's name. */
-  readonly flags?: readonly string[];
-  readonly variant?: string;
+  /** Selects the workloads to run. `system` is `walraft` for every version. */
+  readonly only: (system: string, id: WorkloadId) => boolean;
+  /** The source directory of another version to measure. */
+  readonly before?: string | undefined;
+  /** The path of `rqlited`. */
+  readonly rqlite?: string | undefined;
+  /** Extra options for the walraft nodes. */
+  readonly flags: readonly string[];
 }
 
 export const SIZES: WorkloadSizes = {
@@ -50,35 +51,42 @@ const CALIBRATION_STEPS = 20_000;
 const CALIBRATIONS = 3;
 export const NODE_FLAGS = ["--log-level", "error"];
 
-/** A running cluster of one version, with its tables filled. */
+/** A configuration of walraft. */
+interface Variant {
+  /** Appended to the version's name in the results. */
+  readonly suffix: string;
+  readonly flags: readonly string[];
+  /** Matches the workloads that apply. */
+  readonly workloads: RegExp;
+}
+
+const VARIANTS: readonly Variant[] = [
+  { suffix: "", flags: [], workloads: /./ },
+  { suffix: ", leases", flags: LEASE_FLAGS, workloads: /^read_linearizable/ },
+];
+
 interface Running {
-  readonly system: string;
-  readonly cluster: ProcessCluster;
-  readonly leader: NodeProcess;
-  readonly follower: NodeProcess;
-  readonly workloads: readonly Workload[];
+  readonly system: HttpSystem;
   /** Number of acknowledged rows per workload. */
   readonly acknowledged: Map<WorkloadId, number>;
 }
 
 /**
- * Runs each workload at each connection count on a new three-node cluster, with load from a separate process.
- * Each version has its own cluster, and only one cluster is under load at a time.
+ * Runs each workload at each connection count over HTTP, with load from a separate process. If several systems
+ * run a workload, they take turns, and each result is the median of several rounds.
  */
 export async function measureCluster(
   options: ClusterBenchOptions,
   onLine: (line: BenchLine) => void = () => {},
 ): Promise<BenchLine[]> {
-  const only = options.only ?? (() => true);
-  const wanted = workloads(options.sizes).filter(({ id }) => only(id));
-  if (wanted.length === 0) return [];
-  const { versions = versionsOf(undefined) } = options;
   await using stack = new AsyncDisposableStack();
+  const systems = await startSystems(options, stack);
+  if (systems.length === 0) return [];
+  const all = systems.map((system): Running => ({ system, acknowledged: new Map() }));
   const client = stack.use(new LoadClient());
-  const running: Running[] = [];
-  for (const version of versions) running.push(await startCluster(version, options, stack));
   const lines: BenchLine[] = [];
-  for (const { id, connections: own } of wanted) {
+  for (const { id, connections: own } of workloads(options.sizes)) {
+    const running = all.filter(({ system }) => system.workloads.some((each) => each.id === id));
     const levels = own ?? options.connections;
     if (options.settleMs !== undefined && options.settleMs > 0) {
       const settling = { ...options, seconds: options.settleMs / 1_000 };
@@ -98,27 +106,51 @@ export async function measureCluster(
       }
     }
   }
-  if (lines.every(({ errors }) => errors === 0)) { for (const each of running) await checkRows(each); }
+  if (lines.every(({ errors }) => errors === 0)) {
+    for (const each of all) await checkRows(each, options.sizes);
+  }
   return lines;
 }
 
-async function startCluster(
-  { name, program }: Version,
-  { sizes, flags = [], variant = "", only }: ClusterBenchOptions,
+/** Starts the systems that have a selected workload. */
+async function startSystems(
+  options: ClusterBenchOptions,
   stack: AsyncDisposableStack,
-): Promise<Running> {
-  const cluster = stack.use(await BenchCluster.start(3, [...NODE_FLAGS, ...flags], program));
+): Promise<HttpSystem[]> {
+  const systems: HttpSystem[] = [];
+  for (const variant of VARIANTS) {
+    const wanted = workloads(options.sizes).map(({ id }) => id)
+      .filter((id) => variant.workloads.test(id) && options.only(`walraft${variant.suffix}`, id));
+    if (wanted.length === 0) continue;
+    for (const version of versionsOf(options.before)) {
+      systems.push(await startWalraft(version, variant, wanted, options, stack));
+    }
+  }
+  const { rqlite, sizes, only } = options;
+  if (rqlite !== undefined) systems.push(...await startRqliteSystems(rqlite, sizes, only, stack));
+  return systems;
+}
+
+async function startWalraft(
+  { name, program }: Version,
+  variant: Variant,
+  wanted: readonly WorkloadId[],
+  { sizes, flags }: ClusterBenchOptions,
+  stack: AsyncDisposableStack,
+): Promise<HttpSystem> {
+  const cluster = stack.use(
+    await BenchCluster.start(3, [...NODE_FLAGS, ...flags, ...variant.flags], program),
+  );
   const leader = await cluster.leader();
   const [follower] = await cluster.followers() as [NodeProcess];
   const index = await prepareTables(leader, sizes.rows);
-  const steps = only?.("readers_beside_analysis") === false ? 0 : await calibrate(leader);
+  const steps = wanted.includes("readers_beside_analysis") ? await calibrate(leader) : 0;
   return {
-    system: name + variant,
-    cluster,
-    leader,
-    follower,
-    workloads: workloads({ ...sizes, index, analysisSteps: steps }),
-    acknowledged: new Map(),
+    name: name + variant.suffix,
+    ports: { leader: leader.httpPort, follower: follower.httpPort },
+    workloads: workloads({ ...sizes, index, analysisSteps: steps }).filter(({ id }) => wanted.includes(id)),
+    usage: () => usageOf(cluster, leader),
+    queryValue: async (sql) => (await follower.query(sql)).body.rows?.[0]?.[0],
   };
 }
 
@@ -126,14 +158,20 @@ async function startCluster(
  * Checks that the database contains all acknowledged rows and no others. The benchmark results are
  * meaningless if the writes were not applied.
  */
-async function checkRows({ follower: node, acknowledged }: Running): Promise<void> {
-  const many = (acknowledged.get("batch") ?? 0) + (acknowledged.get("bulk") ?? 0);
-  const expected = [acknowledged.get("insert_append") ?? 0, acknowledged.get("update_hot") ?? 0, many];
-  const sql = "SELECT (SELECT count(*) FROM appended), (SELECT n FROM hot), (SELECT count(*) FROM bulk)";
-  const { body } = await node.query(sql);
-  if (JSON.stringify(body.rows?.[0]) !== JSON.stringify(expected)) {
-    throw new Error(`${expected} rows were acknowledged, but the database has ${JSON.stringify(body)}`);
-  }
+async function checkRows({ system, acknowledged }: Running, { rows }: WorkloadSizes): Promise<void> {
+  const check = async (sql: string, ...ids: WorkloadId[]): Promise<void> => {
+    if (!ids.some((id) => acknowledged.has(id))) return;
+    const expected = ids.reduce((sum, id) => sum + (acknowledged.get(id) ?? 0), 0);
+    const found = await system.queryValue(sql);
+    if (found !== expected) {
+      throw new Error(`${system.name} acknowledged ${expected} rows, but ${sql} returned ${found}`);
+    }
+  };
+  await check("SELECT count(*) FROM appended", "insert_append");
+  await check("SELECT n FROM hot", "update_hot");
+  await check("SELECT count(*) FROM bulk", "batch", "bulk");
+  // The mixed workload also inserts into this table, but does not count its writes.
+  if (!acknowledged.has("mixed")) await check(`SELECT count(*) - ${rows} FROM indexed`, "insert_indexed");
 }
 
 /** Creates and fills the workloads' tables, and returns the log index of that write. */
@@ -168,30 +206,33 @@ interface Measurement {
 
 /** Returns the workload's result, followed by the result of its background queries, if any. */
 async function measure(
-  running: Running,
+  { system, acknowledged }: Running,
   { id, connections, options, client }: Measurement,
 ): Promise<[BenchLine, ...BenchLine[]]> {
-  const { system, acknowledged } = running;
-  const workload = running.workloads.find((each) => each.id === id) as Workload;
-  const node = workload.node === "leader" ? running.leader : running.follower;
-  const durations = { durationMs: options.seconds * 1_000, warmupMs: options.warmupMs, port: node.httpPort };
+  const workload = system.workloads.find((each) => each.id === id) as Workload;
+  const port = system.ports[workload.node];
+  const durations = { durationMs: options.seconds * 1_000, warmupMs: options.warmupMs, port };
   const loads: Load[] = [{ ...durations, connections, requests: workload.requests }];
   if (workload.beside !== undefined) {
     loads.push({ ...durations, connections: 1, requests: [workload.beside] });
   }
-  const before = await usage(running, client);
+  const usage = async (): Promise<Usage> => ({
+    ...await system.usage(),
+    clientCpuMs: cpuMs([client.processId]),
+  });
+  const before = await usage();
   const [outcome, beside] = await client.run({ loads });
-  const after = await usage(running, client);
+  const after = await usage();
   if (outcome === undefined) throw new Error("The load generator returned no result");
   const { title, rowsPerRequest } = workload;
   acknowledged.set(id, (acknowledged.get(id) ?? 0) + outcome.callsInAll * rowsPerRequest);
   const own = toBenchLine({
     ...measuredOf(outcome),
-    head: { system, workload: id, title, connections },
+    head: { system: system.name, workload: id, title, connections },
     rowsPerRequest,
   }, costs(before, after, outcome.callsInAll));
   if (beside === undefined) return [own];
-  const head = { system, workload: "analysis", title: "the background queries", connections: 1 };
+  const head = { system: system.name, workload: "analysis", title: "the background queries", connections: 1 };
   return [own, toBenchLine({ ...measuredOf(beside), head })];
 }
 
@@ -200,13 +241,12 @@ function measuredOf(outcome: LoadOutcome): Omit<Measured, "head"> {
   return { latency, seconds, errors: failures, firstFailure };
 }
 
-async function usage({ cluster, leader }: Running, client: LoadClient): Promise<Usage> {
+async function usageOf(cluster: ProcessCluster, leader: NodeProcess): Promise<Omit<Usage, "clientCpuMs">> {
   const metrics = await Promise.all(
     cluster.nodes.map(async (node) => (await node.request("GET", "/metrics")).body as string),
   );
   return {
     serverCpuMs: cpuMs(cluster.nodes.map((node) => node.processId)),
-    clientCpuMs: cpuMs([client.processId]),
     logBytes: metricIn(metrics[cluster.nodes.indexOf(leader)] ?? "", "walraft_log_bytes_total") ?? null,
     networkBytes: peerBytes(metrics),
   };

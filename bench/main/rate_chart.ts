@@ -1,4 +1,4 @@
-import { type Bar, barChart, type BarPanel, type Series, shortened } from "./bar_chart.ts";
+import { type Bar, barChart, type BarPanel, type Series } from "./bar_chart.ts";
 import type { BenchLine } from "./bench_line.ts";
 
 /**
@@ -9,25 +9,23 @@ const CONNECTIONS = 64;
 
 interface Group {
   readonly title: string;
-  readonly workloads: readonly string[];
+  readonly workload: string;
 }
 
-/** Rates that differ by more than a factor of ten get separate panels. */
 const GROUPS: readonly Group[] = [
-  { title: "Insert, random indexed key: rows per second", workloads: ["insert_indexed"] },
-  { title: "Insert, append key: rows per second", workloads: ["insert_append"] },
-  { title: "Update of one hot row: updates per second", workloads: ["update_hot"] },
+  { title: "Insert, random indexed key: rows per second", workload: "insert_indexed" },
+  { title: "Insert, append key: rows per second", workload: "insert_append" },
+  { title: "Update of one hot row: updates per second", workload: "update_hot" },
   {
-    title: "Point reads per second, over HTTP",
-    workloads: [
-      "read_linearizable_leader",
-      "read_linearizable_follower",
-      "read_stale_leader",
-      "read_stale_follower",
-    ],
+    title: "Point reads per second at the leader, over HTTP (weak reads are not linearizable)",
+    workload: "read_linearizable_leader",
   },
-  { title: "Point reads per second, over dqlite's protocol", workloads: ["read_wire_leader"] },
-  { title: "Bulk writes: rows per second", workloads: ["batch", "bulk"] },
+  { title: "Stale point reads per second at a follower, over HTTP", workload: "read_stale_follower" },
+  {
+    title: "Point reads per second over dqlite's protocol (dqlite's are not linearizable)",
+    workload: "read_wire_leader",
+  },
+  { title: "Bulk load: rows per second", workload: "bulk" },
 ];
 
 /** Draws one panel per kind of workload, comparing walraft with the baselines from the same run. */
@@ -40,13 +38,12 @@ export function rateChart(lines: readonly BenchLine[], foot: string): string {
 function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
   const chosen = new Map<string, BenchLine>();
   for (const line of lines) {
-    if (!group.workloads.includes(line.workload) || !isCharted(line.system)) continue;
-    const key = `${line.system}/${line.workload}`;
-    const before = chosen.get(key);
-    if (before === undefined || isBetter(line, before)) chosen.set(key, line);
+    if (line.workload !== group.workload || !isCharted(line.system)) continue;
+    const before = chosen.get(line.system);
+    if (before === undefined || isBetter(line, before)) chosen.set(line.system, line);
   }
   return [...chosen.values()].map((line) => ({
-    label: label(line, group.workloads.length > 1),
+    label: label(line),
     value: line.rowsPerSecond,
     series: seriesOf(line.system),
   }));
@@ -62,13 +59,12 @@ function isCharted(system: string): boolean {
  * walraft, the connection count closest to CONNECTIONS wins.
  */
 function isBetter(line: BenchLine, than: BenchLine): boolean {
-  if (line.system !== "walraft") return line.rowsPerSecond > than.rowsPerSecond;
+  if (seriesOf(line.system) !== "own") return line.rowsPerSecond > than.rowsPerSecond;
   return Math.abs(line.connections - CONNECTIONS) < Math.abs(than.connections - CONNECTIONS);
 }
 
-function label({ system, title, connections }: BenchLine, withTitle: boolean): string {
-  const name = system === "walraft" && withTitle ? title.replace("point read, ", "") : system;
-  return `${shortened(name, 38)}, ${connections} ${connections === 1 ? "connection" : "connections"}`;
+function label({ system, connections }: BenchLine): string {
+  return `${system}, ${connections} ${connections === 1 ? "connection" : "connections"}`;
 }
 
 function seriesOf(system: string): Series {

@@ -1,5 +1,6 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type BenchLine, NO_COSTS, toBenchLine } from "./bench_line.ts";
+import { peerComparison } from "./peers.ts";
 import { rateChart } from "./rate_chart.ts";
 import { lineTable, targetTable } from "../support/report.ts";
 import { judgeTargets } from "./targets.ts";
@@ -77,6 +78,19 @@ Deno.test("tables: all rows have the same width and number of cells", () => {
     strictEqual(new Set(rows.map((row) => row.length)).size, 1, text);
     strictEqual(new Set(rows.map((row) => row.split("|").length)).size, 1, text);
   }
+});
+
+Deno.test("peerComparison: pairs results with the same workload, protocol and connection count", () => {
+  const peers = [line("rqlite", "insert_indexed", 1, 1_000), line("rqlite", "update_hot", 64, 1_000)];
+  const [table = ""] = peerComparison([...LINES, ...WIRE_LINES.slice(0, 3), ...peers]);
+  const rows = table.split("\n").slice(2).map((row) => row.split("|").map((cell) => cell.trim()));
+  deepStrictEqual(rows.map(([, , peer, , connections, rate]) => [peer, connections, rate]), [
+    ["node:sqlite FULL", "1", "0.07"],
+    ["rqlite", "1", "0.50"],
+    ["node:sqlite FULL", "64", "1.71"],
+    ["dqlite", "8", "25.00"],
+    ["dqlite", "32", "15.00"],
+  ]);
 });
 
 Deno.test("rateChart: draws proportional bars in panels, escapes text and supports both color schemes", () => {

@@ -1,6 +1,6 @@
 /**
- * Defines the benchmark's tables, statements and values as data. walraft receives them as HTTP requests, and
- * the baselines run the same statements with the same values.
+ * Defines the benchmark's tables, statements and values as data. walraft and rqlite receive them as HTTP
+ * requests, and the other baselines run the same statements with the same values.
  */
 import type { Chunk, Slot } from "../../net/cli/bench/request_template.ts";
 
@@ -10,6 +10,12 @@ export interface RequestShape {
   readonly body: readonly Chunk[];
   /** The request's frequency relative to the others in its workload. */
   readonly weight: number;
+}
+
+/** Builds the requests of one system's HTTP API. */
+export interface HttpApi {
+  execute(sql: string, parameters: readonly Chunk[]): RequestShape;
+  query(sql: string, parameters: readonly Chunk[], level: Level, index: number): RequestShape;
 }
 
 export type WorkloadId =
@@ -124,14 +130,16 @@ function statement(sql: string, parameters: readonly Chunk[], more = ""): readon
   return [`{"sql":${JSON.stringify(sql)},"params":[`, ...parameters, `]${more}}`];
 }
 
-function execute(sql: string, parameters: readonly Chunk[], weight = 1): RequestShape {
-  return { path: EXECUTE, body: statement(sql, parameters), weight };
-}
+const WALRAFT_API: HttpApi = {
+  execute: (sql, parameters) => ({ path: EXECUTE, body: statement(sql, parameters), weight: 1 }),
+  query(sql, parameters, level, index) {
+    const more = level === "index" ? `,"level":"index","index":${index}` : `,"level":"${level}"`;
+    return { path: QUERY, body: statement(sql, parameters, more), weight: 1 };
+  },
+};
 
-function pointRead(sizes: WorkloadSizes, level: Level, weight = 1): RequestShape {
-  const more = level === "index" ? `,"level":"index","index":${sizes.index}` : `,"level":"${level}"`;
-  const id: Slot = { slot: "random", below: sizes.rows + 1 };
-  return { path: QUERY, body: statement(SELECT_POINT, [id], more), weight };
+function pointRead(api: HttpApi, sizes: WorkloadSizes, level: Level): RequestShape {
+  return api.query(SELECT_POINT, [{ slot: "random", below: sizes.rows + 1 }], level, sizes.index);
 }
 
 /** Repeats the chunks, separated by commas. */
@@ -139,7 +147,9 @@ function repeat(count: number, each: readonly Chunk[]): Chunk[] {
   return Array.from({ length: count }, (_, at) => at === 0 ? each : [",", ...each]).flat();
 }
 
-export function workloads(sizes: WorkloadSizes): Workload[] {
+/** @param api the format of the requests. Batches and background queries always use walraft's format. */
+export function workloads(sizes: WorkloadSizes, api: HttpApi = WALRAFT_API): Workload[] {
+  const { execute } = api;
   const write = { node: "leader", rowsPerRequest: 1 } as const;
   return [
     { ...write, id: "insert_append", title: "insert, append key", requests: [execute(INSERT_APPEND, text)] },
@@ -155,7 +165,7 @@ export function workloads(sizes: WorkloadSizes): Workload[] {
         id: `read_${level}_${node}`,
         title: `point read, ${level}, ${node}`,
         node,
-        requests: [pointRead(sizes, level)],
+        requests: [pointRead(api, sizes, level)],
         rowsPerRequest: 1,
       }))
     ),
@@ -163,14 +173,17 @@ export function workloads(sizes: WorkloadSizes): Workload[] {
       ...write,
       id: "mixed",
       title: "90 % point reads, 10 % inserts",
-      requests: [pointRead(sizes, "linearizable", 9), execute(INSERT_INDEXED, [key, ",", ...text])],
+      requests: [
+        { ...pointRead(api, sizes, "linearizable"), weight: 9 },
+        execute(INSERT_INDEXED, [key, ",", ...text]),
+      ],
     },
-    ...manyRows(sizes),
-    ...analysis(sizes),
+    ...manyRows(api, sizes),
+    ...analysis(api, sizes),
   ];
 }
 
-function manyRows(sizes: WorkloadSizes): Workload[] {
+function manyRows(api: HttpApi, sizes: WorkloadSizes): Workload[] {
   const { rowsPerBatch, rowsPerBulk } = sizes;
   const insert = statement(INSERT_BULK, [key, ",", ...text]);
   // The rows are a JSON string inside the JSON body, so their quotes are escaped.
@@ -190,17 +203,17 @@ function manyRows(sizes: WorkloadSizes): Workload[] {
       id: "bulk",
       title: `bulk load, ${rowsPerBulk.toLocaleString("en")} rows per statement`,
       node: "leader",
-      requests: [execute(INSERT_BULK_JSON, ['"[', ...repeat(rowsPerBulk, row), ']"'])],
+      requests: [api.execute(INSERT_BULK_JSON, ['"[', ...repeat(rowsPerBulk, row), ']"'])],
       rowsPerRequest: rowsPerBulk,
       connections: [1, 4],
     },
   ];
 }
 
-function analysis(sizes: WorkloadSizes): Workload[] {
+function analysis(api: HttpApi, sizes: WorkloadSizes): Workload[] {
   const readers = {
     node: "leader",
-    requests: [pointRead(sizes, "linearizable")],
+    requests: [pointRead(api, sizes, "linearizable")],
     rowsPerRequest: 1,
     connections: [READER_CONNECTIONS],
   } as const;

@@ -1,9 +1,9 @@
 /**
  * Runs unmodified sysbench with 16 threads against three walraft nodes and, if it is installed, a three-node
- * Galera cluster. All threads connect to one node, which for walraft is the leader. A full run takes about
- * three minutes.
+ * Galera cluster. All threads connect to one node, which for walraft is the leader. The systems take turns, and
+ * each result is the median of several rounds. A full run takes about four minutes.
  *
- *     deno run -A bench/scenarios/sysbench_bench.ts [--seconds 10] [--test oltp_read_only|oltp_read_write]
+ *     deno run -A bench/scenarios/sysbench_bench.ts [--seconds 4] [--test oltp_read_only|oltp_read_write]
  *         [--walraft-only] [--first-port PORT] [--smoke]
  */
 import { parseArgs } from "node:util";
@@ -14,6 +14,7 @@ import { isGaleraInstalled, startGalera } from "../baselines/galera_cluster.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 import { isOnPath, ServerProcesses } from "../baselines/server_processes.ts";
 import { cpuMs } from "../support/usage.ts";
+import { ROUNDS } from "../support/versions.ts";
 
 const THREADS = 16;
 const ROWS = 100_000;
@@ -23,22 +24,27 @@ const TESTS = ["oltp_read_only", "oltp_read_write"] as const;
 
 type Test = typeof TESTS[number];
 
-interface Load {
+/** The warmup ends at either limit. V8 optimizes code by call count, not by elapsed time. */
+interface Warmup {
+  readonly transactions: number;
+  readonly seconds: number;
+}
+
+interface Workload {
   readonly test: Test;
   /** Sets `innodb_snapshot_isolation = 0`, so that reads are not validated. This is MariaDB 10.11's default. */
   readonly isUnvalidated?: boolean;
-  /** The warmup ends at either limit. V8 optimizes code by call count, not by elapsed time. */
-  readonly warmup: { readonly transactions: number; readonly seconds: number };
-}
-
-/** A load with its targets, which are relative to Galera. */
-interface Workload extends Load {
+  /** Sets `wsrep_sync_wait = 1` on Galera, so that its reads see all earlier commits, as walraft's do. */
+  readonly isCausal?: boolean;
+  readonly warmup: Warmup;
+  /** The targets, relative to Galera. */
   readonly cpuMax?: number;
   readonly rateMin?: number;
 }
 
 const WORKLOADS: readonly Workload[] = [
   { test: "oltp_read_only", warmup: { transactions: 12_000, seconds: 25 }, cpuMax: 1.3 },
+  { test: "oltp_read_only", isCausal: true, warmup: { transactions: 1_000, seconds: 2 } },
   { test: "oltp_read_write", warmup: { transactions: 10_000, seconds: 45 }, cpuMax: 2.5, rateMin: 0.3 },
   {
     test: "oltp_read_write",
@@ -48,7 +54,7 @@ const WORKLOADS: readonly Workload[] = [
   },
 ];
 /** Galera only needs to fill its caches. */
-const GALERA_WARMUP = { transactions: 3_000, seconds: 5 };
+const GALERA_WARMUP: Warmup = { transactions: 3_000, seconds: 5 };
 
 interface SysbenchOptions extends ScenarioOptions {
   readonly tests: readonly Test[];
@@ -64,6 +70,13 @@ interface Measurement {
   readonly cpuUs: number;
 }
 
+/** A running cluster. */
+interface System {
+  readonly port: number;
+  readonly processIds: readonly number[];
+  readonly isGalera: boolean;
+}
+
 export function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
   return compare({ ...options, tests: TESTS, isWalraftOnly: false, takePorts: freePorts });
 }
@@ -74,19 +87,25 @@ async function compare(options: SysbenchOptions): Promise<ScenarioRow[]> {
     const measured = "not measured; install sysbench";
     return workloads.map((workload) => ({ ...headOf(workload), measured, isMet: null }));
   }
-  const ours = await measureWalraft(workloads, options);
-  const hasPeer = !options.isWalraftOnly && await isGaleraInstalled();
-  const theirs = hasPeer ? await measureGalera(options) : [];
+  await using stack = new AsyncDisposableStack();
+  const systems = await startSystems(options, stack);
+  for (const system of systems) {
+    await execute(system, "CREATE DATABASE sbtest");
+    await sysbench(system, options, ["oltp_read_write", "prepare"]);
+  }
   const notice = options.isWalraftOnly ? "" : "; to compare, install mariadb-server-core and galera-4";
-  return workloads.map((workload, at) => {
-    const [own, peer] = [ours[at]!, theirs[options.tests.indexOf(workload.test)]];
-    if (peer !== undefined) return comparedRow(workload, own, peer);
-    return { ...headOf(workload), measured: textOf(workload.test, own) + notice, isMet: null };
-  });
+  const rows: ScenarioRow[] = [];
+  for (const workload of workloads) {
+    if (workload.isCausal && systems.length === 1) continue;
+    const [own, peer] = await measureInTurns(systems, workload, options) as [Measurement, Measurement?];
+    if (peer !== undefined) rows.push(comparedRow(workload, own, peer));
+    else rows.push({ ...headOf(workload), measured: textOf(workload.test, own) + notice, isMet: null });
+  }
+  return rows;
 }
 
 function headOf(
-  { test, isUnvalidated, cpuMax, rateMin }: Workload,
+  { test, isUnvalidated, isCausal, cpuMax, rateMin }: Workload,
 ): Pick<ScenarioRow, "workload" | "target"> {
   const mode = isUnvalidated ? "innodb_snapshot_isolation = 0" : "serializable";
   const targets = [
@@ -94,8 +113,10 @@ function headOf(
     cpuMax && `at most ${cpuMax}× Galera's CPU time`,
   ];
   return {
-    workload: `sysbench ${test}, ${mode}, ${THREADS} threads`,
-    target: targets.filter(Boolean).join(", "),
+    workload: `sysbench ${test}, ${mode}, ${THREADS} threads${
+      isCausal ? ", Galera with wsrep_sync_wait = 1" : ""
+    }`,
+    target: targets.filter(Boolean).join(", ") || "none",
   };
 }
 
@@ -118,50 +139,73 @@ function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement)
     : `${rate}, ${retriesPerCommit.toFixed(2)} retries per commit, ${cpu}`;
 }
 
-async function measureWalraft(loads: readonly Load[], options: SysbenchOptions): Promise<Measurement[]> {
+/** Starts walraft, and then Galera if it is wanted and installed. */
+async function startSystems(options: SysbenchOptions, stack: AsyncDisposableStack): Promise<System[]> {
   const nodes = await startMysqlNodes(options.takePorts);
-  await using cluster = nodes.cluster;
-  return await measure(nodes.port, cluster.nodes.map((node) => node.processId), loads, options);
+  const processIds = stack.use(nodes.cluster).nodes.map((node) => node.processId);
+  const walraft = { port: nodes.port, processIds, isGalera: false };
+  if (options.isWalraftOnly || !await isGaleraInstalled()) return [walraft];
+  const servers = stack.use(await ServerProcesses.open("galera"));
+  const port = await startGalera(servers, options.takePorts);
+  return [walraft, { port, processIds: servers.processIds, isGalera: true }];
 }
 
-async function measureGalera(options: SysbenchOptions): Promise<Measurement[]> {
-  await using servers = await ServerProcesses.open("galera");
-  const loads = options.tests.map((test) => ({ test, warmup: GALERA_WARMUP }));
-  return await measure(await startGalera(servers, options.takePorts), servers.processIds, loads, options);
+/** Warms the systems up, and returns each system's round with the median rate. */
+async function measureInTurns(
+  systems: readonly System[],
+  workload: Workload,
+  options: SysbenchOptions,
+): Promise<Measurement[]> {
+  const load = ({ isGalera }: System): string[] => [
+    `--threads=${THREADS}`,
+    workload.isUnvalidated && !isGalera ? UNVALIDATED_SCRIPT : workload.test,
+    "run",
+  ];
+  for (const system of systems) {
+    if (system.isGalera) await execute(system, `SET GLOBAL wsrep_sync_wait = ${workload.isCausal ? 1 : 0}`);
+    const { transactions, seconds } = system.isGalera ? GALERA_WARMUP : workload.warmup;
+    const events = transactions / (options.smoke ? SMOKE_DIVISOR : 1);
+    await sysbench(system, options, [`--events=${events}`, `--time=${seconds}`, ...load(system)]);
+  }
+  const rounds = systems.map((): Measurement[] => []);
+  for (let round = 0; round < (options.smoke ? 1 : ROUNDS); round++) {
+    for (const [at, system] of systems.entries()) {
+      rounds[at]!.push(await measure(system, load(system), options));
+    }
+  }
+  return rounds.map((each) => each.toSorted((a, b) => a.perSecond - b.perSecond)[each.length >> 1]!);
 }
 
 async function measure(
-  port: number,
-  processIds: readonly number[],
-  loads: readonly Load[],
-  { seconds, smoke }: SysbenchOptions,
-): Promise<Measurement[]> {
-  const client = await PacketClient.connect(port);
-  await client.logIn("root", "", "mysql_native_password");
-  await client.run("CREATE DATABASE sbtest");
-  client.close();
-  const divisor = smoke ? SMOKE_DIVISOR : 1;
-  const server = ["--db-driver=mysql", "--mysql-host=127.0.0.1", `--mysql-port=${port}`, "--mysql-user=root"];
-  const common = [...server, `--table-size=${ROWS / divisor}`];
-  await sysbench([...common, "oltp_read_write", "prepare"]);
-  const measurements: Measurement[] = [];
-  for (const { test, isUnvalidated, warmup } of loads) {
-    const load = [...common, `--threads=${THREADS}`, isUnvalidated ? UNVALIDATED_SCRIPT : test, "run"];
-    await sysbench([`--events=${warmup.transactions / divisor}`, `--time=${warmup.seconds}`, ...load]);
-    const beforeMs = cpuMs(processIds) ?? NaN;
-    const report = await sysbench([`--time=${Math.ceil(seconds)}`, ...load]);
-    const usedMs = (cpuMs(processIds) ?? NaN) - beforeMs;
-    const commits = numberIn(report, /transactions:\s+(\d+)/);
-    measurements.push({
-      perSecond: numberIn(report, /transactions:\s+\d+\s+\(([\d.]+) per sec/),
-      retriesPerCommit: numberIn(report, /ignored errors:\s+(\d+)/) / commits,
-      cpuUs: usedMs > 0 ? usedMs * 1_000 / commits : NaN,
-    });
-  }
-  return measurements;
+  system: System,
+  load: readonly string[],
+  options: SysbenchOptions,
+): Promise<Measurement> {
+  const beforeMs = cpuMs(system.processIds) ?? NaN;
+  const report = await sysbench(system, options, [`--time=${Math.ceil(options.seconds)}`, ...load]);
+  const usedMs = (cpuMs(system.processIds) ?? NaN) - beforeMs;
+  const commits = numberIn(report, /transactions:\s+(\d+)/);
+  return {
+    perSecond: numberIn(report, /transactions:\s+\d+\s+\(([\d.]+) per sec/),
+    retriesPerCommit: numberIn(report, /ignored errors:\s+(\d+)/) / commits,
+    cpuUs: usedMs > 0 ? usedMs * 1_000 / commits : NaN,
+  };
 }
 
-async function sysbench(args: string[]): Promise<string> {
+async function execute({ port }: System, sql: string): Promise<void> {
+  const client = await PacketClient.connect(port);
+  await client.logIn("root", "", "mysql_native_password");
+  await client.run(sql);
+  client.close();
+}
+
+async function sysbench(
+  { port }: System,
+  { smoke }: SysbenchOptions,
+  command: readonly string[],
+): Promise<string> {
+  const server = ["--db-driver=mysql", "--mysql-host=127.0.0.1", `--mysql-port=${port}`, "--mysql-user=root"];
+  const args = [...server, `--table-size=${ROWS / (smoke ? SMOKE_DIVISOR : 1)}`, ...command];
   const { success, stdout, stderr } = await new Deno.Command("sysbench", { args }).output();
   const output = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
   if (!success) throw new Error(`sysbench ${args.join(" ")} failed:\n${output}`);
@@ -178,7 +222,7 @@ if (import.meta.main) {
   const { values } = parseArgs({
     args: Deno.args,
     options: {
-      seconds: { type: "string", default: "10" },
+      seconds: { type: "string", default: "4" },
       test: { type: "string" },
       "walraft-only": { type: "boolean", default: false },
       "first-port": { type: "string" },

@@ -14,13 +14,7 @@ import { LoadClient } from "../support/load_client.ts";
 import { describeMachine, machineText } from "../support/machine.ts";
 import { costTables, startCpuMeter, type SystemTurns, type Turn } from "../support/process_costs.ts";
 import { childrenRunning } from "../support/process_memory.ts";
-import {
-  postToRqlite,
-  RQLITE,
-  RQLITE_INSERT,
-  rqlitePointRead,
-  startRqlite,
-} from "../baselines/rqlite_baseline.ts";
+import { postToRqlite, RQLITE, RQLITE_API, startRqlite } from "../baselines/rqlite_baseline.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
 import {
   fillIndexed,
@@ -100,15 +94,11 @@ async function openRqlite(program: string, rows: number, stack: AsyncDisposableS
     await postToRqlite(port, "/db/execute", sql);
   }
   const [leader, follower] = servers.processIds as [number, number];
-  const requests = {
-    stale: rqlitePointRead("none", rows),
-    linearizable: rqlitePointRead("linearizable", rows),
-    insert: RQLITE_INSERT,
-  };
+  const all = workloads({ ...SIZES, rows }, RQLITE_API);
   return {
     name: RQLITE,
     isWalraft: false,
-    requests: (workload) => [requests[workload]],
+    requests: (workload) => all.find(({ id }) => id === WORKLOADS[workload])!.requests,
     nodes: () => Promise.resolve({ port, leader, follower }),
   };
 }

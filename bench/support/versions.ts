@@ -17,7 +17,7 @@ const PRESENT = "walraft";
 const BEFORE = "walraft before";
 
 /** The number of rounds per measurement. The round with the median rate is reported. */
-const ROUNDS = 3;
+export const ROUNDS = 3;
 
 /**
  * Returns the versions to measure.
@@ -46,7 +46,8 @@ export async function inTurns<T>(
   return lines.map((of) => {
     const sorted = of.toSorted((a, b) => a.perSecond - b.perSecond);
     const errors = sorted.reduce((sum, line) => sum + line.errors, 0);
-    return { ...sorted[Math.floor(rounds / 2)] as BenchLine, errors };
+    const spread = rounds === 1 ? {} : { spread: sorted.at(-1)!.perSecond / sorted[0]!.perSecond };
+    return { ...sorted[Math.floor(rounds / 2)] as BenchLine, errors, ...spread };
   });
 }
 
@@ -62,17 +63,19 @@ export function comparison(lines: readonly BenchLine[]): string[] {
       each.connections === connections
     );
     if (before === undefined || before === line) return [];
-    const ratio = (now: number | null, then: number | null): string =>
-      now === null || then === null || then === 0 ? "–" : (now / then).toFixed(2);
     return [[
       system,
       title,
       String(connections),
-      ratio(line.perSecond, before.perSecond),
-      ratio(line.p50Ms, before.p50Ms),
-      ratio(line.serverCpuMs, before.serverCpuMs),
+      ratioText(line.perSecond, before.perSecond),
+      ratioText(line.p50Ms, before.p50Ms),
+      ratioText(line.serverCpuMs, before.serverCpuMs),
     ]];
   });
   const head = ["present / before", "workload", "connections", "calls/s", "p50", "server CPU"];
   return rows.length === 0 ? [] : [markdownTable(head, rows, 2)];
+}
+
+export function ratioText(part: number | null, base: number | null): string {
+  return part === null || base === null || base === 0 ? "–" : (part / base).toFixed(2);
 }

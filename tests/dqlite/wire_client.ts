@@ -23,6 +23,7 @@ export interface Rows {
 export class WireClient {
   readonly socket: Deno.Conn;
   readonly #reader = new FrameReader();
+  readonly #chunk = new Uint8Array(64 * 1024);
   readonly #version: ProtocolVersion;
 
   constructor(socket: Deno.Conn, version: ProtocolVersion) {
@@ -57,10 +58,9 @@ export class WireClient {
     for (;;) {
       const frame = this.#reader.next();
       if (frame !== undefined) return frame;
-      const chunk = new Uint8Array(64 * 1024);
-      const count = await this.socket.read(chunk).catch(() => null);
+      const count = await this.socket.read(this.#chunk).catch(() => null);
       if (count === null) return undefined;
-      this.#reader.push(chunk.subarray(0, count));
+      this.#reader.push(this.#chunk, count);
     }
   }
 

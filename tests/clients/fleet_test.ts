@@ -103,7 +103,8 @@ async function useLibsql(fleet: Fleet): Promise<void> {
 async function useMysql(fleet: Fleet): Promise<void> {
   const connect = (database = "") => {
     const port = fleet.a.nodes[0]!.protocolPort;
-    return mysql.createConnection({ host: "127.0.0.1", port, user: "admin", password: TOKEN, database });
+    const login = { user: "admin", password: TOKEN, database };
+    return mysql.createConnection({ host: "127.0.0.1", port, ...login, multipleStatements: true });
   };
   const moved = { errno: 1152, message: /is in cluster b; the request had no effect/ };
   const open = await connect("main");
@@ -119,13 +120,25 @@ async function useMysql(fleet: Fleet): Promise<void> {
       "DROP DATABASE IF EXISTS main",
       "SHOW TABLES",
       "SELECT * FROM t",
+      "SET @a = 1; BEGIN; INSERT INTO t VALUES ('lost')",
     ]
   ) {
     const connection = await connect();
     await rejects(connection.query(sql), moved, sql);
     connection.destroy();
   }
+  const partial = { errno: 1152, message: /moved to cluster b after earlier statements were committed/ };
+  const script = await connect();
+  await rejects(script.query("CREATE DATABASE stays; INSERT INTO t VALUES ('lost')"), partial);
+  script.destroy();
+  const implicit = await connect("stays");
+  for (const sql of ["CREATE TABLE t (id INT)", "BEGIN", "INSERT INTO t VALUES (1)"]) {
+    await implicit.query(sql);
+  }
+  await rejects(implicit.query("LOCK TABLES main.t WRITE"), partial);
+  implicit.destroy();
   const plain = await connect();
+  deepStrictEqual((await plain.query("SELECT id FROM stays.t"))[0], [{ id: 1 }]);
   await plain.query("SELECT VERSION(), @@version_comment");
   for (const sql of ["SHOW DATABASES", "SELECT schema_name FROM information_schema.schemata"]) {
     ok(!JSON.stringify((await plain.query(sql))[0]).includes('"main"'));

@@ -3,6 +3,7 @@ import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promi
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/sessions/client_memory.ts";
+import { afterCommits } from "../../server/sessions/partial_scripts.ts";
 import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import type { SqlParameter } from "../../../core/sql/values.ts";
@@ -58,6 +59,7 @@ export class Commands {
   async handle(payload: Uint8Array, reply: Reply, signal: CancelSignal): Promise<boolean> {
     const reader = new PayloadReader(payload);
     const command = reader.u8();
+    this.#session.transactions.hasCommitted = false;
     if (command === Command.query || command === Command.prepare || command === Command.execute) {
       const refreshed = this.#deps.compatibility.refresh();
       if (refreshed instanceof Promise) await refreshed;
@@ -109,6 +111,11 @@ export class Commands {
     }
     await reply.done(this.#status);
     return true;
+  }
+
+  /** Returns the failure to send for an error of the last command. */
+  failureOf(error: unknown): MysqlFailure {
+    return failureOf(this.#session.transactions.hasCommitted ? afterCommits(error) : error);
   }
 
   /** See `ClientSession.cancelWrite`. */
@@ -189,7 +196,7 @@ export class Commands {
     } catch (error) {
       const note = await session.transactions.session.script.abort(error);
       if (note === "") throw error;
-      const { number, state, message } = failureOf(error);
+      const { number, state, message } = this.failureOf(error);
       throw new MysqlFailure(number, state, message + note);
     }
   }
@@ -216,6 +223,8 @@ export class Commands {
       // USE and LOCK TABLES switch to another session.
       const endsScope = isLast || session.isReleased || scope !== session.transactions.session.script;
       if (mayShareTables && endsScope) await scope.end();
+      const isPending = session.transactions.session.transaction.isBegun || scope.isHeld;
+      session.transactions.hasCommitted ||= !isPending && isWrite(translated, result);
       await this.#send(result, reply, isLast);
     }
   }
@@ -241,6 +250,10 @@ export class Commands {
     if (result.isOfCall !== true || !this.#may(Capability.multiResults)) return reply.rows(result, status);
     return reply.rows(result, status | Status.moreResults).then(() => reply.done(status));
   }
+}
+
+function isWrite({ action }: Pick<ClientStatement, "action">, result: Result): boolean {
+  return "bytes" in result ? result.isOfCall === true : /^(?:sql|query|execute|account)$/.test(action.kind);
 }
 
 /** @returns the next sequence number */

@@ -115,7 +115,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
 
   protected override async refuse(error: unknown, packet?: Packet): Promise<boolean> {
     const reply = packet === undefined ? this.#replyTo(0) : this.#reply!;
-    const failure = failureOf(error);
+    const failure = this.#commands?.failureOf(error) ?? failureOf(error);
     await reply.failure(failure);
     return failure.number !== ABORTED[0];
   }

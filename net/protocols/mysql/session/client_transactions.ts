@@ -64,6 +64,8 @@ export class ClientTransactions {
   readonly activityId: string;
   /** The names in the current database, and in every other database that has discarded objects. */
   readonly temporaryNames: Map<string, TemporaryNames> = new Map([[DATABASE_DEFAULT, new TemporaryNames()]]);
+  /** Whether the current command has committed, which its error must then mention. `Commands` resets this. */
+  hasCommitted = false;
   readonly #timeout: TimeoutSetting;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
@@ -389,7 +391,9 @@ export class ClientTransactions {
   async end(statement: typeof COMMIT): Promise<void> {
     this.#savepoints = undefined;
     try {
-      if (this.session.transaction.isBegun) await this.session.run(statement, []);
+      if (!this.session.transaction.isBegun) return;
+      await this.session.run(statement, []);
+      this.hasCommitted ||= statement === COMMIT;
     } finally {
       if (!this.session.transaction.isBegun) await this.#otherReads.close();
     }

@@ -1,5 +1,6 @@
 /** Tests the commands that use or list databases, on a fleet. */
 import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { connect } from "../../net/client/mod.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 import { ProcessFleet } from "./process_fleet.ts";
@@ -24,6 +25,10 @@ Deno.test("commands follow a moved database, and cover the whole fleet or fail",
     equal(code, 1);
     match(err, new RegExp(`in cluster b.*connect to ${fleet.urlsOf("b")[0]}`));
   }
+
+  // A restore into b would prefer its older settings file to the new `_walraft.db`.
+  await fleet.ok("b", "backup", "--all", directory, "--replace");
+  equal(existsSync(`${directory}/_walraft.b.sqlite`), false);
 
   await using single = await ProcessCluster.start(1);
   const { url } = single.nodes[0]!;

@@ -3,6 +3,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { Client } from "../../client/client.ts";
 import { type BackupOptions, type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
+import { statOf } from "./file_stream.ts";
 import { saveDatabase } from "./save_database.ts";
 
 /** Returns the context for reading the settings of a database that the client has just used. */
@@ -35,6 +36,9 @@ export async function saveOtherSettings(
 ): Promise<string | undefined> {
   const own = listed.find(({ name }) => name === SETTINGS_DATABASE)?.cluster;
   if (listed[0]?.cluster === undefined) return undefined;
+  // An earlier backup through another cluster leaves this file, which a restore would prefer to the new settings.
+  const outdated = own && `${directory}/${settingsFileOf(own)}`;
+  if (outdated && await statOf(outdated) !== undefined) await Deno.remove(outdated);
   const { clusters } = (await client.fleet({ level: "stale", signal }))!;
   const files: string[] = [];
   for (const cluster of clusters.filter(({ name, state }) => name !== own && state !== "left")) {

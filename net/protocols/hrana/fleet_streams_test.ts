@@ -126,9 +126,9 @@ Deno.test("a request that meets a move after a commit gets an error for each rem
   const moved = Promise.withResolvers<void>();
   await using fixture = await start((sql) => sql.includes(late) && moved.promise);
   const { fleet } = fixture;
-  const scripted = new Driver(fixture);
+  const [pipelined, scripted] = [new Driver(fixture), new Driver(fixture)];
   const responses = [
-    new Driver(fixture).send(INSERT, late, INSERT),
+    pipelined.send(INSERT, late, INSERT),
     new Driver(fixture).send("SAVEPOINT a", INSERT, "RELEASE a", late),
     scripted.send({ type: "sequence", sql: `BEGIN IMMEDIATE; ${INSERT}; COMMIT; ${late}` }),
   ];
@@ -140,7 +140,9 @@ Deno.test("a request that meets a move after a commit gets an error for each rem
     "ok ok ok DATABASE_MOVED",
     "DATABASE_MOVED",
   ]);
-  match(scripted.results[0]!.error!.message, /moved to cluster b .* earlier statements were committed/);
+  for (const { error } of [...pipelined.results.slice(1, 3), scripted.results[0]!]) {
+    match(error!.message, /moved to cluster b after earlier statements were committed/);
+  }
   deepStrictEqual(await fleet.rows("b", "shop", COUNT), [[3]]);
 });
 

@@ -50,6 +50,8 @@ export class Stream {
   #fenced: NodeError | undefined;
   /** Whether another stream could run the current request again, starting from the request's baton. */
   #isRepeatable = true;
+  /** Whether a statement of the current request was committed. */
+  #hasCommitted = false;
   /** Whether the last statement was a plain BEGIN. Python's and Go's drivers send it in a request of its own. */
   #hasJustBegun = false;
 
@@ -62,6 +64,7 @@ export class Stream {
     this.responseBytes = 0;
     this.wasCanceled = false;
     this.#fenced = undefined;
+    this.#hasCommitted = false;
     this.#isRepeatable = !this.transaction.isBegun || this.#hasEmptyTransaction;
     this.#session.beginRequest();
   }
@@ -293,14 +296,7 @@ export class Stream {
 
   #sequence(sql: string, signal: CancelSignal): Promise<void> {
     const run = async (): Promise<void> => {
-      let hasCommitted = false;
-      for (const statement of clientStatementsOf(sql)) {
-        const commits = mayOutlastStream(statement, this.#session.isAutocommit);
-        await this.#runStatement(statement, [], signal).catch((error) => {
-          throw hasCommitted ? afterCommits(error) : error;
-        });
-        hasCommitted ||= commits;
-      }
+      for (const statement of clientStatementsOf(sql)) await this.#runStatement(statement, [], signal);
     };
     return mayShareTemporary(sql) ? this.#session.script.run(run) : run();
   }
@@ -354,12 +350,16 @@ export class Stream {
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
     if (this.#fenced !== undefined && statement.kind !== "rollback") throw this.#fenced;
     const wasRepeatable = this.#isRepeatable;
-    this.#isRepeatable &&= !mayOutlastStream(statement, this.#session.isAutocommit);
+    const commits = mayOutlastStream(statement, this.#session.isAutocommit);
+    this.#isRepeatable &&= !commits;
     this.#hasJustBegun = statement.kind === "begin" && this.#session.isAutocommit &&
       !this.#session.foreignKeys.defersNext && PLAIN_BEGIN.test(statement.text);
     try {
-      return await this.#session.run(statement, parameters, signal, { format });
-    } catch (error) {
+      const fields = await this.#session.run(statement, parameters, signal, { format });
+      this.#hasCommitted ||= commits && this.#session.isAutocommit;
+      return fields;
+    } catch (cause) {
+      const error = this.#hasCommitted ? afterCommits(cause) : cause;
       if (isFenced(error)) [this.#fenced, this.#isRepeatable] = [error, wasRepeatable];
       this.wasCanceled ||= error instanceof NodeError && error.code === "cancelled";
       throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"

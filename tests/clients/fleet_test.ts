@@ -65,7 +65,7 @@ async function writeDuringMoves(fleet: Fleet, client: Client, route: readonly st
     for (const to of route) {
       await run(fleet.a, "move", "shop", "--to", to);
       const count = written.length;
-      await eventually("writes continue", () => isDone || written.length > count + 20);
+      await eventually("writes continue", () => Promise.resolve(isDone || written.length > count + 20));
     }
   };
   await Promise.all([writers.finally(() => isDone = true), moves().finally(() => isDone = true)]);

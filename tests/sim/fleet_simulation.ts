@@ -87,6 +87,7 @@ class FleetSimulation {
       if (plan.hasExecutorTrouble) cluster.executorTrouble = random.fork();
       cluster.onEvent = (slot, event, facts) => {
         if (event === "database_moved" && facts.owner === name) this.#count("arrival");
+        if (event === "fleet_copy_running") this.#violation ??= new Error(`Cluster ${name} reported a copy`);
         this.#note(`${name}${slot}: ${event} ${JSON.stringify(facts)}`);
       };
       this.#clusters.set(name, cluster);

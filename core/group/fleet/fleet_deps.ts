@@ -1,5 +1,6 @@
 import type { ObjectStore } from "../../archive/object_store.ts";
 import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import { clusterNamed, type FleetCluster, type FleetMembership } from "../../pages/placements.ts";
 import type { ArchiveService } from "../archive_service.ts";
 import type { Driver } from "../driver.ts";
@@ -16,6 +17,8 @@ export interface FleetOptions {
   readonly store: ObjectStore;
   /** Whether to serve databases before the check at startup has passed. */
   readonly skipsCheck?: boolean;
+  /** Replaces `LIMITS.fleetRollCallMs`. */
+  readonly rollCallMs?: Milliseconds;
 }
 
 /** What the components in this directory need from their group. */

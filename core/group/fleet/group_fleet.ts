@@ -43,6 +43,7 @@ const EXCLUSIVE_STEPS: Partial<Record<FleetStep, string>> = {
 export class GroupFleet {
   readonly #deps: FleetDeps;
   readonly #skipsCheck: boolean;
+  readonly #rollCallMs: Milliseconds;
   readonly owners: Owners;
   readonly locator: Locator;
   readonly #check: StartupCheck;
@@ -57,9 +58,11 @@ export class GroupFleet {
   /** Why the leader's last periodic read of the store failed. */
   storeProblem: string | undefined;
 
-  constructor({ store, skipsCheck = false }: FleetOptions, group: Omit<FleetDeps, "shared">) {
+  constructor(options: FleetOptions, group: Omit<FleetDeps, "shared">) {
+    const { store, skipsCheck = false, rollCallMs = LIMITS.fleetRollCallMs } = options;
     const deps = this.#deps = { ...group, shared: new FleetStore(store, group.clock) };
     this.#skipsCheck = skipsCheck;
+    this.#rollCallMs = rollCallMs;
     const owners = this.owners = new Owners(deps);
     this.locator = new Locator(deps);
     this.#check = new StartupCheck(deps, owners);
@@ -148,7 +151,7 @@ export class GroupFleet {
     const { clock, shared, store } = this.#deps;
     const action = EXCLUSIVE_STEPS[step];
     if (action !== undefined && store.placements.membership() !== undefined) {
-      await (this.#rollCall ??= new RollCall(this.#deps)).requireAlone(action, deadlineMs);
+      await this.#currentRollCall.requireAlone(action, deadlineMs);
     }
     // A request to the store can take minutes. The step continues in the background, as if its response were lost.
     const late = Promise.withResolvers<never>();
@@ -158,6 +161,11 @@ export class GroupFleet {
       if (error !== undefined) late.reject(error);
     });
     return await Promise.race([work, late.promise]).finally(cancel) ?? {} as FleetSteps[S]["response"];
+  }
+
+  /** Use only on the leader. */
+  get #currentRollCall(): RollCall {
+    return this.#rollCall ??= new RollCall(this.#deps, this.#rollCallMs);
   }
 
   #rosterSteps() {
@@ -236,7 +244,7 @@ export class GroupFleet {
     const { clock, driver, store: { placements } } = this.#deps;
     this.#check.tick();
     if (driver.role !== "leader" || !this.#check.isPassed || placements.membership() === undefined) return;
-    (this.#rollCall ??= new RollCall(this.#deps)).tick();
+    this.#currentRollCall.tick();
     this.#source.sessions.endIdle();
     this.#target.sessions.endIdle();
     for (const name of placements.mayBePending) this.#settleIfDue(name);

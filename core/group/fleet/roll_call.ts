@@ -5,8 +5,8 @@ import { LIMITS } from "../../base/limits.ts";
 import { type FleetDeps, refusal } from "./fleet_deps.ts";
 import type { LeaderNote } from "./fleet_store.ts";
 
-/** How often a leader looks for new notes. A running leader replies within about this time. */
-const READ_MS = LIMITS.fleetRollCallMs / 3;
+/** How many times another leader looks for new notes while a call waits for its reply. */
+const READS_PER_CALL = 3;
 const POLL_MS = 20;
 
 /**
@@ -16,6 +16,7 @@ const POLL_MS = 20;
  */
 export class RollCall {
   readonly #deps: FleetDeps;
+  readonly #waitMs: Milliseconds;
   readonly #term: number;
   readonly #leader: string;
   /** The number of the first note that has not been read. */
@@ -32,8 +33,10 @@ export class RollCall {
   /** Why the last read or write failed. */
   #failure: unknown;
 
-  constructor(deps: FleetDeps) {
+  /** @param waitMs how long a call must remain the last note */
+  constructor(deps: FleetDeps, waitMs: Milliseconds) {
     this.#deps = deps;
+    this.#waitMs = waitMs;
     this.#term = deps.driver.term;
     this.#leader = deps.random.bytes(8).toHex();
   }
@@ -42,7 +45,7 @@ export class RollCall {
     const { clock } = this.#deps;
     if (this.#isReading || clock.nowMs() < this.#nextReadMs) return;
     this.#isReading = true;
-    this.#nextReadMs = clock.nowMs() + READ_MS;
+    this.#nextReadMs = clock.nowMs() + this.#waitMs / READS_PER_CALL;
     this.#exchange().then(() => this.#failure = undefined, (error) => this.#failure = error)
       .finally(() => this.#isReading = false);
   }
@@ -51,7 +54,7 @@ export class RollCall {
   async requireAlone(action: string, deadlineMs: Milliseconds): Promise<void> {
     const { clock, shared } = this.#deps;
     // The copy may have been stopped since.
-    if (this.#other !== undefined && clock.nowMs() - this.#other.seenMs >= LIMITS.fleetRollCallMs) {
+    if (this.#other !== undefined && clock.nowMs() - this.#other.seenMs >= this.#waitMs) {
       [this.#other, this.#owed] = [undefined, "call"];
     }
     for (this.#failure = undefined; !this.#isAlone; await sleep(clock, POLL_MS)) {
@@ -82,7 +85,7 @@ export class RollCall {
   async #readFrom(first: number): Promise<number> {
     const { clock, clusterId, shared } = this.#deps;
     for (this.#next = first;; this.#next++) {
-      const isDue = clock.nowMs() - (this.#calledMs ?? Infinity) >= LIMITS.fleetRollCallMs;
+      const isDue = clock.nowMs() - (this.#calledMs ?? Infinity) >= this.#waitMs;
       const note = await shared.leaderNote(clusterId, this.#next);
       if (note !== undefined) this.#onNote(note);
       else {

@@ -46,11 +46,12 @@ export function bufferLimits(shares: MemoryShares | undefined): BufferLimits {
     strangersBytesMax: atMost("strangersBytesMax", clients / 32),
     keptBytesMax: atMost("keptBytesMax", clients / 8),
     queuedWritesBytesMax: atMost("queuedWritesBytesMax", clients / 16),
-    queuedFailuresBytesMax: atMost("queuedFailuresBytesMax", clients / 128),
+    queuedFailuresBytesMax: atMost("queuedFailuresBytesMax", clients / 64),
     liveQueriesBytesMax: atMost("liveQueriesBytesMax", clients / 64),
     // These results are optional, so they get only the part of the share that responses cannot use.
     transactionResultsBytesMax: atMost("transactionResultsBytesMax", clients / 2 - LIMITS.responsesBytesMax),
-    journalsBytesMax: atMost("journalsBytesMax", clients / 128),
+    // The limits above use the whole client share.
+    journalsBytesMax: atMost("journalsBytesMax", replication / 32),
     logCacheBytesMax: atMost("logCacheBytesMax", replication / 8),
     appendBytesInFlightMax: atMost("appendBytesInFlightMax", replication / 8),
     patchesKeptBytesMax: atMost("patchesKeptBytesMax", replication / 16),

@@ -21,11 +21,15 @@ Deno.test("bufferLimits() fits the client limits in their share, and never raise
     const results = limits.transactionResultsBytesMax === 1 ? 0 : limits.transactionResultsBytesMax;
     const sum = limits.requestBodiesBytesMax + limits.responsesBytesMax + limits.strangersBytesMax +
       limits.keptBytesMax + limits.queuedWritesBytesMax + limits.queuedFailuresBytesMax +
-      limits.liveQueriesBytesMax + limits.journalsBytesMax + results +
+      limits.liveQueriesBytesMax + results +
       connectionCountOf(shares) * LIMITS.connectionBufferBytes;
     ok(sum <= shares.clientBufferBytes, `${sum} of ${shares.clientBufferBytes} bytes`);
     ok(limits.requestBodiesBytesMax > LIMITS.statementBytesMax, "the longest statement fits");
   }
+});
+
+Deno.test("bufferLimits() keeps as many errors of queued writes as release 0.6.0", () => {
+  equal(bufferLimits(divideMemory(512 * MIB, 2)).queuedFailuresBytesMax, MIB);
 });
 
 Deno.test("requestRejection() names --memory only if it lowered the limit, and allows a retry only if it can succeed", () => {

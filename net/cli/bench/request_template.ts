@@ -93,10 +93,10 @@ function encode(
     parts.push(part);
     length += part.length;
   }
-  const { host, pathname } = new URL(url + path);
+  const { host, pathname, search } = new URL(url + path);
   const fields = { host, "content-type": "application/json", "content-length": length, ...headers };
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
-  const head = encoder.encode(`POST ${pathname} HTTP/1.1\r\n${lines.join("")}\r\n`);
+  const head = encoder.encode(`POST ${pathname}${search} HTTP/1.1\r\n${lines.join("")}\r\n`);
   const bytes = new Uint8Array(head.length + length);
   bytes.set(head);
   let offset = head.length;

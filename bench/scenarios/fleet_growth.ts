@@ -62,11 +62,16 @@ export async function cpuRows(fleet: ProcessFleet, { smoke }: ScenarioOptions): 
     fleet.cluster(name).nodes.map(({ processId }) => processId)
   );
   const used = (): number[] => processIds.map((id) => cpuMs([id]) ?? NaN);
-  const work = (): Promise<number> => writeWhile(client, (count) => count < (smoke ? 10 : 200));
+  const work = (each: number): Promise<number> => writeWhile(client, (count) => count < (smoke ? 10 : each));
+  // Both leaders warm up with all tenants, or the second one would still be compiling while it is measured.
+  for (const to of ["b", "a"]) {
+    await runMove(fleet, "*-*", to);
+    await work(1_000);
+  }
   const { one, two } = await alternate(fleet, smoke ? 1 : ROUNDS, async () => {
-    await work();
+    await work(100);
     const before = used();
-    const writes = await work();
+    const writes = await work(200);
     return used().reduce((most, ms, at) => Math.max(most, ms - before[at]!), 0) * 1_000 / writes;
   });
   return [relativeCpuRow("busiest node's CPU time per write, two clusters against one", two, one, 0.6)];

@@ -115,7 +115,7 @@ export const REQUEST_LIMITS = {
   userCallBytesMax: 4 * MIB,
   /** Maximum size of a response that is stored under an idempotency key. */
   idempotencyAnswerBytesMax: 1 * MIB,
-  /** Maximum length of an stored idempotency key. Over HTTP, the maximum is 255. */
+  /** Maximum length of a stored idempotency key. Over HTTP, the maximum is 255. */
   idempotencyKeyLengthMax: 256,
   /**
    * Retention of an idempotency key, counted in hours that had keyed writes. It guarantees a full day even if

@@ -77,6 +77,15 @@ export class FleetStore {
     return newest;
   }
 
+  /** Returns the oldest roster that has a cluster with this name. */
+  async firstRosterWith(cluster: string): Promise<Roster> {
+    for (let revision = 1;; revision++) {
+      const roster = await this.#get<Roster>(rosterObject(revision));
+      if (roster === undefined) throw this.#failure(`it has no cluster named ${cluster}`);
+      if (roster.clusters.some(({ name }) => name === cluster)) return roster;
+    }
+  }
+
   /** @returns false if the revision exists */
   addRoster(roster: Roster): Promise<boolean> {
     return this.#put(rosterObject(roster.revision), roster);

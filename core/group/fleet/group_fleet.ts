@@ -34,7 +34,9 @@ const ROSTER_TURN = "";
 /** The steps that would make a running copy of the cluster act for the original. */
 const EXCLUSIVE_STEPS: Partial<Record<FleetStep, string>> = {
   open: "move a database from this cluster",
+  seal: "move a database from this cluster",
   stage: "move a database to this cluster",
+  arrive: "move a database to this cluster",
   advertise: "change the cluster's URLs",
   leave: "remove a cluster from the fleet",
 };

@@ -27,7 +27,8 @@ export class RollCall {
   #owed: LeaderNote["kind"] | undefined = "call";
   /** When this leader read its own call, if no other leader has written a note since. */
   #calledMs: Milliseconds | undefined;
-  #isAlone = false;
+  /** When a read last confirmed that this leader's call has remained the last note for long enough. */
+  #aloneMs: Milliseconds = -Infinity;
   /** The other leader that wrote a note after this leader's last call. */
   #other: { readonly address: string; readonly seenMs: Milliseconds } | undefined;
   /** Why the last read or write failed. */
@@ -57,7 +58,8 @@ export class RollCall {
     if (this.#other !== undefined && clock.nowMs() - this.#other.seenMs >= this.#waitMs) {
       [this.#other, this.#owed] = [undefined, "call"];
     }
-    for (this.#failure = undefined; !this.#isAlone; await sleep(clock, POLL_MS)) {
+    this.#failure = undefined;
+    for (; clock.nowMs() - this.#aloneMs >= this.#waitMs; await sleep(clock, POLL_MS)) {
       this.#requireSameTerm();
       if (this.#other !== undefined) throw copyIsRunning(action, this.#other.address);
       if (this.#failure !== undefined) throw this.#failure;
@@ -68,13 +70,13 @@ export class RollCall {
   }
 
   async #exchange(): Promise<void> {
-    const { clock, clusterId, known, nodeId, shared, writes } = this.#deps;
+    const { clock, clusterId, known, nodeId, reads, shared } = this.#deps;
     this.#next ??= await shared.leaderNoteCount(clusterId);
     const number = await this.#readFrom(this.#next);
     const kind = this.#owed;
     if (kind === undefined) return;
     // A deposed leader must not write after its successor's call, or it would look like a copy.
-    await writes.confirmTip(clock.nowMs() + LIMITS.requestMsDefault);
+    await reads.catchUp(clock.nowMs() + LIMITS.requestMsDefault);
     this.#requireSameTerm();
     const address = known.httpAddressOf(nodeId) ?? `node ${nodeId}`;
     await shared.addLeaderNote(clusterId, number, { kind, leader: this.#leader, address });
@@ -89,7 +91,7 @@ export class RollCall {
       const note = await shared.leaderNote(clusterId, this.#next);
       if (note !== undefined) this.#onNote(note);
       else {
-        this.#isAlone = isDue;
+        if (isDue) this.#aloneMs = clock.nowMs();
         return this.#next;
       }
     }
@@ -104,7 +106,7 @@ export class RollCall {
     }
     // A note that precedes this leader's call can be from its predecessor.
     if (this.#owed === "call") return;
-    [this.#calledMs, this.#isAlone] = [undefined, false];
+    [this.#calledMs, this.#aloneMs] = [undefined, -Infinity];
     this.#other = { address, seenMs: clock.nowMs() };
     if (kind === "call") this.#owed = "reply";
     else events.event("fleet_copy_running", { address });

@@ -1,5 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
+import { before, FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 
 const IS_COPY = { code: "fleet_refused", message: /copy of this cluster's disks is running/ };
 
@@ -34,6 +34,32 @@ Deno.test("a running copy of a cluster cannot receive a database, leave the flee
   await rejects(fleet.finish(copy("leave", { cluster: "b" })), IS_COPY);
   await rejects(fleet.finish(copy("advertise", { urls: fleet.urlsOf("copy") })), IS_COPY);
   deepStrictEqual(await fleet.rows("a", "shop", "SELECT a FROM t"), [["after the copy"]]);
+});
+
+Deno.test("a move stops if a copy of either cluster appears while the pages are copied", async () => {
+  for (const copied of ["a", "b"]) {
+    await using fleet = await FleetClusters.start({ a: 1, b: 1 });
+    await fleet.execute("a", "shop", "CREATE TABLE t (a)");
+    const [isVerifying, copyRuns] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const source = before("digest", fleet.steps("a"), () => (isVerifying.resolve(), copyRuns.promise));
+    const moving = fleet.beginMove("shop", "a", "b", { source });
+    await fleet.finish(isVerifying.promise);
+    await fleet.copy(copied, "copy");
+    await fleet.advance(2_000);
+    copyRuns.resolve();
+    await rejects(fleet.finish(moving), IS_COPY);
+    await fleet.execute("a", "shop", "INSERT INTO t VALUES (1)");
+  }
+});
+
+Deno.test("a leader that can no longer read the notes moves nothing", async () => {
+  await using fleet = await FleetClusters.start({ a: 1, b: 1 });
+  await fleet.execute("a", "shop", "CREATE TABLE t (a)");
+  await fleet.advance(5_000);
+  const get = fleet.store.get.bind(fleet.store);
+  fleet.store.get = (name) => name.startsWith("leaders/") ? new Promise(() => {}) : get(name);
+  await fleet.advance(5_000);
+  await rejects(fleet.move("shop", "a", "b"), { code: "fleet_unavailable" });
 });
 
 Deno.test("a running copy adds no objects to the store while no command runs", async () => {

@@ -4,7 +4,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
-import type { FleetMembership, Roster } from "../../pages/placements.ts";
+import type { Roster } from "../../pages/placements.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
 import type { MovedName } from "./fleet_store.ts";
 import type { Owners } from "./owners.ts";
@@ -100,21 +100,25 @@ export class StartupCheck {
         each.state !== "joining" && (each.clusterId === clusterId || isSuccessor(clusterId, each.clusterId))
       )?.name;
     if (roster === undefined || cluster === undefined) return true;
-    const membership: FleetMembership = { ...logged, cluster, roster };
-    const isListed = ownEntry(membership).clusterId === clusterId;
+    const isListed = ownEntry({ cluster, roster }).clusterId === clusterId;
     if (roster.revision !== logged?.roster.revision) {
       if (!leads) return false;
-      // A cluster that has left no longer names the databases that it sent here. The older roster is the only
-      // sign of that, so it stays in the log until they are found.
+      // A cluster that has left no longer names the databases that it sent here. An older roster is the only
+      // sign of that, so one stays in the log until they are found.
+      const next = logged === undefined ? await shared.firstRosterWith(cluster) : roster;
       if (isListed && logged !== undefined && leftCount(roster) > leftCount(logged.roster)) {
         await this.reconcileAll(true);
       }
       if (store.placements.membership() !== logged) return false;
-      await writes.catalog.fence.place({ membership }, this.#deadlineMs);
+      await writes.catalog.fence.place(
+        { membership: { ...logged, cluster, roster: next } },
+        this.#deadlineMs,
+      );
+      if (next.revision !== roster.revision) return false;
     }
     // Such a cluster serves nothing, and `replace` reconciles it before it does.
     if (!isListed) return true;
-    if (leads) return await this.reconcileAll(logged === undefined).then(() => true);
+    if (leads) return await this.reconcileAll().then(() => true);
     for await (const moved of shared.movedNames()) if (this.#differs(moved)) return false;
     return true;
   }

@@ -95,6 +95,28 @@ Deno.test("disks from before the fleet, or from before a database arrived, do no
   await fleet.execute("a", "came", "CREATE TABLE u (a)");
 });
 
+Deno.test("disks from before the fleet find a lost database whose former cluster has left, despite a store error", async () => {
+  await using fleet = new FleetClusters();
+  const a = await fleet.add("a", 1);
+  const restore = imageOf(a);
+  await fleet.found("a");
+  await fleet.add("b", 1);
+  await fleet.join("b");
+  await fleet.execute("b", "came", "CREATE TABLE t (a)");
+  await fleet.move("came", "b", "a");
+  await fleet.finish(fleet.steps("b")("leave", { cluster: "b" }));
+  restore();
+  const get = fleet.store.get.bind(fleet.store);
+  let failuresLeft = 1;
+  fleet.store.get = (name) =>
+    name.startsWith("moves/") && failuresLeft-- > 0 ? Promise.reject(new Error("reset")) : get(name);
+  await bootAll(a);
+  await fleet.ready("a");
+  deepStrictEqual(await fleet.finish(fleet.steps("a")("unfinished", {})), {
+    moves: [{ name: "came", state: "lost", cluster: "b" }],
+  });
+});
+
 Deno.test("a source that has forgotten its seal cannot share the database with a target that decides late", async () => {
   await using fleet = await withDatabases(1);
   const [a, b] = [fleet.cluster("a"), fleet.cluster("b")];

@@ -2,11 +2,9 @@ import type { Client } from "../client.ts";
 import type { CallOptions } from "../mod.ts";
 import { Visit } from "./fleet_visit.ts";
 
-/** A database that moves between the responses of two clusters can be in neither. The second pass finds it. */
-const PASSES = 2;
-
 /**
- * Lists the settings of all databases in a fleet, and the default of the client's own cluster.
+ * Lists the settings of all databases in a fleet, and the default of the client's own cluster. Only the settings in a
+ * database's own cluster apply, although an aborted move leaves a copy in its target.
  * @param list reads the settings of one cluster
  * @param action completes "Cannot …"
  */
@@ -17,23 +15,21 @@ export async function listFleetSettings<Row extends { readonly database: string 
   options: CallOptions,
 ): Promise<Row[]> {
   const byDatabase = new Map<string, Map<string, Row>>();
-  let own: string | undefined;
-  for (let pass = 0; pass < PASSES; pass++) {
+  const readAll = async (): Promise<void> => {
     const visit = new Visit(client, options);
-    const lists = await visit.all(list);
-    if (visit.missed.size > 0) throw visit.failure(action, "try again when every cluster is available");
-    own = lists[0]?.name;
-    for (const { name, result } of lists) {
-      for (const row of result.filter(({ database }) => database !== "*" || name === own)) {
+    for (const { name, result } of await visit.all(list)) {
+      for (const row of result) {
         byDatabase.set(row.database, (byDatabase.get(row.database) ?? new Map()).set(name, row));
       }
     }
-  }
-  const rows: Row[] = [];
-  for (const [database, byCluster] of byDatabase) {
-    // An aborted move leaves settings in its target, but only those of the database's cluster apply.
-    const owner = byCluster.size > 1 ? (await client.locate(database, options)).cluster?.name : undefined;
-    rows.push(byCluster.get(owner ?? own!) ?? [...byCluster.values()][0]!);
-  }
-  return rows.sort((a, b) => a.database < b.database ? -1 : 1);
+    if (visit.missed.size > 0) throw visit.failure(action, "try again when every cluster is available");
+  };
+  // If a database moves meanwhile, the cluster in the listing has it during one of the two reads.
+  await readAll();
+  const owners = new Map((await client.databases(options)).map(({ name, cluster }) => [name, cluster]));
+  await readAll();
+  owners.set("*", (await client.fleet(options))?.cluster);
+  return [...byDatabase]
+    .flatMap(([database, rows]) => rows.get(owners.get(database) ?? [...rows.keys()][0]!) ?? [])
+    .sort((a, b) => a.database < b.database ? -1 : 1);
 }

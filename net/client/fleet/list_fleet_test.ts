@@ -97,9 +97,11 @@ Deno.test("quotas and compatibility settings cover the fleet, and come from each
   await fleet.finish(b.setQuota("*", { writesPerSecond: 200 }));
   await fleet.finish(a.setQuota("team-2", { writesPerSecond: 2 }));
   await fleet.finish(a.setCompatibility("team-4", { mysqlDialect: "sqlite" }));
-  // Both clusters get a quota for a name that is not used yet.
+  // Any cluster accepts a quota for a name that is not used yet, but only the owner's applies.
   await fleet.finish(a.setQuota("team-6", { writesPerSecond: 5 }));
   await fleet.finish(b.setQuota("team-6", { writesPerSecond: 6 }));
+  await fleet.finish(b.setQuota("team-7", { writesPerSecond: 7 }));
+  await fleet.execute("a", "team-7", "CREATE TABLE t (a)");
   await fleet.execute("b", "team-6", "CREATE TABLE t (a)");
   const quotas = await fleet.finish(a.quotas());
   deepStrictEqual(quotas.map((each) => [each.database, each.writesPerSecond]), [

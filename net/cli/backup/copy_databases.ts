@@ -10,7 +10,7 @@ import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { savedOrigin, saveOrigin } from "./backup_origin.ts";
 import { statOf } from "./file_stream.ts";
-import { inClusterOf, saveOtherSettings, settingsFileOf } from "./fleet_backup.ts";
+import { inClusterOf, ownClusterOf, saveOtherSettings, settingsFileOf } from "./fleet_backup.ts";
 import { findReplaced, FleetRestore } from "./fleet_restore.ts";
 import { leaveUsedIndexes } from "./index_range.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
@@ -187,8 +187,9 @@ async function lacksSettings({ client, signal }: ClientContext): Promise<boolean
   }
 }
 
-async function lacksTokensAndQuotas({ client, signal }: ClientContext): Promise<boolean> {
-  const lists = await Promise.all([client.tokens({ signal }), client.pinned().quotas({ signal })]);
+async function lacksTokensAndQuotas(context: ClientContext): Promise<boolean> {
+  const [{ client, signal }, own] = [context, await ownClusterOf(context)];
+  const lists = await Promise.all([client.tokens({ signal }), own.quotas({ signal })]);
   return lists.every(({ length }) => length === 0);
 }
 

@@ -18,6 +18,11 @@ export async function inClusterOf(name: string, context: ClientContext): Promise
   };
 }
 
+/** Returns a client that reads the settings of its own cluster, and needs no other cluster of a fleet. */
+export async function ownClusterOf({ client, signal }: ClientContext): Promise<Client> {
+  return await client.fleet({ level: "stale", signal }) === undefined ? client : client.pinned();
+}
+
 /** Only a restore into the cluster with that name reads this file. */
 export function settingsFileOf(cluster: string): string {
   return `${SETTINGS_DATABASE}.${cluster}.sqlite`;

@@ -3,16 +3,18 @@ import { matches } from "../../../core/base/names/name_pattern.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
+import { ownClusterOf } from "./fleet_backup.ts";
 
 /** Returns a note for the backup of one database, or undefined if the token can see no settings for it. */
 export async function omittedWith(
   name: string,
-  { client, signal }: ClientContext,
+  context: ClientContext,
 ): Promise<string | undefined> {
+  const { client, signal } = context;
   if (name === SETTINGS_DATABASE) return undefined;
   const [consumers, quotas, tokens] = await Promise.all([
     client.database(name).consumers.list({ signal }).catch(noneVisible),
-    client.pinned().quotas({ signal }).catch(noneVisible),
+    ownClusterOf(context).then((own) => own.quotas({ signal })).catch(noneVisible),
     client.tokens({ signal }).catch(noneVisible),
   ]);
   const granting = tokens.filter(({ grants }) => grants.some((grant) => matches(grant.database, name)));

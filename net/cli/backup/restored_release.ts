@@ -11,6 +11,7 @@ import {
   type KeptRelease,
 } from "../../common/compatibility_table.ts";
 import type { ClientContext } from "../connection/client_command.ts";
+import { ownClusterOf } from "./fleet_backup.ts";
 import { statOf } from "./file_stream.ts";
 
 const FILE_VERSION = 1;
@@ -50,9 +51,10 @@ export function initialRelease(clusterId: string): KeptRelease {
 
 async function currentRelease(
   name: string,
-  { client, signal }: ClientContext,
+  context: ClientContext,
 ): Promise<{ readonly release: KeptRelease; readonly isSet: boolean }> {
-  const set = releaseIn(await client.pinned().compatibility({ signal }), name);
+  const [client, { signal }] = [await ownClusterOf(context), context];
+  const set = releaseIn(await client.compatibility({ signal }), name);
   return {
     release: set ?? initialRelease((await client.cluster({ signal })).clusterId),
     isSet: set !== undefined,

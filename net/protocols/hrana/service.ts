@@ -17,6 +17,7 @@ import { type NativeClient, nativeClientOf, NativeClients } from "./native_clien
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
 import { FleetStreams } from "./fleet_streams.ts";
+import { ClosingStreams } from "./closing_streams.ts";
 import { ForeignKeySwitches, type SwitchOwner } from "./foreign_key_switches.ts";
 import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_ONLY_DROP } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
@@ -86,6 +87,7 @@ export class HranaService {
   readonly #fleet: FleetStreams | undefined;
   /** The transactions and WebSockets that a stopping node waits for. */
   readonly drain: Drain = new Drain();
+  readonly closing: ClosingStreams = new ClosingStreams();
   readonly memory: ClientMemory;
 
   /** @param createDatabases whether the first write to a missing database creates it */

@@ -93,8 +93,6 @@ export class HranaConnection {
   readonly #cursors = new Map<number, OpenCursor>();
   readonly #gone = new AbortController();
   readonly #closed = Promise.withResolvers<void>();
-  /** Closing a stream may record its foreign key setting, but clients send their next request without waiting. */
-  #lastClosed: Promise<void> | undefined;
   #waiting = 0;
   /** The requests that have started to run SQL or fetch its results, until their responses are sent. */
   readonly #started = new Set<Request>();
@@ -292,7 +290,7 @@ export class HranaConnection {
         throw new NodeError("stopping", "Cannot run the request: the node is stopping; use another node");
       }
       this.#started.add(received);
-      if (open.stream === undefined && usesSwitches(request)) await this.#lastClosed;
+      if (usesSwitches(request)) await this.#service.closing.settled(this.#database);
       open.stream = await this.#service.streamFor(request, this.#database, principal, open.stream);
       try {
         return await ask(open.stream);
@@ -316,9 +314,9 @@ export class HranaConnection {
     const open = this.#streams.get(id);
     this.#streams.delete(id);
     await open?.last.catch(() => {});
-    const closed = open?.stream?.closeForClient();
-    this.#lastClosed = closed?.catch(() => {}) ?? this.#lastClosed;
-    await closed;
+    if (open?.stream !== undefined) {
+      await this.#service.closing.track(this.#database, open.stream.closeForClient());
+    }
   }
 
   #onClose(): void {

@@ -26,6 +26,10 @@ for line in sys.stdin:
         run(json.loads(line))
         print("null", flush=True)
     except Exception as error:
-        with contextlib.suppress(Exception):
-            connection.rollback()
+        # The proxy can also send the first ROLLBACK to the node that is being killed.
+        for _ in range(2):
+            with contextlib.suppress(Exception):
+                connection.rollback()
+                break
+            time.sleep(0.1)
         print(json.dumps(str(error)), flush=True)

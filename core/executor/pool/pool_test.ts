@@ -298,6 +298,23 @@ Deno.test("SqlPool does not retry a cancelled query when its executor is lost", 
   strictEqual(bench.reader(0).reads.length, 0);
 });
 
+Deno.test("SqlPool reports a canceled query as canceled, even if it failed for another reason first", async () => {
+  // After these errors, the caller would run the statement again: as a write, or with the module's code.
+  const errors = [
+    { code: "read_only", message: "it writes", details: {} },
+    { code: "not_found", message: "no code", details: { module_code: "hash" } },
+  ] as const;
+  for (const error of errors) {
+    const bench = new PoolFixture();
+    const query = bench.read("a");
+    strictEqual(bench.pool.activeReads("main")[0]!.cancel(), "stopping");
+    const { jobId } = bench.reader(0).reads[0]!.jobs[0]!;
+    const responses = packResponses([{ ok: false, error }]);
+    bench.reader(0).answer({ kind: "read_results", jobIds: [jobId], cpuMs: [1], responses });
+    await rejects(query, { code: "cancelled", message: /another client/ });
+  }
+});
+
 Deno.test("SqlPool ends the process when executors crash at startup and none has ever been ready", () => {
   const bench = new PoolFixture();
   for (let i = 0; i < 2; i++) bench.reader(0).die("failed: no such module", true);

@@ -127,7 +127,9 @@ export class ReaderPool {
   onResults(slot: ExecutorSlot, { jobIds, cpuMs, responses, tallies, isFull = false }: ReadResults): void {
     slot.isFull = isFull;
     unpackResponses(responses).forEach((outcome, i) => {
-      const read = slot.finishJob(jobIds[i] as number);
+      const jobId = jobIds[i] as number;
+      const isCancelled = slot.isCancelled(jobId);
+      const read = slot.finishJob(jobId);
       if (read?.kind !== "query") return;
       // Do not record the time of a query that was rejected for trying to write. It never ran, so its time is
       // only one-time setup.
@@ -137,7 +139,10 @@ export class ReaderPool {
         this.#deps.statistics?.add(read.view.database, tallies?.[i]);
       }
       if (read.isPreempted) this.#waiting.putBack([asLong(read)]);
-      else read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
+      else if (outcome.ok) read.settle(outcome.value);
+      // After another error, such as `read_only`, the caller might run the canceled statement again.
+      else if (isCancelled && outcome.error.code !== "cancelled") read.settle(cancelled());
+      else read.settle(fromErrorRecord(outcome.error));
     });
   }
 

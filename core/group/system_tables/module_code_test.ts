@@ -143,6 +143,30 @@ Deno.test("a call is retried once its code is loaded, without applying anything 
   await cluster.close();
 });
 
+Deno.test("a canceled call is not retried once its code is loaded", async () => {
+  const cluster = await NodeCluster.start(1);
+  await call(cluster, 1, "a", "modules.deploy", { name: "one", hash: "one", code: longModule(1) });
+  await cluster.restart(1);
+  await cluster.until(() => cluster.leader !== undefined);
+  const transaction = await cluster.finish(
+    cluster.node(1).beginTransaction("a", { access: "write", timeoutMs: 10_000 }),
+  );
+  const options = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
+  await cluster.finish(transaction.run({ sql: "CREATE TABLE t(x)", parameters: [] }, options));
+  const { writerGate } = cluster.member(1);
+  const abort = new AbortController();
+  writerGate.hold();
+  const running = transaction.run({ sql: "CALL one.buy()", parameters: [] }, {
+    ...options,
+    signal: abort.signal,
+  });
+  await cluster.advance(STEP_MS);
+  abort.abort();
+  writerGate.release();
+  await rejects(cluster.finish(running), { code: "cancelled" });
+  await cluster.close();
+});
+
 Deno.test("unused code is kept for 30 days and survives a restore of the settings database", async () => {
   const cluster = await NodeCluster.start(1, { retainMs: 60_000 });
   const shop = { name: "shop", hash: "1", code: longModule(1) };

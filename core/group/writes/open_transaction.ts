@@ -123,9 +123,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     // Statements can follow each other so closely that no tick falls between them.
     if (this.isOpen) this.expire(this.#writer.deps.clock.nowMs(), true);
     return this.#call(options.timeoutMs, () => {
-      if (options.signal?.aborted === true) {
-        throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
-      }
+      requireWanted(options.signal);
       if (!this.#isCommitted) return this.#run(statement, options);
       return this.#beginAgain(options.client).then(() => this.#run(statement, options));
     });
@@ -141,7 +139,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     const work = { database, statements: [statement] };
     const isOnProbation = quarantine.admit(work);
     this.#sql = statement.sql;
-    const running = this.#runStep({ kind: "run", statement, isDescribed, format, rowShape, runMsMax });
+    const running = this.#runStep(
+      { kind: "run", statement, isDescribed, format, rowShape, runMsMax },
+      signal,
+    );
     return andThen(this.#stoppedBy(signal, running), (outcome) => {
       if (outcome.ok) rowids?.noteResult(statement, outcome.value.outcome);
       const isEarly = this.#pending.isPipelined === true && mayBeProvisional(statement, outcome);
@@ -246,14 +247,18 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
    * Runs a step and retries it if the executor lacked a module's code. The retry is safe because the failed
    * step changed nothing.
    */
-  #runStep(step: TransactionStep & { kind: "run" }): MaybePromise<Outcome<EncodedFields>> {
+  #runStep(
+    step: TransactionStep & { kind: "run" },
+    signal: CancelSignal | undefined,
+  ): MaybePromise<Outcome<EncodedFields>> {
+    requireWanted(signal);
     const begin = this.#isBeginPending ? { client: this.#pending.client } : undefined;
     this.#isBeginPending = false;
     return andThen(this.#step(begin === undefined ? step : { ...step, begin }), (outcome) => {
       if (outcome.ok) return outcome;
       const { database: { groupId }, deps: { pool } } = this.#writer;
       return pool.code.bring(groupId, outcome.error)
-        .then((isDelivered) => isDelivered && this.isOpen ? this.#runStep(step) : outcome);
+        .then((isDelivered) => isDelivered && this.isOpen ? this.#runStep(step, signal) : outcome);
     });
   }
 
@@ -548,4 +553,9 @@ function expired(
     `Transaction rolled back: ${what} for ${LIMITS[name]} ms, which is the limit; nothing was logged`,
     { limit: { name, value: LIMITS[name] } },
   );
+}
+
+function requireWanted(signal: CancelSignal | undefined): void {
+  if (signal?.aborted !== true) return;
+  throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
 }

@@ -137,6 +137,10 @@ async function useMysql(fleet: Fleet): Promise<void> {
   }
   await rejects(implicit.query("LOCK TABLES main.t WRITE"), partial);
   implicit.destroy();
+  const returning = await connect("stays");
+  await returning.query("CREATE TABLE u (id INT)");
+  await rejects(returning.query("INSERT INTO u VALUES (1) RETURNING id; INSERT INTO main.t VALUES (2)"), partial);
+  returning.destroy();
   const plain = await connect();
   deepStrictEqual((await plain.query("SELECT id FROM stays.t"))[0], [{ id: 1 }]);
   await plain.query("SELECT VERSION(), @@version_comment");

@@ -253,7 +253,8 @@ export class Commands {
 }
 
 function isWrite({ action }: Pick<ClientStatement, "action">, result: Result): boolean {
-  return "bytes" in result ? result.isOfCall === true : /^(?:sql|query|execute|account)$/.test(action.kind);
+  if ("bytes" in result) return result.isOfCall === true || result.isOfWrite === true;
+  return /^(?:sql|query|execute|account)$/.test(action.kind);
 }
 
 /** @returns the next sequence number */

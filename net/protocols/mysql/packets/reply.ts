@@ -23,6 +23,8 @@ export interface Rows {
   readonly tables: QueryTables;
   /** Whether the rows came from a procedure. MySQL follows such a result with an OK packet for the CALL itself. */
   readonly isOfCall?: boolean;
+  /** Whether the rows came from a write with RETURNING. */
+  readonly isOfWrite?: boolean;
   readonly warningCount?: number;
 }
 

@@ -615,7 +615,7 @@ export class ClientSession implements ServerFacts {
     if (result instanceof Uint8Array) {
       this.#changes = -1;
       if (warnings.length > 0 || namesTables) this.#warnings = warnings;
-      return { bytes: result, database, tables, isOfCall: kind === "call" };
+      return { bytes: result, database, tables, isOfCall: kind === "call", isOfWrite: kind === "write" };
     }
     this.#warnings = warnings;
     this.#changes = result.changes;

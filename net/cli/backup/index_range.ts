@@ -25,18 +25,22 @@ export async function leaveUsedIndexes(restore: Restore, context: ClientContext)
   const { replace, origin } = restore;
   if (origin !== undefined && origin === (await client.cluster({ signal })).clusterId) return;
   const names = new Set(restore.names);
-  const kept = (await client.databases({ signal })).filter((database) =>
-    database.name !== SETTINGS_DATABASE && !(replace && names.has(database.name)) &&
-    (origin === undefined || hasLongHistory(database))
-  );
+  const databases = (await client.databases({ signal })).filter(({ name }) => name !== SETTINGS_DATABASE);
   const warn = (reason: string): void =>
     output.stderr(
       `Warning: this cluster keeps its log indexes, because ${reason}. If these databases come from another cluster, ` +
         "restart their change feed readers from 0, or they may skip changes\n",
     );
   // Other databases come first, because the restore itself reports those that it cannot replace.
-  for (const { name } of kept.sort((a, b) => Number(names.has(a.name)) - Number(names.has(b.name)))) {
-    if (await isEmpty(name, context)) continue;
+  for (const database of databases.sort((a, b) => Number(names.has(a.name)) - Number(names.has(b.name)))) {
+    const { name } = database;
+    if (replace && names.has(name)) {
+      // Files of unknown origin may be the cluster's own, and the history is the way to undo the restore.
+      if (origin !== undefined || !hasLongHistory(database) || await isEmpty(name, context)) continue;
+      return warn(`${visible(name)} has more than an hour of history`);
+    }
+    const isInUse = origin === undefined || hasLongHistory(database) || await hasConsumers(name, context);
+    if (!isInUse || await isEmpty(name, context)) continue;
     if (!names.has(name)) warn(`it has other databases, such as ${visible(name)}`);
     return;
   }
@@ -52,6 +56,16 @@ async function isEmpty(name: string, { client, signal }: ClientContext): Promise
     return (await findContent(client, name, { signal })).bytes === undefined;
   } catch (error) {
     if (isWalraftError(error)) return false;
+    throw error;
+  }
+}
+
+/** The history of a busy database can be short, but its consumers may still need all of it. */
+async function hasConsumers(name: string, { client, signal }: ClientContext): Promise<boolean> {
+  try {
+    return (await client.database(name).consumers.list({ signal })).length > 0;
+  } catch (error) {
+    if (isWalraftError(error)) return true;
     throw error;
   }
 }

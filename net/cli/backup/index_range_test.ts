@@ -25,6 +25,35 @@ Deno.test("leaveUsedIndexes() keeps the history of other databases, and warns in
   await cluster.close();
 });
 
+Deno.test("leaveUsedIndexes() keeps the history of replaced databases if the files may be the cluster's own", async () => {
+  const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
+  const { client, db } = new ClientCluster(cluster);
+  const { index } = await cluster.finish(db.execute("CREATE TABLE t (a)"));
+  await cluster.finish(db.execute("INSERT INTO t VALUES (1)"));
+  const context = { ...capturedContext(), client };
+  await cluster.finish(leaveUsedIndexes({ names: ["main"], replace: true, origin: undefined }, context));
+  deepStrictEqual((await cluster.finish(db.query("SELECT * FROM t", [], { asOf: index }))).rows, []);
+  match(context.output.err, /keeps its log indexes, because main has more than an hour of history/);
+  await cluster.close();
+});
+
+Deno.test("leaveUsedIndexes() keeps the unread changes of a consumer, however short the history is", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { client, db } = new ClientCluster(cluster);
+  const { index } = await cluster.finish(db.execute("CREATE TABLE t (a)"));
+  await cluster.finish(db.consumers.create("search"));
+  await cluster.finish(db.execute("INSERT INTO t VALUES (1)"));
+  const databases = await cluster.finish(client.databases());
+  const { now } = Date;
+  Date.now = () => databases.find(({ name }) => name === "main")!.historyTime!.getTime();
+  const context = { ...capturedContext(), client };
+  await cluster.finish(leaveUsedIndexes({ names: ["shop"], replace: false, origin: "another" }, context))
+    .finally(() => Date.now = now);
+  deepStrictEqual((await cluster.finish(db.query("SELECT * FROM t", [], { asOf: index }))).rows, []);
+  match(context.output.err, /keeps its log indexes, because it has other databases, such as main/);
+  await cluster.close();
+});
+
 Deno.test("version 1 of a backup's origin file stays readable", async () => {
   const directory = await Deno.makeTempDir();
   try {

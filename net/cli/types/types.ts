@@ -3,7 +3,7 @@ import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { generateTypes, isCurrent, saveTypes } from "./types_file.ts";
+import { generateTypes, isCurrent, isCurrentWithoutMarks, saveTypes } from "./types_file.ts";
 
 /** The options that `walraft dev` shares. */
 export const TYPE_OPTIONS = [
@@ -91,7 +91,10 @@ file is unchanged. --migrations, --output and --check are read only from the com
       );
     if (path === undefined) output.stdout(text);
     else if (check && !await isCurrent(path, text)) {
-      throw new Error(`${path} is out of date; run this command without --check`);
+      if (!await isCurrentWithoutMarks(path, text)) {
+        throw new Error(`${path} is out of date; run this command without --check`);
+      }
+      output.stdout(`${path} is up to date\n`);
     } else {
       const hasChanged = await saveTypes(path, text, "--output");
       output.stdout(hasChanged ? `wrote ${path}\n` : `${path} is up to date\n`);

@@ -342,8 +342,8 @@ export class Database {
 
   /**
    * Runs `work` in a transaction. The transaction commits if `work` resolves, and rolls back if `work`
-   * throws. After its first write, the transaction blocks other writers to the database, so avoid slow
-   * operations in it.
+   * throws. Unless the database uses concurrent transactions, the first write blocks its other writers until the
+   * transaction ends, so avoid slow operations in it.
    *
    * If the transaction is lost, for example in a leader change, `work` runs again from the start. If the
    * response to COMMIT is lost, the client first looks up whether it committed. If that lookup fails, the error has

@@ -241,7 +241,7 @@ const COMMON_LIMITS: { readonly [Name in keyof typeof LIMITS]?: string } = {
   requestMsDefault: "Default timeout",
   requestMsMax: "Longest timeout without the admin permission",
   transactionIdleMsMax: "Idle time of a transaction that blocks other writers",
-  transactionMsMax: "Age of a transaction that blocks other writers",
+  transactionMsMax: "Total idle time of a transaction that blocks other writers",
   transactionAloneMsMax: "Age of any other transaction",
   writeQueueLengthMax: "Waiting writes per database",
   idempotencyKeyHours: "Hours for which an idempotency key is kept",

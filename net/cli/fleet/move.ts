@@ -37,7 +37,8 @@ changes. Code, jobs, timers, idempotency keys, quotas, tokens and compatibility 
 The old copy is dropped once the target has archived the database.
 
 The pages pass through this command, so run it close to the clusters. It needs an admin token. It is safe to
-interrupt; run it again to finish. If any database cannot move, the command moves none and exits with code 1.`,
+interrupt; run it again to finish. If any database fails the initial checks, the command moves none. After that,
+each database moves or fails separately. The exit code is 1 unless all have moved.`,
   read({ pattern, to, dryRun, concurrency, json }) {
     if (to === undefined) {
       throw new UsageError("Specify the target with --to CLUSTER; walraft fleet lists the clusters");

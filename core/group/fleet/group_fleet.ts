@@ -214,6 +214,8 @@ export class GroupFleet {
 
   async #digest({ move, first, count }: FleetSteps["digest"]["request"]): Promise<string> {
     const read = async (view: View | undefined): Promise<string> => {
+      // An expired view would report a later size.
+      view?.requireRetained();
       const pageCount = view?.database.pageCountAt(view.index) ?? 0;
       if (
         view !== undefined && first + count - 1 <= pageCount && count * view.database.pageSize <= CHUNK_BYTES

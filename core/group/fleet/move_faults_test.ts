@@ -230,3 +230,21 @@ Deno.test("a database that is replaced or mounted just before the seal stays whe
     deepStrictEqual(await fleet.rows("a", "main", COUNT), [[1]]);
   }
 });
+
+Deno.test("a move whose view expires before the comparison can start over, even if the database shrank", async () => {
+  await using fleet = await withMain({ a: 1, b: 1 }, { logBytesMax: 1024 * 1024 });
+  const a = fleet.cluster("a");
+  await a.execute("CREATE TABLE large AS SELECT randomblob(500000) AS body");
+  const database = storeOf(fleet, "a").find("main")!;
+  const source = before("digest", fleet.steps("a"), async () => {
+    await a.write(1, "DROP TABLE large");
+    await a.write(1, "VACUUM");
+    const { published } = database;
+    while (database.checkpoint.index < published) {
+      await a.write(1, "UPDATE t SET body = randomblob(100000)");
+    }
+  });
+  await rejects(fleet.finish(fleet.beginMove("main", "a", "b", { source })), { code: "view_expired" });
+  await fleet.move("main", "a", "b");
+  deepStrictEqual(await fleet.rows("b", "main", COUNT), [[1]]);
+});

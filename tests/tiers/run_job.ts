@@ -6,8 +6,11 @@ import type { Job } from "./jobs.ts";
 import { parseReport, type TestResult } from "./report.ts";
 
 const ROOT = new URL("../../", import.meta.url);
-/** This limit only detects a hang. The longest job takes about a third of it on a busy machine. */
-const JOB_MINUTES_MAX = 60;
+/**
+ * These limits only detect a hang. The longest ordinary job takes about a third of its limit on a busy machine. A
+ * background job gets little CPU time until the others have finished, so its limit covers a whole full run.
+ */
+const JOB_MINUTES_MAX = { ordinary: 60, background: 170 };
 
 export interface RunOptions {
   /** An empty directory that all jobs share. Tests find it in `TEST_SCRATCH`. */
@@ -54,10 +57,11 @@ export async function runJob(job: Job, { scratch, rotation, filter }: RunOptions
   });
   running.add(child);
   let failure: string | undefined;
+  const minutesMax = JOB_MINUTES_MAX[job.isBackground ? "background" : "ordinary"];
   const timer = setTimeout(() => {
-    failure = `did not finish within ${JOB_MINUTES_MAX} minutes`;
+    failure = `did not finish within ${minutesMax} minutes`;
     child.kill("SIGKILL");
-  }, JOB_MINUTES_MAX * 60_000);
+  }, minutesMax * 60_000);
   const [code, signal] = await once(child, "exit");
   clearTimeout(timer);
   running.delete(child);

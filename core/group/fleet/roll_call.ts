@@ -61,7 +61,12 @@ export class RollCall {
     this.#failure = undefined;
     for (; clock.nowMs() - this.#aloneMs >= this.#waitMs; await sleep(clock, POLL_MS)) {
       this.#requireSameTerm();
-      if (this.#other !== undefined) throw copyIsRunning(action, this.#other.address);
+      if (this.#other !== undefined) {
+        const { address } = this.#other;
+        // If this leader has been deposed without noticing, the note is from its successor.
+        await this.#confirmLeadership(deadlineMs);
+        throw copyIsRunning(action, address);
+      }
       if (this.#failure !== undefined) throw this.#failure;
       if (clock.nowMs() < deadlineMs) continue;
       throw shared.lateness() ??
@@ -70,14 +75,13 @@ export class RollCall {
   }
 
   async #exchange(): Promise<void> {
-    const { clock, clusterId, known, nodeId, reads, shared } = this.#deps;
+    const { clock, clusterId, known, nodeId, shared } = this.#deps;
     this.#next ??= await shared.leaderNoteCount(clusterId);
     const number = await this.#readFrom(this.#next);
     const kind = this.#owed;
     if (kind === undefined) return;
     // A deposed leader must not write after its successor's call, or it would look like a copy.
-    await reads.catchUp(clock.nowMs() + LIMITS.requestMsDefault);
-    this.#requireSameTerm();
+    await this.#confirmLeadership(clock.nowMs() + LIMITS.requestMsDefault);
     const address = known.httpAddressOf(nodeId) ?? `node ${nodeId}`;
     await shared.addLeaderNote(clusterId, number, { kind, leader: this.#leader, address });
     await this.#readFrom(number);
@@ -110,6 +114,11 @@ export class RollCall {
     this.#other = { address, seenMs: clock.nowMs() };
     if (kind === "call") this.#owed = "reply";
     else events.event("fleet_copy_running", { address });
+  }
+
+  async #confirmLeadership(deadlineMs: Milliseconds): Promise<void> {
+    await this.#deps.reads.catchUp(deadlineMs);
+    this.#requireSameTerm();
   }
 
   #requireSameTerm(): void {

@@ -94,3 +94,19 @@ Deno.test("a deposed leader that still reaches the store is not mistaken for a c
   successorCalled.resolve();
   await fleet.move("shop", "a", "b");
 });
+
+Deno.test("a deposed leader does not mistake its successor for a copy", async () => {
+  await using fleet = await FleetClusters.start({ a: 3, b: 1 });
+  await fleet.execute("a", "shop", "CREATE TABLE t (a)");
+  const a = fleet.cluster("a");
+  const deposed = a.leaderId;
+  await fleet.advance(5_000);
+  // Without ticks, the leader does not notice that it has lost its majority.
+  a.node(deposed).member.group.driver.raft.tick = () => {};
+  const count = fleet.store.objects.size;
+  a.network.partition([deposed], [1, 2, 3].filter((id) => id !== deposed));
+  await fleet.until(() => fleet.store.objects.size > count);
+  await fleet.advance(1_500);
+  const opening = a.node(deposed).fleetStep("open", { move: "1", name: "shop", to: "b" }, 2_000);
+  await rejects(fleet.finish(opening), { code: /^(?:no_quorum|no_leader|timeout)$/ });
+});

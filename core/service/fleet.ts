@@ -164,8 +164,11 @@ export interface FleetSteps {
   >;
 
   // Both.
-  /** Returns the digest of consecutive pages in the current round, or in the copy. */
-  digest: Step<OfMove & { readonly first: PageNumber; readonly count: number }, { readonly digest: string }>;
+  /** Returns the digest of consecutive pages in the current round, or in the copy after `chunks` chunks. */
+  digest: Step<
+    OfMove & { readonly first: PageNumber; readonly count: number; readonly chunks: number },
+    { readonly digest: string }
+  >;
   /** Applies the outcome of a move. With `abort`, a source that finds no outcome keeps the database. */
   settle: Step<{ readonly name: string; readonly abort: boolean }, Pick<Placement, "state" | "epoch">>;
   /** Ends an attempt, and drops its copy unless that has arrived. */

@@ -212,7 +212,7 @@ export class GroupFleet {
     } satisfies Partial<StepHandlers>;
   }
 
-  async #digest({ move, first, count }: FleetSteps["digest"]["request"]): Promise<string> {
+  async #digest({ move, first, count, chunks }: FleetSteps["digest"]["request"]): Promise<string> {
     const read = async (view: View | undefined): Promise<string> => {
       // An expired view would report a later size.
       view?.requireRetained();
@@ -227,7 +227,7 @@ export class GroupFleet {
       throw new NodeError("bad_request", message);
     };
     if (this.#source.sessions.has(move)) return await this.#source.sessions.use(move).rounds.withView(read);
-    const view = (await this.#target.copyOf(move)).openView();
+    const view = (await this.#target.copyOf(move, chunks)).openView();
     return await read(view).finally(() => view.close());
   }
 

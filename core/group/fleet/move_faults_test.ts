@@ -53,21 +53,23 @@ Deno.test("a leader that is deposed while its seal commits does not report an em
   deepStrictEqual(await ownersRows(fleet, COUNT), [[2]]);
 });
 
-Deno.test("a copy that delayed requests rebuilt from its first chunks cannot arrive", async () => {
-  await using fleet = await withMain({ a: 1, b: 1 });
-  const steps = fleet.steps("b");
-  const sent: Parameters<RunStep>[] = [];
-  const target: RunStep = async (step, request) => {
-    if (step === "arrive") {
-      await steps("close", request as { move: string });
-      for (const delayed of sent.slice(0, 2)) await steps(...delayed);
-    }
-    sent.push([step, request]);
-    return await steps(step, request);
-  };
-  const source = before("seal", fleet.steps("a"), () => fleet.cluster("a").write(1, INSERT));
-  await rejects(fleet.move("main", "a", "b", { source, target }), { code: "transaction_conflict" });
-  deepStrictEqual(await ownersRows(fleet, COUNT), [[2]]);
+Deno.test("a copy that delayed requests rebuilt in part is neither compared nor accepted", async () => {
+  for (const [interrupted, delayedCount] of [["digest", 1], ["arrive", 2]] as const) {
+    await using fleet = await withMain({ a: 1, b: 1 });
+    const steps = fleet.steps("b");
+    const sent: Parameters<RunStep>[] = [];
+    const target: RunStep = async (step, request) => {
+      if (step === interrupted) {
+        await steps("close", request as { move: string });
+        for (const delayed of sent.slice(0, delayedCount)) await steps(...delayed);
+      }
+      sent.push([step, request]);
+      return await steps(step, request);
+    };
+    const source = before("digest", fleet.steps("a"), () => fleet.cluster("a").write(1, INSERT));
+    await rejects(fleet.move("main", "a", "b", { source, target }), { code: "transaction_conflict" });
+    deepStrictEqual(await ownersRows(fleet, COUNT), [[2]]);
+  }
 });
 
 Deno.test("a database that the target cannot open stays where it is", async () => {

@@ -125,9 +125,12 @@ export class MoveTarget {
     );
   }
 
-  /** Returns the copy once all chunks so far are stored. */
-  async copyOf(move: string): Promise<Database> {
+  /** Returns the copy once its chunks are stored. Delayed requests can rebuild an ended session with fewer. */
+  async copyOf(move: string, chunks: number): Promise<Database> {
     const session = this.sessions.use(move);
+    if (session.count !== chunks) {
+      throw startOver(session.name, `the copy has ${session.count} chunks instead of ${chunks}`);
+    }
     await session.stored;
     return this.#deps.writes.catalog.stagedOrThrow((await session.copy).id);
   }
@@ -141,10 +144,7 @@ export class MoveTarget {
       // A retry only needs the outcome.
       if ((store.placements.at(name)?.epoch ?? 0) >= epoch) return;
       const session = this.sessions.use(move);
-      if (session.count !== chunks) {
-        throw startOver(name, `the copy has ${session.count} chunks instead of ${chunks}`);
-      }
-      const copy = await this.copyOf(move);
+      const copy = await this.copyOf(move, chunks);
       // The activation does this too, but a failure at that point would leave no cluster with the database.
       await systemTables.addFrom(copy);
       if (this.sessions.use(move) !== session) throw startOver(name, "the attempt has ended");

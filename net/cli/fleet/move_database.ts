@@ -129,9 +129,10 @@ class Copy {
     const { move, name, source, target, onProgress } = this.#plan;
     const [perDigest, totalBytes] = [DIGEST_BYTES / this.pageSize, this.pageCount * this.pageSize];
     for (let first = 1; first <= this.pageCount; first += perDigest) {
-      const request = { move, first, count: Math.min(perDigest, this.pageCount - first + 1) };
+      const count = Math.min(perDigest, this.pageCount - first + 1);
+      const request = { move, first, count, chunks: this.chunkCount };
       const [original, copy] = await Promise.all([source("digest", request), target("digest", request)]);
-      const last = first + request.count - 1;
+      const last = first + count - 1;
       if (original.digest !== copy.digest) {
         throw new PagesDiffer(
           `Cannot move ${name}: pages ${first} to ${last} of the copy differ from the original`,

@@ -54,7 +54,7 @@ export const FleetStepRequestBody = z.discriminatedUnion("step", [
   }),
   step("arrive", { move, name, epoch, count: natural, chunks: natural }),
   step("archive", { name, archived: z.boolean().optional() }),
-  step("digest", { move, first: positive, count: positive }),
+  step("digest", { move, first: positive, count: positive, chunks: natural }),
   step("settle", { name, abort: z.boolean() }),
   step("close", { move }),
 ]);

@@ -119,7 +119,17 @@ export class StartupCheck {
     // Such a cluster serves nothing, and `replace` reconciles it before it does.
     if (!isListed) return true;
     if (leads) return await this.reconcileAll().then(() => true);
-    for await (const moved of shared.movedNames()) if (this.#differs(moved)) return false;
+    return await this.#agreesAsFollower();
+  }
+
+  async #agreesAsFollower(): Promise<boolean> {
+    const { reads, shared } = this.#deps;
+    let caughtUp: Promise<unknown> | undefined;
+    for await (const moved of shared.movedNames()) {
+      // The cluster may have the name in an entry that this node has not applied yet.
+      if (!this.#knows(moved.name)) await (caughtUp ??= reads.catchUp(this.#deadlineMs));
+      if (this.#differs(moved)) return false;
+    }
     return true;
   }
 
@@ -150,9 +160,13 @@ export class StartupCheck {
    */
   #differs({ name, epoch, hasIntent }: MovedName): boolean {
     const { store } = this.#deps;
-    const placement = store.placements.at(name, store.publishedIndex);
-    if (!hasIntent && placement === undefined && store.find(name) === undefined) return false;
-    return epoch + (hasIntent ? 1 : 0) > (placement?.epoch ?? 0);
+    if (!hasIntent && !this.#knows(name)) return false;
+    return epoch + (hasIntent ? 1 : 0) > (store.placements.at(name, store.publishedIndex)?.epoch ?? 0);
+  }
+
+  #knows(name: string): boolean {
+    const { store } = this.#deps;
+    return store.placements.at(name, store.publishedIndex) !== undefined || store.find(name) !== undefined;
   }
 
   get #deadlineMs(): Milliseconds {

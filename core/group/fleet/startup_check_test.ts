@@ -73,6 +73,28 @@ Deno.test("old disks revive neither a database that left nor the older epoch of 
   deepStrictEqual(await fleet.rows("a", "returned", COUNT), [[1]]);
 });
 
+Deno.test("a follower cannot vouch for old disks before it has applied the creation of a database", async () => {
+  await using fleet = await withDatabases(3);
+  const a = fleet.cluster("a");
+  for (const { id } of a.members) await a.restart(id);
+  await fleet.ready("a");
+  // At startup, the nodes have this database only in the unapplied end of their logs.
+  await fleet.execute("a", "recent", "CREATE TABLE t (a)");
+  const restore = imageOf(a);
+  await fleet.move("recent", "a", "b");
+  restore();
+  // The leader's own comparison is slow.
+  const mayRead = Promise.withResolvers<void>();
+  const get = fleet.store.get.bind(fleet.store);
+  fleet.store.get = (name) => name.startsWith("moves/") ? mayRead.promise.then(() => get(name)) : get(name);
+  await bootAll(a);
+  await fleet.advance(2_000);
+  await rejects(fleet.execute("a", "recent", INSERT), { code: "fleet_unavailable" });
+  mayRead.resolve();
+  await fleet.ready("a");
+  await rejects(fleet.execute("a", "recent", INSERT), { code: "database_moved" });
+});
+
 Deno.test("disks from before the fleet, or from before a database arrived, do not make it writable or empty", async () => {
   await using fleet = new FleetClusters();
   const a = await fleet.add("a", 1);

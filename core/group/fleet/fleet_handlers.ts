@@ -9,21 +9,14 @@ import type { GroupFleet } from "./group_fleet.ts";
 type FleetHandlers = Pick<GroupHandlers, Extract<keyof GroupHandlers, `fleet_${string}`>>;
 
 export function fleetHandlers(group: Group): FleetHandlers {
-  const { writes, options: { clock, log, nodeId, store } } = group;
+  const { writes, options: { clock, nodeId, store } } = group;
   const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
   const requireFleet = (): GroupFleet => {
     if (group.fleet !== undefined) return group.fleet;
     throw new NodeError("fleet_refused", `Cannot use a fleet: start node ${nodeId} with --fleet too`);
   };
   return {
-    fleet_report() {
-      // A cluster gains the option node by node, before it belongs to a fleet.
-      const { publishedIndex: index } = store;
-      const checked = store.placements.membership() === undefined
-        ? { index, hash: log.hashAt(index) ?? null }
-        : null;
-      return Promise.resolve(group.fleet?.report() ?? { store: null, checked });
-    },
+    fleet_report: () => Promise.resolve(group.fleet?.report() ?? { store: null, checked: null }),
     fleet_step: async ({ step, request }, timeoutMs) =>
       await requireFleet().step(step, request, until(timeoutMs)),
     async fleet_view(_request, timeoutMs) {

@@ -4,7 +4,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Clock, Random } from "../../base/ports.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.ts";
-import type { Arrival, Roster } from "../../pages/placements.ts";
+import type { Arrival, FleetCluster, Roster } from "../../pages/placements.ts";
 
 const VERSION = 1;
 const MOVES = "moves/";
@@ -77,12 +77,11 @@ export class FleetStore {
     return newest;
   }
 
-  /** Returns the oldest roster that has a cluster with this name. */
-  async firstRosterWith(cluster: string): Promise<Roster> {
+  /** Returns the oldest roster that has a matching cluster. */
+  async firstRosterWith(matches: (cluster: FleetCluster) => boolean): Promise<Roster | undefined> {
     for (let revision = 1;; revision++) {
       const roster = await this.#get<Roster>(rosterObject(revision));
-      if (roster === undefined) throw this.#failure(`it has no cluster named ${cluster}`);
-      if (roster.clusters.some(({ name }) => name === cluster)) return roster;
+      if (roster === undefined || roster.clusters.some(matches)) return roster;
     }
   }
 

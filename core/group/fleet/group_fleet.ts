@@ -121,11 +121,10 @@ export class GroupFleet {
   }
 
   report(): FleetReport {
-    const { log, shared, store: { publishedIndex: index } } = this.#deps;
-    return {
-      store: shared.name,
-      checked: this.#check.isPassed ? { index, hash: log.hashAt(index) ?? null } : null,
-    };
+    const { known, log, shared, store: { publishedIndex: index } } = this.#deps;
+    // A spare receives no entries, so its state may be as old as a disk image.
+    const isCurrent = this.#check.isPassed && !known.isSpare;
+    return { store: shared.name, checked: isCurrent ? { index, hash: log.hashAt(index) ?? null } : null };
   }
 
   view(): FleetView | undefined {

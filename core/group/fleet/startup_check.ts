@@ -4,7 +4,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
-import type { Roster } from "../../pages/placements.ts";
+import type { FleetCluster, Roster } from "../../pages/placements.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
 import type { MovedName } from "./fleet_store.ts";
 import type { Owners } from "./owners.ts";
@@ -13,7 +13,7 @@ import type { Owners } from "./owners.ts";
 export interface FleetReport {
   /** The name of the node's fleet store, or null if it has none. */
   readonly store: string | null;
-  /** The node's published entry, or null until it has passed the check. */
+  /** The node's published entry, or null unless it has passed the check and follows the log. */
   readonly checked: { readonly index: LogIndex; readonly hash: number | null } | null;
 }
 
@@ -61,11 +61,9 @@ export class StartupCheck {
 
   /** Resolves if this node has all the entries that a checked node has published. */
   async #follow(id: NodeId): Promise<void> {
-    const { calls, clock, log, reads, store } = this.#deps;
-    const { checked, store: named } = await calls.to(id, "fleet_report", {}, PEER_MS_MAX);
-    // A node without the option checks nothing, and can only confirm that the cluster has no fleet.
-    const isIgnorant = named === null && store.placements.membership() !== undefined;
-    if (checked === null || isIgnorant) throw new Error(`Node ${id} has not passed the check`);
+    const { calls, clock, log, reads } = this.#deps;
+    const { checked } = await calls.to(id, "fleet_report", {}, PEER_MS_MAX);
+    if (checked === null) throw new Error(`Node ${id} has not passed the check`);
     await reads.reach("index", checked.index, undefined, clock.nowMs() + PEER_MS_MAX);
     const hash = log.hashAt(checked.index) ?? checked.hash;
     if (checked.hash !== null && hash !== checked.hash) throw new Error(`Node ${id} has another log`);
@@ -89,23 +87,28 @@ export class StartupCheck {
 
   /** Returns whether this node's state agrees with the store. The leader corrects it. */
   async #compare(): Promise<boolean> {
-    const { clusterId, driver, shared, store, writes } = this.#deps;
+    const { clusterId, driver, reads, shared, store, writes } = this.#deps;
     const leads = driver.role === "leader";
     if (leads) await writes.confirmTip(this.#deadlineMs);
     const logged = store.placements.membership(store.publishedIndex);
     const roster = await shared.roster(logged?.roster);
-    // The disks may even be older than the fleet.
-    const cluster = logged?.cluster ??
-      roster?.clusters.find((each) =>
-        each.state !== "joining" && (each.clusterId === clusterId || isSuccessor(clusterId, each.clusterId))
-      )?.name;
-    if (roster === undefined || cluster === undefined) return true;
+    // The disks may even be older than the fleet, and the newest roster may list only their replacement.
+    const isOwn = (each: FleetCluster): boolean =>
+      each.state !== "joining" && (each.clusterId === clusterId || isSuccessor(clusterId, each.clusterId));
+    const cluster = logged?.cluster ?? (await shared.firstRosterWith(isOwn))?.clusters.find(isOwn)?.name;
+    if (roster === undefined || cluster === undefined) {
+      // The cluster may have joined in an entry that this node has not applied yet.
+      if (!leads) await reads.catchUp(this.#deadlineMs);
+      return cluster === undefined && store.placements.membership() === undefined;
+    }
     const isListed = ownEntry({ cluster, roster }).clusterId === clusterId;
     if (roster.revision !== logged?.roster.revision) {
       if (!leads) return false;
       // A cluster that has left no longer names the databases that it sent here. An older roster is the only
       // sign of that, so one stays in the log until they are found.
-      const next = logged === undefined ? await shared.firstRosterWith(cluster) : roster;
+      const next = logged === undefined
+        ? (await shared.firstRosterWith(({ name }) => name === cluster))!
+        : roster;
       if (isListed && logged !== undefined && leftCount(roster) > leftCount(logged.roster)) {
         await this.reconcileAll(true);
       }

@@ -1,6 +1,7 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { readRemains, recoverData } from "../../node/start/recover_data.ts";
 import { before, FleetClusters } from "../../../tests/support/fleet_clusters.ts";
+import { MemoryObjectStore } from "../../../tests/support/memory_object_store.ts";
 import type { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { RunStep } from "../../../net/cli/fleet/move_database.ts";
@@ -188,6 +189,71 @@ Deno.test("a node without the option cannot vouch for old disks", async () => {
   await bootAll(a);
   await fleet.advance(2_000);
   deepStrictEqual(await outcomes(fleet), Array(3).fill("fleet_unavailable"));
+});
+
+Deno.test("a node without the option cannot vouch for disks from before the fleet", async () => {
+  await using fleet = new FleetClusters();
+  const a = await fleet.add("a", 1);
+  await fleet.execute("a", "left", "CREATE TABLE t (a)");
+  await a.add(2, { role: "stand_by" });
+  const restore = imageOf(a);
+  await fleet.found("a");
+  await fleet.add("b", 1);
+  await fleet.join("b");
+  await fleet.move("left", "a", "b");
+  restore();
+  a.tuningOf = (id) => id === 2 ? { fleet: undefined as never } : {};
+  fleet.store.isDown = true;
+  await bootAll(a);
+  await fleet.advance(2_000);
+  await rejects(fleet.execute("a", "left", INSERT), { code: "fleet_unavailable" });
+});
+
+Deno.test("a spare that kept running cannot vouch for old disks", async () => {
+  await using fleet = await withDatabases(2);
+  const a = fleet.cluster("a");
+  await fleet.finish(a.node(1).changeMember(2, { role: "spare" }, 10_000));
+  await fleet.advance(200);
+  const disk = a.member(1).disk.clone(1);
+  await moveAround(fleet);
+  a.crash(1);
+  Object.assign(a.member(1), { disk });
+  fleet.store.isDown = true;
+  await a.boot(1);
+  await fleet.advance(2_000);
+  deepStrictEqual(await outcomes(fleet), Array(3).fill("fleet_unavailable"));
+});
+
+Deno.test("a follower that has not applied the founding cannot vouch that there is no fleet", async () => {
+  await using fleet = new FleetClusters();
+  const a = await fleet.add("a", 3);
+  await fleet.execute("a", "left", "CREATE TABLE t (a)");
+  const disk = a.member(3).disk.clone(1);
+  await fleet.found("a");
+  await fleet.add("b", 1);
+  await fleet.join("b");
+  const restore = imageOf(a);
+  await fleet.move("left", "a", "b");
+  restore();
+  Object.assign(a.member(3), { disk });
+  a.tuningOf = () => ({ fleet: { store: new MemoryObjectStore() } });
+  await bootAll(a);
+  await fleet.advance(2_000);
+  await rejects(fleet.execute("a", "left", INSERT), { code: "fleet_unavailable" });
+});
+
+Deno.test("disks from before the fleet serve nothing if their cluster has since been replaced", async () => {
+  await using fleet = new FleetClusters();
+  const a = await fleet.add("a", 1);
+  await fleet.execute("a", "shop", "CREATE TABLE t (a)");
+  const restore = imageOf(a);
+  await fleet.found("a");
+  restore();
+  await fleet.add("new", 1);
+  await fleet.finish(fleet.steps("new")("replace", { cluster: "a", urls: fleet.urlsOf("new") }));
+  await bootAll(a);
+  await fleet.advance(2_000);
+  await rejects(fleet.execute("a", "shop", INSERT), /another cluster has replaced this one/);
 });
 
 Deno.test("a recovered cluster serves nothing until it replaces the former one, and revives nothing", async () => {

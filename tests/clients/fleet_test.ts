@@ -139,7 +139,10 @@ async function useMysql(fleet: Fleet): Promise<void> {
   implicit.destroy();
   const returning = await connect("stays");
   await returning.query("CREATE TABLE u (id INT)");
-  await rejects(returning.query("INSERT INTO u VALUES (1) RETURNING id; INSERT INTO main.t VALUES (2)"), partial);
+  await rejects(
+    returning.query("INSERT INTO u VALUES (1) RETURNING id; INSERT INTO main.t VALUES (2)"),
+    partial,
+  );
   returning.destroy();
   const plain = await connect();
   deepStrictEqual((await plain.query("SELECT id FROM stays.t"))[0], [{ id: 1 }]);

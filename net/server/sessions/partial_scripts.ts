@@ -2,8 +2,8 @@ import { isFenced } from "../../../core/base/failures/move_errors.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 
 /**
- * Returns the error for a request that failed after it had committed statements. The usual texts of a move's
- * errors would tell the user to run those again.
+ * Returns the error for a request that failed after it had committed statements. The original message
+ * would tell the user to run those statements again.
  */
 export function afterCommits(error: unknown): unknown {
   if (!isFenced(error)) return error;

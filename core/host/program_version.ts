@@ -1,6 +1,6 @@
 /**
  * Determines the program's version. In a release commit, `deno.json` has a version such as `0.2.0`. Later
- * commits all have a version such as `0.7.0-dev`, so the Git hash is appended to distinguish them. A build
+ * commits all have a version such as `0.8.0-dev`, so the Git hash is appended to distinguish them. A build
  * embeds the result in the bundle, so Git is called only when the program runs from source.
  */
 import { crc32 } from "node:zlib";
@@ -23,7 +23,7 @@ export function programVersion(entry: string): Promise<string> {
 }
 
 /**
- * Turns `0.7.0-dev` into `0.7.0-dev.gCOMMIT`. If there are uncommitted changes, `xHASH` is appended, even to
+ * Turns `0.8.0-dev` into `0.8.0-dev.gCOMMIT`. If there are uncommitted changes, `xHASH` is appended, even to
  * a release version. If Git or the repository is unavailable, the version is returned unchanged.
  * @param directory the source root, ending in `/`
  */

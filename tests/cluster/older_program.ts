@@ -13,6 +13,7 @@ export const RELEASE_0_3 = "365f2a9a96a93ac798e61f7ada41337e3ec16170";
 export const RELEASE_0_4 = "e607fefe27d4435d8d6362eea2a59eea09e7f1b1";
 export const RELEASE_0_5 = "5ba0c275beafdafb790e4737a3e44aa95124f976";
 export const RELEASE_0_6 = "0ddb930bae6fd74d501da3c707357712f7a50650";
+export const RELEASE_0_7 = "d5194cd931c7da02efe749b899956cd2d11c86eb";
 
 /** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
@@ -23,6 +24,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_4,
   RELEASE_0_5,
   RELEASE_0_6,
+  RELEASE_0_7,
 ];
 
 /** The releases that have no procedures, write options, branches or archive. */

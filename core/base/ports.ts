@@ -5,6 +5,7 @@
 import type { DirectoryUsage } from "./resources/disk_usage.ts";
 import type { Message } from "../raft/message.ts";
 import type { Milliseconds, NodeId } from "./ids.ts";
+import type { EventName } from "./monitoring/log_events.ts";
 
 /**
  * An open file. Reads and writes are synchronous because they usually hit the OS page cache and take
@@ -219,7 +220,7 @@ export interface MessagePipe {
 
 /** Receives named events, such as `became_leader` or `log_truncated`, for the server log and for tests. */
 export interface EventSink {
-  event(name: string, facts: Record<string, unknown>): void;
+  event(name: EventName, facts: Record<string, unknown>): void;
 }
 
 /** Makes a single call to a node from outside its cluster. */

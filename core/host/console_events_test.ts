@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "../base/limits.ts";
-import { ConsoleEvents, type LogLevel } from "./console_events.ts";
+import type { EventName, LogLevel } from "../base/monitoring/log_events.ts";
+import { ConsoleEvents } from "./console_events.ts";
 
 /** @returns the lines on standard error */
-function linesOf(level: LogLevel, names: readonly string[]): string[] {
+function linesOf(level: LogLevel, names: readonly EventName[]): string[] {
   const lines: string[] = [];
   const { error } = console;
   console.error = (line) => lines.push(line);
@@ -17,7 +18,7 @@ function linesOf(level: LogLevel, names: readonly string[]): string[] {
 }
 
 /** @returns the text lines without their timestamps */
-function textOf(name: string, facts: Record<string, unknown>, isTerminal: boolean): string[] {
+function textOf(name: EventName, facts: Record<string, unknown>, isTerminal: boolean): string[] {
   const lines: string[] = [];
   const { error } = console;
   console.error = (line) => lines.push(line);
@@ -46,8 +47,8 @@ Deno.test("a renamed event has one text line on a terminal, and one for each nam
 });
 
 Deno.test("an unexpected request failure is logged as an error for every protocol", () => {
-  const names = ["http_request", "line_request", "dqlite_request", "mysql_command", "pages_request"];
-  const failures = names.map((name) => `${name}_failed`);
+  const names = ["http_request", "line_request", "dqlite_request", "mysql_command", "pages_request"] as const;
+  const failures = names.map((name) => `${name}_failed` as const);
   assert.deepEqual(linesOf("error", failures), [
     "http_request_failed error",
     "line_request_failed error",
@@ -65,8 +66,19 @@ Deno.test("a renamed event is also logged under its former name", () => {
   ]);
 });
 
-Deno.test("an event without a configured level is a warning", () => {
-  assert.deepEqual(linesOf("info", ["http_accept_failed", "checkpoint_done"]), ["http_accept_failed warn"]);
+Deno.test("the error level shows threats to safety and data", () => {
+  const names = ["two_leaders", "archive_failed", "archive_flaw", "database_lost", "damage_found"] as const;
+  assert.deepEqual(linesOf("error", names), names.map((name) => `${name} error`));
+});
+
+Deno.test("the warn level hides routine events", () => {
+  const names = ["rolled_back", "archive_resumed", "checkpoint_done", "http_accept_failed"] as const;
+  assert.deepEqual(linesOf("warn", names), ["http_accept_failed warn"]);
+});
+
+Deno.test("an event without a level is a type error", () => {
+  // @ts-expect-error: The name is not in the table of events.
+  assert.throws(() => linesOf("info", ["no_such_event"]));
 });
 
 Deno.test("long values are truncated in the server log", () => {

@@ -1,4 +1,5 @@
 import type { LogIndex } from "../base/ids.ts";
+import type { EventName } from "../base/monitoring/log_events.ts";
 import type { AppendReply, Message, SnapshotMetadata } from "./message.ts";
 import type { Fork, RaftEvent, ReadState } from "./output.ts";
 
@@ -51,7 +52,7 @@ export class Outbox {
     this.#readStates.push(state);
   }
 
-  event(name: string, facts: Record<string, unknown>): void {
+  event(name: EventName, facts: Record<string, unknown>): void {
     this.#events.push({ name, facts });
   }
 

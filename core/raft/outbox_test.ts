@@ -42,7 +42,7 @@ Deno.test("Outbox drops acknowledgements of entries that never reach the disk (p
 Deno.test("Outbox returns each item once and is then empty", () => {
   const outbox = new Outbox();
   strictEqual(outbox.isEmpty, true);
-  outbox.event("x", {});
+  outbox.event("became_leader", {});
   outbox.readState({ context: 1, index: 2, rejected: false });
   outbox.sendNow(reply(1));
   strictEqual(outbox.isEmpty, false);

@@ -1,4 +1,5 @@
 import type { LogIndex, NodeId, Term } from "../base/ids.ts";
+import type { EventName } from "../base/monitoring/log_events.ts";
 import type { Membership } from "./membership.ts";
 import type { Entry, Message, SnapshotMetadata } from "./message.ts";
 
@@ -114,6 +115,6 @@ export interface Output {
 }
 
 export interface RaftEvent {
-  readonly name: string;
+  readonly name: EventName;
   readonly facts: Record<string, unknown>;
 }

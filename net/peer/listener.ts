@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import type { EventName } from "../../core/base/monitoring/log_events.ts";
 import { messageOf } from "../../core/base/thrown.ts";
 import { ReplacementGrace } from "./replacement_grace.ts";
 import { HandshakeRejected, ListenerHandshake, type Opening } from "./wire/handshake.ts";
@@ -170,7 +171,7 @@ export class Listener {
     } else this.#report("peer_not_accepted", { ...(code === undefined ? {} : { code }), text });
   }
 
-  #report(name: string, facts: Record<string, unknown>): void {
+  #report(name: EventName, facts: Record<string, unknown>): void {
     const { clock, events } = this.#options.context;
     const nowMs = clock.nowMs();
     if (nowMs - this.#reportedMs < REPORT_MS) return;

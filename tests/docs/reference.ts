@@ -3,6 +3,7 @@ import { ok } from "node:assert/strict";
 import { z } from "zod";
 import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
+import { EVENT_GROUPS, type EventName, FORMER_NAMES } from "../../core/base/monitoring/log_events.ts";
 import { BUILT_IN, type BuiltInProcedure } from "../../core/sql/procedures/built_in/built_in.ts";
 import { COMMANDS } from "../../net/cli/commands.ts";
 import { formatDuration, formatSize } from "../../net/options/amount.ts";
@@ -23,6 +24,7 @@ export async function referencePages(): Promise<Record<string, string>> {
     "client.md": await clientPage(),
     "procedures.md": proceduresPage(),
     "errors.md": errorsPage(),
+    "events.md": eventsPage(),
     "metrics.md": await metricsPage(),
     "limits.md": await limitsPage(),
   };
@@ -195,6 +197,24 @@ function errorsPage(): string {
     "- `with_key`: the outcome is unknown. Retry only with the same idempotency key.\n" +
     "- `never`: the request will fail again unless you change it or the configuration.",
     table(["Code", "HTTP status", "Retry", "May have committed", "Meaning"], rows),
+  ]);
+}
+
+function eventsPage(): string {
+  const sections = Object.entries(EVENT_GROUPS).flatMap(([heading, events]) => {
+    const rows = Object.entries(events).map(([name, [level, meaning]]) => {
+      const former = FORMER_NAMES[name as EventName]?.map(code).join(" and ");
+      return [code(name), level, former === undefined ? meaning : `${meaning} Also logged as ${former}.`];
+    });
+    return [`## ${heading}`, table(["Event", "Level", "Meaning"], rows)];
+  });
+  return page("Server log events", [
+    "A node writes these events to standard error, as text or with `--log-format json`. `--log-level` sets the lowest level to write.",
+    "- `error`: data or a guarantee is at risk, or the node cannot do its work.\n" +
+    "- `warn`: something failed or is misconfigured, and the node works around it.\n" +
+    "- `info` (the default): a routine change, or the end of a problem.\n" +
+    "- `debug`: useful only for troubleshooting.",
+    ...sections,
   ]);
 }
 

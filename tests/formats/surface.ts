@@ -6,6 +6,7 @@
  * To record a release: `deno run -A tests/formats/surface.ts COMMIT`
  */
 import { fail } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { extractRelease } from "../cluster/older_program.ts";
 import { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
@@ -111,11 +112,16 @@ function membersOf({ declarations }: DocSymbol, all: readonly DocSymbol[]): stri
   });
 }
 
-/**
- * Finds the event names in `event()` calls, in the table of log levels, and in the table of former event
- * names.
- */
+/** Returns the current and former names of the server log's events. */
 async function readEvents(root: string): Promise<string[]> {
+  const table = `${root}core/base/monitoring/log_events.ts`;
+  if (!existsSync(table)) return await findUntypedEvents(root);
+  const { LOG_EVENTS, FORMER_NAMES } = await import(table);
+  return [...Object.keys(LOG_EVENTS), ...Object.values<string[]>(FORMER_NAMES).flat()].sort();
+}
+
+/** Before version 0.8, the names are in `event()` calls and in the tables of levels and former names. */
+async function findUntypedEvents(root: string): Promise<string[]> {
   const events = new Set<string>();
   for (const directory of ["core", "net"]) {
     for await (const text of sourcesIn(`${root}${directory}`)) {

@@ -1,5 +1,6 @@
 import type { Milliseconds } from "../ids.ts";
 import type { Clock, EventSink } from "../ports.ts";
+import type { EventName } from "./log_events.ts";
 
 interface LimitedEventsDeps {
   readonly clock: Pick<Clock, "nowMs">;
@@ -13,17 +14,17 @@ const PERIOD_MS = 10_000;
 /** Rate-limits frequent events in the server log, and reports how many were suppressed. */
 export class LimitedEvents implements EventSink {
   readonly #deps: LimitedEventsDeps;
-  readonly #leftOut: string;
+  readonly #leftOut: EventName;
   #periodBeganMs: Milliseconds = -Infinity;
   #count = 0;
 
   /** @param leftOut name of the event that reports the number of suppressed events */
-  constructor(deps: LimitedEventsDeps, leftOut: string) {
+  constructor(deps: LimitedEventsDeps, leftOut: EventName) {
     this.#deps = deps;
     this.#leftOut = leftOut;
   }
 
-  event(name: string, facts: Record<string, unknown>): void {
+  event(name: EventName, facts: Record<string, unknown>): void {
     const { clock, events } = this.#deps;
     const nowMs = clock.nowMs();
     if (nowMs - this.#periodBeganMs >= PERIOD_MS) {

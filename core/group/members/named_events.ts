@@ -1,10 +1,11 @@
 /** Adds node names to the server log events that identify nodes by ID. */
 import type { NodeId } from "../../base/ids.ts";
+import type { EventName } from "../../base/monitoring/log_events.ts";
 import type { EventSink } from "../../base/ports.ts";
 import { type Member, nameOf } from "../../raft/membership.ts";
 
 /** For each event, the field that receives the name and the field that holds the ID. The default ID is this node's. */
-const FIELDS: Readonly<Record<string, readonly [name: string, id?: string]>> = {
+const FIELDS: { readonly [Name in EventName]?: readonly [name: string, id?: string] } = {
   became_leader: ["name"],
   stepped_down: ["name"],
   became_follower: ["leaderName", "leader"],

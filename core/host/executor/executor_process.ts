@@ -8,7 +8,8 @@ import type { MessageFromExecutor, MessageToExecutor } from "../../executor/mess
 import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { Executor, StartExecutor } from "../../executor/pool/slots.ts";
 import type { ExecutorFile } from "./executor_file.ts";
-import type { LogFormat, LogLevel } from "../console_events.ts";
+import type { LogLevel } from "../../base/monitoring/log_events.ts";
+import type { LogFormat } from "../console_events.ts";
 import { allow, childCommand } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { bufferCollector } from "../process_memory.ts";

@@ -1,0 +1,18 @@
+/** The directories whose checks protect permissions, fences, durability or results, and their nearby tests. */
+
+/** Each directory is also tested by the test files inside it. */
+export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
+  "net/server/sessions": [],
+  "net/server/access": [],
+  "core/log": [],
+  "core/sql/journal": ["core/group/concurrent", "net/server/sessions/concurrent_test.ts"],
+  "core/group/concurrent": ["core/sql/journal", "net/server/sessions/concurrent_test.ts"],
+  "core/group/fleet": ["core/node/fleet"],
+  "core/archive": [],
+};
+
+/** Returns the test files and directories that must catch a bug in this source file. */
+export function nearbyTests(file: string): string[] {
+  const area = Object.keys(NEARBY_TESTS).find((directory) => file.startsWith(`${directory}/`));
+  return area === undefined ? [file.slice(0, file.lastIndexOf("/"))] : [area, ...NEARBY_TESTS[area] ?? []];
+}

@@ -1,0 +1,136 @@
+/**
+ * Finds the edits that each remove one guard from a source file. All of a file's edits are compiled in together,
+ * each behind a switch, so that one process can try them all without loading the source again.
+ */
+import { type AnyNode, type Expression, parse } from "acorn";
+import { stripTypeScriptTypes } from "node:module";
+import { editedSource, type SourceEdit } from "../support/source_edit.ts";
+
+export interface Edit {
+  readonly file: string;
+  readonly line: number;
+  readonly description: string;
+  /** The range that `wrap` surrounds. */
+  readonly start: number;
+  readonly end: number;
+  /** Returns the text before and after the range. It calls the switches that `trial.ts` defines. */
+  readonly wrap: (id: number) => readonly [string, string];
+}
+
+type Found = Omit<Edit, "file" | "line">;
+
+const EXITS = /^(Throw|Return|Continue|Break)Statement$/;
+const CHECK = /^(await )?[\w.#?]*\b(require|check|confirm|verify|ensure|reject|refuse|throwIf|sync)\w*\(/;
+/** Stripping cannot handle these modifiers in the parameters of a constructor. */
+const PARAMETER_PROPERTY = /\b((private|protected|public|readonly) )+(?=\w+\??( =|:))/g;
+/** No test can fail without an assertion, and these other statements change no result. */
+const NO_RESULT = /^(assert\w*|super|[\w.#?]*\.(event|count|observe|gauge))\(/;
+
+/** Returns the edits that disable a condition or a check, and optionally those that remove any other statement. */
+export function guardEdits(file: string, source: string, withStatements: boolean): Edit[] {
+  const text = (node: AnyNode): string => source.slice(node.start, node.end).replace(/\s+/g, " ");
+  const force = (value: boolean) => (node: AnyNode): Found => ({
+    description: `${text(node)} is always ${value}`,
+    start: node.start,
+    end: node.end,
+    wrap: (id) => [` forcedValue(${id}, ${value}, `, ")"],
+  });
+  const remove = (node: AnyNode): Found => ({
+    description: `${text(node)} is removed`,
+    start: node.start,
+    end: node.end,
+    wrap: (id) => [`{ if (!isEdited(${id})) `, " }"],
+  });
+  const editsOf = (node: AnyNode): Found[] => {
+    if (node.type === "IfStatement" && exits(node.consequent)) {
+      return operands(node.test, "||").map(force(false));
+    }
+    if (node.type === "ExpressionStatement") {
+      const isWanted = withStatements ? !NO_RESULT.test(text(node)) : CHECK.test(text(node));
+      return isWanted ? [remove(node)] : [];
+    }
+    const value = computedValue(node);
+    if (value?.type !== "LogicalExpression" || value.operator === "??") return [];
+    return operands(value, value.operator).map(force(value.operator === "&&"));
+  };
+  return [...nodesOf(parseSource(source), withStatements)].flatMap(editsOf).map(located(file, source));
+}
+
+/** Converts a replaced passage to an edit. The passage must be inside the body of a function. */
+export function plantedEdit(source: string, edit: SourceEdit): Edit {
+  const edited = editedSource(source, edit);
+  const at = source.indexOf(edit.find);
+  const body = [...nodesOf(parseSource(source), false)]
+    .flatMap((node) => node.type.includes("Function") && "body" in node ? [node.body as AnyNode] : [])
+    .findLast(({ start, end }) => start <= at && at + edit.find.length <= end);
+  if (body === undefined) {
+    throw new Error(`Cannot plant a bug in ${edit.file}: no function has "${edit.find}"`);
+  }
+  const variant = edited.slice(body.start, body.end + edited.length - source.length);
+  const wrap: Edit["wrap"] = body.type === "BlockStatement"
+    ? (id) => [`{ if (isEdited(${id})) ${variant} else `, " }"]
+    : (id) => [`(isEdited(${id}) ? (${variant}) : `, ")"];
+  const description = `${edit.find} becomes ${edit.replace || "nothing"}`.replace(/\s+/g, " ");
+  return { ...located(edit.file, source)({ description, start: at, end: at, wrap }), ...rangeOf(body) };
+}
+
+/** Returns the file as JavaScript, with a switch for each of its edits. An edit's ID is its position in `all`. */
+export function withSwitches(file: string, source: string, all: readonly Edit[]): string {
+  const insertions = all.flatMap((edit, id) => {
+    if (edit.file !== file) return [];
+    const [before, after] = edit.wrap(id);
+    // At one position, inner edits close first, and outer edits open first.
+    const depth = edit.end - edit.start + id / all.length;
+    return [{ at: edit.start, order: source.length - depth + 1, text: before }, {
+      at: edit.end,
+      order: depth - source.length - 1,
+      text: after,
+    }];
+  }).sort((a, b) => a.at - b.at || a.order - b.order);
+  const parts = insertions.map(({ at, text }, i) => source.slice(insertions[i - 1]?.at ?? 0, at) + text);
+  return stripTypeScriptTypes(parts.join("") + source.slice(insertions.at(-1)?.at ?? 0), {
+    mode: "transform",
+  });
+}
+
+/** Stripping replaces types with spaces, so the positions are those of the TypeScript source. */
+function parseSource(source: string): AnyNode {
+  const blank = (modifiers: string): string => " ".repeat(modifiers.length);
+  return parse(stripTypeScriptTypes(source.replace(PARAMETER_PROPERTY, blank)), {
+    ecmaVersion: "latest",
+    sourceType: "module",
+    preserveParens: true,
+  });
+}
+
+function* nodesOf(node: AnyNode, skipsConstructors: boolean): Generator<AnyNode> {
+  if (skipsConstructors && node.type === "MethodDefinition" && node.kind === "constructor") return;
+  yield node;
+  for (const child of Object.values(node).flat()) {
+    if (typeof child?.type === "string") yield* nodesOf(child, skipsConstructors);
+  }
+}
+
+function exits(node: AnyNode): boolean {
+  const last = node.type === "BlockStatement" ? node.body.at(-1) : node;
+  return EXITS.test(last?.type ?? "");
+}
+
+function computedValue(node: AnyNode): AnyNode | null | undefined {
+  if (node.type === "ReturnStatement") return node.argument;
+  if (node.type === "VariableDeclarator") return node.init;
+  return node.type === "ArrowFunctionExpression" ? node.body : undefined;
+}
+
+function operands(node: Expression, operator: string): Expression[] {
+  if (node.type !== "LogicalExpression" || node.operator !== operator) return [node];
+  return [...operands(node.left, operator), ...operands(node.right, operator)];
+}
+
+function rangeOf({ start, end }: AnyNode): { start: number; end: number } {
+  return { start, end };
+}
+
+function located(file: string, source: string): (found: Found) => Edit {
+  return (found) => ({ ...found, file, line: source.slice(0, found.start).split("\n").length });
+}

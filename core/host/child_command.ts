@@ -28,7 +28,10 @@ export function allow(what: "read" | "write", ...paths: string[]): string {
   return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;
 }
 
-/** Returns the command that runs this program with the given permissions. A compiled binary ignores them. */
+/**
+ * Returns the command that runs this program with the given permissions and heap limit. A compiled binary
+ * accepts neither, so its children restrict themselves.
+ */
 export function childCommand(
   program: string,
   permissions: readonly string[],

@@ -155,6 +155,10 @@ const STATEMENTS = {
     "warn",
     "A process that runs SQL crashed or hung, and the node reran its other statements.",
   ],
+  executor_heap_exceeded: [
+    "warn",
+    "An executor of the compiled binary exceeded its share of `--memory`, and exits.",
+  ],
   short_statements_off: ["warn", "Short statements cannot run on the main thread, so they run in executors."],
   short_session_failed: ["debug", "A database's connection for short statements failed and was discarded."],
   old_behavior_kept: ["warn", "A request relied on a behavior that remains only for compatibility."],

@@ -20,6 +20,7 @@ import { SystemClock } from "../system_clock.ts";
 import { SystemRandom } from "../system_random.ts";
 import { StopWord } from "./executor_file.ts";
 import type { ExecutorSettings } from "./executor_process.ts";
+import { heapGuard } from "./heap_guard.ts";
 import { encodeFrame, FrameReader } from "../../codec/frames.ts";
 import { openedAhead, spillPath, temporaryDisk } from "./temporary_disk.ts";
 
@@ -55,14 +56,19 @@ export async function runExecutor(
   void engineFor(false);
   const scripts = scriptsFor(given);
   const { budget } = given;
+  const clock = new SystemClock();
+  const checkHeap = IS_COMPILED ? heapCheckFor(given) : undefined;
   const core = new ExecutorCore({
     engineFor,
     diskOf: () => disk,
     temporaryDisk: spills,
-    clock: new SystemClock(),
+    clock,
     random: new SystemRandom(),
     cpu: cpuCounters(sleptMs),
-    jobToStop: stopWord.look,
+    jobToStop(nowMs) {
+      checkHeap?.(nowMs);
+      return stopWord.look(nowMs);
+    },
     limits: given.limits,
     sessionBytesMax: given.sessionBytesMax,
     keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax, budget.statementBytes),
@@ -84,8 +90,20 @@ export async function runExecutor(
       await core.handle(message);
       if (scripts.runtime?.needsUpkeep) await scripts.open();
       core.trimMemory();
+      checkHeap?.(clock.nowMs());
     }
   }
+}
+
+function heapCheckFor({ budget, log }: ExecutorSettings): ((nowMs: number) => void) | undefined {
+  return budget && heapGuard(budget.heapBytesMax, {
+    usedBytes: () => Deno.memoryUsage().heapUsed,
+    collectGarbage: processMemory().collectGarbage,
+    onExceeded(bytes) {
+      new ConsoleEvents(...log).event("executor_heap_exceeded", { bytes, limit: budget.heapBytesMax });
+      Deno.exit(1);
+    },
+  });
 }
 
 function scriptsFor({ scriptFile, log, budget, sessionBytesMax = Infinity }: ExecutorSettings): ScriptEngine {

@@ -27,7 +27,7 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -36,6 +36,16 @@ jobs:
       # The release job depends on this one, so a release requires every test.
       - if: github.ref_type == 'tag'
         run: .ci/run --full
+
+  test-macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Run the first tier
+        run: npx -y deno@2.9.6 task test
 
   build:
     runs-on: ubuntu-24.04
@@ -79,7 +89,7 @@ jobs:
           - { target: macos-x64, runner: macos-15-intel }
           - { target: macos-arm64, runner: macos-15 }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 10
+    timeout-minutes: 20
     steps:
       - uses: actions/checkout@v6
         with:
@@ -88,18 +98,17 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: Run both executables
-        env:
-          TARGET: ${{ matrix.target }}
-        # Artifacts do not keep file modes.
-        run: |
-          chmod +x dist/walraft-*
-          .ci/smoke "dist/walraft-$TARGET"
-          .ci/smoke "dist/walraft-compiled-$TARGET"
+      # Artifacts do not keep file modes.
+      - run: chmod +x dist/walraft-*
+      - name: Run the single executable
+        run: .ci/smoke "dist/walraft-${{ matrix.target }}"
+      - name: Run the binary from deno compile
+        if: ${{ !cancelled() }}
+        run: .ci/smoke "dist/walraft-compiled-${{ matrix.target }}" 24011
 
   release:
     if: github.ref_type == 'tag'
-    needs: [test, smoke]
+    needs: [test, test-macos, smoke]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

@@ -3,7 +3,6 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../cluster/process_cluster.ts";
-import { withoutWaitNotice } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { programVersion } from "../../core/host/program_version.ts";
@@ -15,10 +14,12 @@ import {
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
-import { sharedExecutable } from "./shared_builds.ts";
+import { toolDirectory } from "./tool_directory.ts";
 
 const ENTRY = fileURLToPath(new URL("../../main.ts", import.meta.url));
 const SMOKE = fileURLToPath(new URL("../../.ci/smoke", import.meta.url));
+/** The programs that the smoke test needs in addition to the executable's own. */
+const SMOKE_TOOLS = ["cat", "cp", "curl", "dirname", "grep", "sleep"];
 const text = new TextDecoder();
 
 /**
@@ -57,24 +58,25 @@ async function call(url: string, path: string, sql: string): Promise<{ rows?: un
   return body;
 }
 
-/**
- * Deploys a module that imports a package. The deployment must work even though the package is not installed
- * and no registry is reachable.
- */
-async function deployOrders(executable: BuiltExecutable, url: string): Promise<void> {
-  const file = `${executable.workDirectory}/orders.ts`;
-  await Deno.copyFile(new URL("../support/orders.ts", import.meta.url), file);
-  const registry = { NPM_CONFIG_REGISTRY: "http://registry.invalid" };
-  const { stdout, stderr } = await executable.command(["deploy", url, file, "--database", "main"], registry)
-    .output();
-  assert.equal(withoutWaitNotice(text.decode(stderr)), "");
-  assert.match(text.decode(stdout), /^main: deployed orders with buy, stock/);
-  const again = await executable.command(["deploy", url, file, "--database", "main"], registry).output();
-  assert.match(text.decode(again.stdout), /^main: .*(?:already|unchanged)/, "bundling is deterministic");
+/** Runs the workflow's smoke test without Deno or Node on the PATH. */
+async function passSmokeTest({ path, workDirectory, env }: BuiltExecutable): Promise<void> {
+  const tools = await toolDirectory(`${dirname(workDirectory)}/smoke-tools`, SMOKE_TOOLS);
+  const { success, stdout, stderr } = await new Deno.Command(SMOKE, {
+    args: [path, String(freePorts(6))],
+    env: { PATH: `${env.PATH}:${tools}` },
+    clearEnv: true,
+    stdin: "null",
+  }).output();
+  assert.ok(success, text.decode(stderr));
+  assert.match(text.decode(stdout), /^Smoke test passed$/m);
 }
 
 /** Checks that `walraft dev` can start its node, bundle a module and check its SQL without a registry. */
 async function developOrders(executable: BuiltExecutable): Promise<void> {
+  await Deno.copyFile(
+    new URL("../support/orders.ts", import.meta.url),
+    `${executable.workDirectory}/orders.ts`,
+  );
   const port = freePorts(2);
   const args = ["dev", "orders.ts", `--http=127.0.0.1:${port}`, `--raft=127.0.0.1:${port + 1}`];
   await using child = executable.command(args, { NPM_CONFIG_REGISTRY: "http://registry.invalid" }).spawn();
@@ -87,17 +89,6 @@ async function developOrders(executable: BuiltExecutable): Promise<void> {
   assert.doesNotMatch(await errors, /error:|warning:/);
   assert.match(printed, /^main: deployed orders with buy, stock/m);
   assert.equal((await child.status).code, 0);
-}
-
-/** Checks that the executable includes the archive code, which is loaded lazily. */
-async function restoreNotes(executable: BuiltExecutable, url: string): Promise<void> {
-  const level = `${executable.workDirectory}/notes/ltx/0`;
-  await Deno.mkdir(level, { recursive: true });
-  const file = new URL("../formats/archive/litestream_0.5.14/1.ltx", import.meta.url);
-  await Deno.copyFile(file, `${level}/0000000000000001-0000000000000001.ltx`);
-  const { stdout, stderr } = await executable.command(["restore", url, "--all", "notes"]).output();
-  assert.equal(withoutWaitNotice(text.decode(stderr)), "");
-  assert.match(text.decode(stdout), /^notes: restored as of/);
 }
 
 async function queryServingProcess(executable: BuiltExecutable): Promise<void> {
@@ -115,52 +106,12 @@ async function queryServingProcess(executable: BuiltExecutable): Promise<void> {
 }
 
 async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Promise<void> {
-  await test.step("serve: a single node needs only --data", async () => {
-    const http = freePorts(2);
-    const raft = http + 1;
-    const args = ["serve", "--data", "node", "--http", `127.0.0.1:${http}`, "--raft", `127.0.0.1:${raft}`];
-    const { child } = await startUntil(executable, args, /became_leader/);
-    const url = `http://127.0.0.1:${http}`;
-    await call(url, "execute", "CREATE TABLE t (a)");
-    await call(url, "execute", "INSERT INTO t VALUES (42)");
-    assert.deepEqual((await call(url, "query", "SELECT a FROM t")).rows, [[42]]);
-    await restoreNotes(executable, url);
-    await deployOrders(executable, url);
-    await developOrders(executable);
-    assert.deepEqual((await call(url, "execute", "CALL orders.stock('{\"item\":7}')")).rows, [["0", null]]);
-    child.kill("SIGTERM");
-    assert.equal((await child.status).code, 0);
-  });
-
+  await test.step("the workflow's smoke test passes", () => passSmokeTest(executable));
+  await test.step("dev: a module is bundled and checked", () => developOrders(executable));
   await test.step({
     name: "serve: a serving process runs short queries",
     ignore: Deno.build.os !== "linux",
     fn: () => queryServingProcess(executable),
-  });
-
-  await test.step("cluster: three nodes, a write through one is read through another", async () => {
-    const httpPort = freePorts(6);
-    const args = [
-      "cluster",
-      "--nodes",
-      "3",
-      "--data",
-      "cluster",
-      "--http-port",
-      `${httpPort}`,
-      "--raft-port",
-      `${httpPort + 3}`,
-      // A busy machine must not cause an election.
-      "--election-timeout=3s",
-    ];
-    const { child, printed } = await startUntil(executable, args, /^ready .*$/m);
-    const urls = /^ready (.*)$/m.exec(printed)?.[1]?.split(" ") as string[];
-    assert.equal(urls.length, 3);
-    await call(urls[1]!, "execute", "CREATE TABLE t AS SELECT 7 AS a");
-    assert.deepEqual((await call(urls[2]!, "query", "SELECT a FROM t")).rows, [[7]]);
-    child.kill("SIGTERM");
-    assert.equal((await child.status).code, 0);
-    for (const url of urls) await assert.rejects(fetch(url), "no node is left behind");
   });
 }
 
@@ -185,14 +136,10 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
   });
 });
 
-Deno.test("the executable passes the smoke test of the release workflow", async () => {
-  const args = [await sharedExecutable(), String(freePorts(2))];
-  const { success, stdout, stderr } = await new Deno.Command(SMOKE, { args, stdin: "null" }).output();
-  assert.ok(success, text.decode(stderr));
-  assert.match(text.decode(stdout), /^Smoke test passed$/m);
-});
-
-/** Writes a script that behaves like a compiled binary, but runs the embedded files with `deno run`. */
+/**
+ * Writes a script that behaves like a compiled binary, but runs the embedded files with `deno run`. The binary
+ * does not raise its limit on open files, so the script has the default limit of macOS.
+ */
 async function writeWrapper(path: string): Promise<void> {
   const directory = `${dirname(path)}/embedded`;
   await Deno.mkdir(directory, { recursive: true });
@@ -208,7 +155,11 @@ async function writeWrapper(path: string): Promise<void> {
         .filter((permission) => Deno.permissions.querySync(permission).state === "granted");
       console.error("granted: " + granted.map(({ name, kind }) => kind ?? name) + ".");
       return Deno.stdin.readSync(buffer);
-    };`,
+    };
+    if (Deno.env.has("FILL_HEAP") && Deno.args[0] === "executor") {
+      const { heapBytesMax } = JSON.parse(Deno.args[1]).budget;
+      globalThis.ballast = Array.from({ length: heapBytesMax / 2 ** 20 + 1 }, () => new Array(2 ** 17).fill(0.5));
+    }`,
   );
   const words = [
     Deno.execPath(),
@@ -218,7 +169,7 @@ async function writeWrapper(path: string): Promise<void> {
     `${directory}/${programName}`,
   ];
   const command = words.map((word) => `'${word}'`).join(" ");
-  await Deno.writeTextFile(path, `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
+  await Deno.writeTextFile(path, `#!/bin/sh\nulimit -n 256\nexec ${command} "$@"\n`, { mode: 0o755 });
 }
 
 Deno.test("compiled mode works under deno run", async (test) => {
@@ -241,6 +192,19 @@ Deno.test("compiled mode works under deno run", async (test) => {
       child.kill("SIGTERM");
       await child.status;
       assert.match(printed, /granted: read,statfs\./);
+    });
+
+    await test.step("an executor exits if its heap exceeds the limit", async () => {
+      const port = freePorts(2);
+      const [http, raft] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
+      const args = ["serve", "--data=heap", `--http=${http}`, `--raft=${raft}`, "--memory=512MiB"];
+      await using child = executable.command(args, { FILL_HEAP: "1" }).spawn();
+      let log = "";
+      child.stderr.pipeTo(new WritableStream({ write: (chunk) => void (log += text.decode(chunk)) }));
+      await eventually("an executor is replaced", async () => {
+        await call(`http://${http}`, "execute", "CREATE TABLE IF NOT EXISTS t (a)").catch(() => {});
+        return /executor_heap_exceeded [^]*executor_replaced .*ended with code 1/.test(log);
+      });
     });
 
     await test.step("deploying a Deno project asks for Deno and leaves no files behind", async () => {

@@ -76,7 +76,7 @@ export function testReleases(
 export async function releaseStep(
   test: Deno.TestContext,
   commit: string,
-  body: (release: Release) => void | Promise<void>,
+  body: (release: Release, step: Deno.TestContext) => void | Promise<void>,
 ): Promise<void> {
   const name = `release ${commit.slice(0, 7)}`;
   let release: Release;
@@ -87,7 +87,7 @@ export async function releaseStep(
     await test.step({ name: `${name}: skipped without the history: ${error}`, ignore: true, fn() {} });
     return;
   }
-  await test.step(name, () => body(release));
+  await test.step(name, (step) => body(release, step));
 }
 
 /** Extracts a commit unless it is already cached. In a shallow clone, the commit is fetched first. */

@@ -5,18 +5,13 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { isOnPath, ServerProcesses } from "../../bench/baselines/server_processes.ts";
 import { DQLITE } from "../../bench/baselines/wire_systems.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import type { Response } from "../../net/common/dqlite/response.ts";
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
-import { SeededRandom } from "../support/seeded_random.ts";
-import { CONTENTS, nextStep, SCHEMA, type Step, textStep } from "./differential_requests.ts";
+import { send, stepsOf } from "./differential_steps.ts";
 import { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 
 const SEEDS = Number(Deno.env.get("DQLITE_SEEDS") ?? 6);
-const STEPS = 250;
-const PLACE = { schema: 0, databaseId: 0 } as const;
 
 const hasDqlite = await isOnPath("dqlite-demo");
 if (!hasDqlite) console.error('SKIPPED: dqlite-demo is not installed; run "apt-get install go-dqlite"');
@@ -37,30 +32,12 @@ async function startDqlite(servers: ServerProcesses): Promise<number> {
   return port;
 }
 
-/** Every result fits in one response. */
-async function send(client: WireClient, { kind, sql, isPrepared, ...step }: Step): Promise<Response> {
-  const parameters = tupleOf(step.parameters);
-  if (!isPrepared) return await client.ask({ kind: `${kind}_sql`, ...PLACE, sql, parameters });
-  const prepared = await client.ask({ kind: "prepare", ...PLACE, sql });
-  if (prepared.kind !== "statement") return prepared;
-  const { statementId } = prepared;
-  const response = await client.ask({ kind, ...PLACE, statementId, parameters });
-  await client.ask({ kind: "finalize", databaseId: 0, statementId });
-  return response;
-}
-
 async function compareSeed(dqlitePort: number, walraftPort: number, seed: number): Promise<void> {
   using dqlite = await open(dqlitePort, `seed${seed}`);
   using walraft = await open(walraftPort, `seed${seed}`);
-  const random = new SeededRandom(seed);
-  const steps = [
-    textStep("exec", SCHEMA),
-    ...Array.from({ length: STEPS }, () => nextStep(random)),
-    ...CONTENTS.map((sql) => textStep("query", sql)),
-  ];
   const history: string[] = [];
   const kinds = new Set<string>();
-  for (const step of steps) {
+  for (const step of stepsOf(seed)) {
     const [expected, actual] = await Promise.all([send(dqlite, step), send(walraft, step)]);
     history.push(
       `${JSON.stringify(step)}\n  dqlite: ${Deno.inspect(expected, { depth: 5, breakLength: Infinity })}`,

@@ -1,20 +1,19 @@
 /** Runs a script through the commands, the console and the client. */
 import { messageOf } from "../../core/base/thrown.ts";
-import { runCommandLine } from "../../net/cli/command_line.ts";
-import { ShellSession } from "../../net/cli/shell/shell_session.ts";
-import { ScriptConnection } from "../../net/client/scripts/script_runner.ts";
-import { runScript } from "../../net/console/sql/run_script.ts";
-import { statementsIn as consoleStatements } from "../../net/console/sql/script.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import type { StatementResult } from "./reference.ts";
 import { outputIn, type Script, statementsIn, textOf, toShellInput } from "./script.ts";
-import type { ScriptNode } from "./script_node.ts";
+import type { ScriptTarget } from "./script_target.ts";
 import { LIST_TABLES, ROWS, SCHEMA } from "./tables.ts";
 import type { ScriptResult } from "./verdict.ts";
 
-async function command(node: ScriptNode, words: readonly string[], input: string): Promise<StatementResult> {
+async function command(
+  node: ScriptTarget,
+  words: readonly string[],
+  input: string,
+): Promise<StatementResult> {
   const context = capturedContext({ input });
-  const code = await runCommandLine([...words, "--url", node.url], context);
+  const code = await node.modules.runCommandLine([...words, "--url", node.url], context);
   return { error: code === 0 ? undefined : context.output.err, output: outputIn(context.output.out) };
 }
 
@@ -22,7 +21,7 @@ function errorOf(work: Promise<unknown>): Promise<string | undefined> {
   return work.then(() => undefined, messageOf);
 }
 
-export async function shell(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function shell(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const { lines, files, targets } = toShellInput(script, node.directory);
   for (const [path, nested] of files) Deno.writeTextFileSync(path, nested.join("\n"));
   const result = await command(node, ["shell", "--mode", "list"], lines.join("\n"));
@@ -36,9 +35,9 @@ export async function shell(node: ScriptNode, script: Script): Promise<ScriptRes
 }
 
 /** Types each complete statement, until an error makes the shell reject further statements. */
-export async function terminal(node: ScriptNode, script: Script): Promise<StatementResult[]> {
+export async function terminal(node: ScriptTarget, script: Script): Promise<StatementResult[]> {
   const { output, signal } = capturedContext();
-  await using session = new ShellSession(node.client, "main", output, "list", true);
+  await using session = new node.modules.ShellSession(node.client, "main", output, "list", true);
   const results: StatementResult[] = [];
   for (const sql of statementsIn(script)) {
     output.out = output.err = "";
@@ -53,19 +52,19 @@ export async function terminal(node: ScriptNode, script: Script): Promise<Statem
   return results;
 }
 
-export async function webConsole(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function webConsole(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const output: string[] = [];
-  const outcomes = runScript(consoleStatements(textOf(script)), {
+  const outcomes = node.modules.runScript(node.modules.statementsIn(textOf(script)), {
     asOf: undefined,
     signal: new AbortController().signal,
-    connection: new ScriptConnection(node.db),
+    connection: new node.modules.ScriptConnection(node.db),
     confirm: () => Promise.resolve(),
   });
   const error = await errorOf(Array.fromAsync(outcomes, ({ rows }) => output.push(...outputIn(rows.join()))));
   return { error, output };
 }
 
-export async function loadExisting(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function loadExisting(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const path = `${node.directory}/script.sql`;
   Deno.writeTextFileSync(path, textOf(script));
   const { error } = await command(node, ["load", "main", path], "");
@@ -73,7 +72,7 @@ export async function loadExisting(node: ScriptNode, script: Script): Promise<Sc
   return { error };
 }
 
-export async function loadNew(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function loadNew(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   await node.client.dropDatabase("main");
   const setup = ["PRAGMA foreign_keys = ON", ...SCHEMA, ...ROWS].map((sql) => `${sql};`);
   const result = await loadExisting(node, [...setup, ...script]);
@@ -84,13 +83,13 @@ export async function loadNew(node: ScriptNode, script: Script): Promise<ScriptR
   return result;
 }
 
-export async function migrate(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function migrate(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const error = await errorOf(node.db.migrate([textOf(script)]));
   if (error === undefined) await node.db.execute("DELETE FROM applied_migration");
   return { error };
 }
 
-export function batch(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export function batch(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   return node.db.batch(statementsIn(script), { rows: "arrays" }).then(
     ({ results }) => ({ error: undefined, output: outputIn(results.map(({ rows }) => rows).join()) }),
     (error) => ({ error: messageOf(error) }),

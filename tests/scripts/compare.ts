@@ -5,7 +5,8 @@ import { adapt, ENTRIES, type EntryName } from "./entries.ts";
 import { generateScript } from "./generate.ts";
 import { type Script, statementsIn } from "./script.ts";
 import { ScriptNode } from "./script_node.ts";
-import { type Failure, judge, type Verdict } from "./verdict.ts";
+import type { ScriptTarget } from "./script_target.ts";
+import { type Failure, judge, type Result, type Verdict } from "./verdict.ts";
 
 /** The node keeps its Raft log in memory, so it is replaced after this many scripts. */
 const SCRIPTS_PER_NODE = 200;
@@ -22,7 +23,7 @@ export interface Options {
   readonly shrink: number;
 }
 
-interface Example extends Failure {
+export interface Example extends Failure {
   readonly script: Script;
 }
 
@@ -51,7 +52,10 @@ export async function compare(options: Options): Promise<Report> {
         const seen = symptoms.get(symptom) ?? 0;
         symptoms.set(symptom, seen + 1);
         if (seen < options.shrink) {
-          examples.push({ entry, ...await shrink(node, entry, { ...verdict, script }) });
+          examples.push({
+            entry,
+            ...await shrink({ ...verdict, script }, (part) => check(node, entry, part)),
+          });
         }
       }
     }
@@ -70,26 +74,42 @@ export async function check(node: ScriptNode, entry: EntryName, whole: Script): 
   const script = adapt(entry, whole);
   const statements = statementsIn(script);
   if (statements.length === 0) return "equal";
+  const { result, state } = await runScript(node, entry, script);
+  return judge(entry, statements, result, state);
+}
+
+export interface Run {
+  readonly result: Result;
+  /** The rows that the script left. */
+  readonly state: string;
+}
+
+/** Runs a script that was adapted to the entry point, and restores the initial rows. */
+export async function runScript(node: ScriptTarget, entry: EntryName, script: Script): Promise<Run> {
   const result = await ENTRIES[entry](node, script).catch((cause) => {
     throw new Error(`Cannot run this script through ${entry}:\n${script.join("\n")}`, { cause });
   });
   const state = ("state" in result ? result.state : undefined) ??
-    await node.takeState(statements.some((sql) => /CREATE|DROP|ALTER/.test(sql)));
-  return judge(entry, statements, result, state);
+    await node.takeState(script.some((sql) => /CREATE|DROP|ALTER/.test(sql)));
+  return { result, state };
 }
 
-async function shrink(node: ScriptNode, entry: EntryName, example: Example): Promise<Example> {
+/** Removes lines for as long as `verdictOf` reports the same symptom. */
+export async function shrink(
+  example: Example,
+  verdictOf: (script: Script) => Promise<Verdict>,
+): Promise<Example> {
   let best = example;
   for (const count of REMOVED_LINES) {
     for (let at = best.script.length - count; at >= 0; at = Math.min(at - 1, best.script.length - count)) {
       const script = best.script.toSpliced(at, count);
-      const verdict = await check(node, entry, script);
+      const verdict = await verdictOf(script);
       if (typeof verdict !== "string" && symptomOf(verdict) === symptomOf(best)) {
         best = { ...verdict, script };
       }
     }
   }
-  return best === example ? best : await shrink(node, entry, best);
+  return best === example ? best : await shrink(best, verdictOf);
 }
 
 /** Returns the kind of failure, with the first lowercase words of its error. */

@@ -1,18 +1,16 @@
 /** Runs a script as a module's migration, and as a migration of a local database. */
 import { messageOf } from "../../core/base/thrown.ts";
-import { local, procedures } from "../../net/client/procedures/mod.ts";
-import { moreFacts } from "../../net/client/procedures/more_facts.ts";
 import { type Script, textOf } from "./script.ts";
-import type { ScriptNode } from "./script_node.ts";
+import type { ScriptTarget } from "./script_target.ts";
 import { LIST_TABLES, ROWS, SCHEMA, stateQuery } from "./tables.ts";
 import type { ScriptResult } from "./verdict.ts";
 
 /** Deploys the facts that `walraft deploy` would bundle. Bundling takes too long to do for each script. */
-export async function moduleMigration(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function moduleMigration(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const facts = JSON.stringify({
     contract: 1,
     procedures: ["one"],
-    ...moreFacts({ migrations: [textOf(script)] }),
+    ...node.modules.moreFacts({ migrations: [textOf(script)] }),
   });
   const code = `function walraft() { return ${JSON.stringify(`=${facts}`)}; }`;
   try {
@@ -24,26 +22,30 @@ export async function moduleMigration(node: ScriptNode, script: Script): Promise
   return { error: undefined };
 }
 
-export function localMigrate(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export function localMigrate(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   return inLocalFile(node, async (path) => {
-    const db = local({}, path);
+    const db = node.modules.local({}, path);
     await db.migrate([textOf(script)]).finally(() => db.close());
   });
 }
 
-export function localModule(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export function localModule(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   return inLocalFile(
     node,
-    (path) => local({ m: procedures({ one: () => 1 }, { migrations: [textOf(script)] }) }, path).close(),
+    (path) =>
+      node.modules.local(
+        { m: node.modules.procedures({ one: () => 1 }, { migrations: [textOf(script)] }) },
+        path,
+      ).close(),
   );
 }
 
 async function inLocalFile(
-  node: ScriptNode,
+  node: ScriptTarget,
   work: (path: string) => void | Promise<void>,
 ): Promise<ScriptResult> {
   const path = `${node.directory}/local.db`;
-  const db = local({}, path);
+  const db = node.modules.local({}, path);
   try {
     await db.batch([...SCHEMA, ...ROWS]);
     const error = await Promise.try(work, path).then(() => undefined, messageOf);

@@ -4,10 +4,10 @@ import type { WireClient } from "../dqlite/wire_client.ts";
 import { PacketClient } from "../mysql/packet_client.ts";
 import type { StatementResult } from "./reference.ts";
 import { outputIn, returnsRows, type Script, statementsIn, textOf } from "./script.ts";
-import type { ScriptNode } from "./script_node.ts";
+import type { ScriptTarget } from "./script_target.ts";
 import type { ScriptResult } from "./verdict.ts";
 
-async function pipeline(node: ScriptNode, requests: readonly object[]): Promise<StatementResult[]> {
+async function pipeline(node: ScriptTarget, requests: readonly object[]): Promise<StatementResult[]> {
   const response = await fetch(`${node.url}/v2/pipeline`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -21,11 +21,11 @@ async function pipeline(node: ScriptNode, requests: readonly object[]): Promise<
   }));
 }
 
-export function libsql(node: ScriptNode, script: Script): Promise<StatementResult[]> {
+export function libsql(node: ScriptTarget, script: Script): Promise<StatementResult[]> {
   return pipeline(node, statementsIn(script).map((sql) => ({ type: "execute", stmt: { sql } })));
 }
 
-export async function libsqlSequence(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function libsqlSequence(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const [result] = await pipeline(node, [{ type: "sequence", sql: textOf(script) }]);
   return { error: result!.error };
 }
@@ -42,8 +42,8 @@ function dqliteQuery(client: WireClient, sql: string): Promise<StatementResult> 
   );
 }
 
-export async function dqlite(node: ScriptNode, script: Script): Promise<StatementResult[]> {
-  const client = await node.wire.open("main");
+export async function dqlite(node: ScriptTarget, script: Script): Promise<StatementResult[]> {
+  const client = await node.openDqlite("main");
   const results: StatementResult[] = [];
   for (const sql of statementsIn(script)) {
     results.push(await (returnsRows(sql) ? dqliteQuery : dqliteExec)(client, sql));
@@ -52,15 +52,15 @@ export async function dqlite(node: ScriptNode, script: Script): Promise<Statemen
   return results;
 }
 
-export async function dqliteSequence(node: ScriptNode, script: Script): Promise<ScriptResult> {
-  const client = await node.wire.open("main");
+export async function dqliteSequence(node: ScriptTarget, script: Script): Promise<ScriptResult> {
+  const client = await node.openDqlite("main");
   const { error } = await dqliteExec(client, textOf(script));
   client.close();
   return { error };
 }
 
-export async function mysql(node: ScriptNode, script: Script): Promise<StatementResult[]> {
-  const client = await PacketClient.connect(node.mysql.port);
+export async function mysql(node: ScriptTarget, script: Script): Promise<StatementResult[]> {
+  const client = await PacketClient.connect(node.mysqlPort);
   await client.logIn("root");
   await client.run("SET walraft_dialect = sqlite");
   const results: StatementResult[] = [];
@@ -77,7 +77,7 @@ export async function mysql(node: ScriptNode, script: Script): Promise<Statement
   return results;
 }
 
-export async function line(node: ScriptNode, script: Script): Promise<ScriptResult> {
+export async function line(node: ScriptTarget, script: Script): Promise<ScriptResult> {
   const socket = await Deno.connect({ hostname: "127.0.0.1", port: node.linePort });
   const request = `Query: ${textOf(script).replaceAll("\n", "\n ")}\nConnection: close\n\n`;
   await socket.writable.getWriter().write(new TextEncoder().encode(request));

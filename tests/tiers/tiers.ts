@@ -25,6 +25,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "full", runs: "alone" }],
   [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
   [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
+  [/^tests\/releases\/behavior_test\.ts$/, CI],
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
@@ -65,7 +66,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^core\/group\/(branches\/(branch_maker|templates)|fleet\/roll_call)_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
-  [/^tests\/(scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
+  [/^tests\/(releases|scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
 ];
 
 /** These files run a second time, with two serving processes per node. */

@@ -52,7 +52,7 @@ export async function compare(options: Options, print: (report: string) => void)
   return counts!;
 }
 
-function reportOf({ counts, total, groups, reasons }: Tester): string {
+export function reportOf({ counts, total, groups, reasons }: Tester): string {
   const share = (count: number): string => `${count} (${(100 * count / Math.max(total, 1)).toFixed(2)}%)`;
   const ungrouped = counts.failed - groups.reduce((sum, { count }) => sum + count, 0);
   return [

@@ -2,7 +2,16 @@
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { type Parameter, type Result } from "../packet_client.ts";
 import { documentedRow } from "./documented.ts";
-import { CONCURRENCY_ROW, generateSchedule, isDocumented, linesOf, runSchedule, SETUP } from "./schedules.ts";
+import {
+  CONCURRENCY_ROW,
+  generateSchedule,
+  isDocumented,
+  linesOf,
+  runSchedule,
+  type Schedule,
+  SETUP,
+  type Transcript,
+} from "./schedules.ts";
 import type { Connection } from "./servers.ts";
 import { RESET } from "./sessions.ts";
 import {
@@ -28,13 +37,14 @@ import {
 
 export interface Servers {
   readonly walraft: Connection;
+  /** The server whose results are expected. */
   readonly mysql: Connection;
   /** A second opinion on each reported failure. MariaDB never decides a verdict. */
-  readonly mariadb: Connection;
+  readonly mariadb: Connection | undefined;
   readonly release: Connection | undefined;
 }
 
-interface Judgment {
+export interface Judgment {
   readonly verdict: "equal" | "unsupported" | "documented" | "failed" | "discarded";
   /** The kind of failure, the missing feature, or the row of the differences table. */
   readonly reason: string;
@@ -59,6 +69,8 @@ export class Tester {
   /** The number of statements for each kind of failure, missing feature and documented difference. */
   readonly reasons = new Map<string, number>();
   readonly groups: Group[] = [];
+  /** The name that reports give the server with the expected results. */
+  protected readonly reference: string = "MySQL";
   readonly #servers: Servers;
   #shrinksLeft: number;
   #tables: readonly Table[] = [];
@@ -97,7 +109,7 @@ export class Tester {
   async #test(statement: Statement): Promise<void> {
     const { walraft, mysql } = this.#servers;
     const tested = { tables: this.#tables, statement };
-    const judgment = await this.#judge(tested);
+    const judgment = await this.judge(tested);
     const { verdict, reason, expected } = judgment;
     this.#count(verdict, reason);
     if (verdict === "discarded") return;
@@ -115,7 +127,7 @@ export class Tester {
     this.reasons.set(`${verdict}: ${reason}`, (this.reasons.get(`${verdict}: ${reason}`) ?? 0) + 1);
   }
 
-  async #judge(tested: Case): Promise<Judgment> {
+  protected async judge(tested: Case): Promise<Judgment> {
     const judgment = await this.#compareWithMysql(tested);
     const isAccepted = judgment.verdict !== "failed" && judgment.verdict !== "discarded";
     const reason = isAccepted ? await this.#regressionOf(tested, judgment) : undefined;
@@ -188,14 +200,12 @@ export class Tester {
     this.#shrinksLeft -= 1;
     // Earlier writes can leave a wrong value that reads back correctly. Reloading the rows removes such a value.
     await this.#servers.walraft.load(failed.tables, true);
-    const isReproducible = (await this.#judge(failed)).verdict === "failed";
+    const isReproducible = (await this.judge(failed)).verdict === "failed";
     const [smallest, { reason, expected, actual }] = isReproducible
       ? await this.#shrink(failed, judgment)
       : [failed, judgment];
     const features = featuresOf(smallest);
     if (this.#join(reason, features)) return;
-    const second = await outcomeOf(this.#servers.mariadb, smallest);
-    const agrees = differenceOf(smallest.statement, expected, second) === undefined;
     const script = [
       ...(isReproducible
         ? []
@@ -204,10 +214,17 @@ export class Tester {
         .map((sql) => `${sql};`),
       textOf(smallest.statement),
       `-- walraft: ${describe(actual)}`,
-      `-- MySQL:   ${describe(expected)}`,
-      `-- MariaDB: ${agrees ? "same as MySQL" : describe(second)}`,
+      `-- ${`${this.reference}:`.padEnd(8)} ${describe(expected)}`,
+      ...await this.#secondOpinion(smallest, expected),
     ].join("\n");
     this.groups.push({ reason, features, script, count: 1 });
+  }
+
+  async #secondOpinion(tested: Case, expected: Outcome): Promise<string[]> {
+    if (this.#servers.mariadb === undefined) return [];
+    const second = await outcomeOf(this.#servers.mariadb, tested);
+    const agrees = differenceOf(tested.statement, expected, second) === undefined;
+    return [`-- MariaDB: ${agrees ? "same as MySQL" : describe(second)}`];
   }
 
   /** Simplifies the statement, the rows and the schema for as long as the case still fails. */
@@ -225,7 +242,7 @@ export class Tester {
         isSmaller = false;
         for (const candidate of candidatesOf(smallest)) {
           if (!await this.#servers.mysql.load(candidate.tables)) continue;
-          const next = await this.#judge(candidate);
+          const next = await this.judge(candidate);
           isSmaller = next.verdict === "failed";
           if (!isSmaller) continue;
           [smallest, judgment] = [candidate, next];
@@ -236,6 +253,15 @@ export class Tester {
     return [smallest, judgment];
   }
 
+  /** Returns the reason why a schedule's transcripts may differ, if there is one. */
+  protected async allowance(
+    schedule: Schedule,
+    expected: Transcript,
+    actual: Transcript,
+  ): Promise<string | undefined> {
+    return await isDocumented(this.#servers.mysql, schedule, expected, actual) ? CONCURRENCY_ROW : undefined;
+  }
+
   async #testSchedule(random: SeededRandom): Promise<void> {
     const { walraft, mysql } = this.#servers;
     const schedule = generateSchedule(random);
@@ -244,16 +270,15 @@ export class Tester {
     const actual = await runSchedule(walraft, steps);
     const [wanted, got] = [linesOf(expected), linesOf(actual)];
     if (isSame(wanted, got)) return this.#count("equal", "");
-    if (await isDocumented(mysql, schedule, expected, actual)) {
-      return this.#count("documented", CONCURRENCY_ROW);
-    }
+    const allowed = await this.allowance(schedule, expected, actual);
+    if (allowed !== undefined) return this.#count("documented", allowed);
     const reason = `wrong schedule: ${name}`;
     this.#count("failed", reason);
     const features = [got.find((line, at) => line !== wanted[at])!.replace(/^\[.*/, "rows")];
     if (this.#join(reason, features)) return;
     const lines = [...steps.map(({ side, sql }) => `/* ${side} */ ${sql};`), "SELECT id, n FROM jobs;"]
       .map((line, at) =>
-        got[at] === wanted[at] ? line : `${line} -- walraft: ${got[at]}; MySQL: ${wanted[at]}`
+        got[at] === wanted[at] ? line : `${line} -- walraft: ${got[at]}; ${this.reference}: ${wanted[at]}`
       );
     this.groups.push({
       reason,
@@ -265,7 +290,7 @@ export class Tester {
 }
 
 /** Restores the case's rows on the server if they differ, and runs the statement. */
-async function outcomeOf(
+export async function outcomeOf(
   server: Connection,
   { tables, statement }: Case,
   rewrite = (sql: string): string => sql,

@@ -78,7 +78,7 @@ function metadataDifference(before: Result, now: Result): string | undefined {
 /** @returns the tester's report if it found a difference that is not a listed correction */
 export async function compareMysql(versions: Versions, seed: number, statements: number): Promise<string[]> {
   await using stack = new AsyncDisposableStack();
-  const database = `seed_${seed}`;
+  const database = `diff_${crypto.randomUUID().slice(0, 8)}`;
   const open = async (port: number): Promise<Connection> =>
     stack.use(await Connection.open("walraft", port, database));
   const openMysql = async (): Promise<Connection> =>

@@ -2,8 +2,9 @@
 import { fail } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { rotating } from "../support/rotation.ts";
+import { sharedDirectory } from "../support/shared_directory.ts";
 
 /** The first two releases both report version 0.1.0. */
 export const FIRST_RELEASE = "e4ba31a8c4ee87bb5da9cd273acaa4c22901f282";
@@ -41,7 +42,7 @@ export interface Release {
   readonly commit: string;
   /** The release's source tree. All tests share it, so they must not write to it. */
   readonly directory: string;
-  /** The release's `main.ts`. */
+  /** The release's `main.ts`, or its bundle. */
   readonly program: string;
 }
 
@@ -62,14 +63,26 @@ export function testReleases(
     Deno.test(
       `${name} (${commit.slice(0, 7)})`,
       { ignore: !COVERED_RELEASES.includes(commit) },
-      (test) =>
-        releaseStep(test, commit, async (release) => {
-          // Otherwise, the nodes of the first cluster would each transpile the release.
-          await run(Deno.execPath(), "cache", `--config=${release.directory}/deno.json`, release.program);
-          await body(release);
-        }),
+      (test) => releaseStep(test, commit, async (release) => await body(await readyToStart(release))),
     );
   }
+}
+
+/** Prepares a release for many starts. Most tests use the newest one, so a run that bundles also bundles that. */
+export async function readyToStart(release: Release): Promise<Release> {
+  const { commit, directory, program } = release;
+  const config = `--config=${directory}/deno.json`;
+  if (commit !== RELEASES.at(-1) || !Deno.env.get("TEST_PROGRAM")) {
+    // Otherwise, the nodes of the first cluster would each transpile the release.
+    await run(Deno.execPath(), "cache", config, program);
+    return release;
+  }
+  const bundle = await sharedDirectory(`release-${commit}`, (target) => {
+    const bundler = pathToFileURL(`${directory}/net/cli/packaging/bundle_program.ts`);
+    const script = `import { bundleProgram } from "${bundler}"; await bundleProgram(...Deno.args);`;
+    return run(Deno.execPath(), "eval", config, script, program, target);
+  });
+  return { ...release, program: `${bundle}/walraft.js` };
 }
 
 /** Runs a test step with a release. Without the Git history, the step fails in CI and is skipped elsewhere. */

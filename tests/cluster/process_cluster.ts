@@ -4,8 +4,9 @@ import { fileURLToPath } from "node:url";
 import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { freePorts } from "../support/free_ports.ts";
 
-/** The `main.ts` of this source tree. */
-export const PRESENT_PROGRAM = fileURLToPath(new URL("../../main.ts", import.meta.url));
+/** The bundle of this source tree if the test runner has built one, and otherwise its `main.ts`. */
+export const PRESENT_PROGRAM = Deno.env.get("TEST_PROGRAM") ||
+  fileURLToPath(new URL("../../main.ts", import.meta.url));
 /** This limit only detects a hang. On an overloaded machine, a node can take over a minute to become ready. */
 const CONDITION_MS_MAX = 180_000;
 /**

@@ -4,9 +4,10 @@ import { availableParallelism } from "node:os";
 import { relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { repositoryFiles } from "../tidy/repository_files.ts";
+import { childSeconds } from "./cpu_time.ts";
 import { type Job, jobsOf, selectFiles, SelectionError } from "./jobs.ts";
 import { replayCommand } from "./report.ts";
-import { type JobResult, runJob, type RunOptions, stopJobs } from "./run_job.ts";
+import { type JobResult, runJob, type RunOptions, stopJobs, takeChildSeconds } from "./run_job.ts";
 import { type Tier, TIERS } from "./tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -37,40 +38,51 @@ async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobRes
   return results;
 }
 
-function printJob({ job, tests, failure, output, seconds }: JobResult, progress: string): void {
+function printJob({ job, tests, failure, output, seconds, cpuSeconds }: JobResult, progress: string): void {
   const status = failure === undefined ? "ok" : "FAILED";
-  console.log(`[${progress}] ${status} ${job.name} (${tests.length} tests, ${seconds.toFixed(0)} s)`);
+  const times = `${seconds.toFixed(0)} s, ${cpuSeconds.toFixed(0)} s of CPU time`;
+  console.log(`[${progress}] ${status} ${job.name} (${tests.length} tests, ${times})`);
   if (failure !== undefined) console.log(output.replace(/^.* \.\.\. \S*ok\b.*\n/gm, ""));
   else for (const notice of new Set(output.match(/^SKIPPED.*/gm))) console.log(`  ${notice}`);
 }
 
-function printSlowest(results: readonly JobResult[]): void {
-  const tests = results.flatMap(({ tests }) => tests).sort((a, b) => b.seconds - a.seconds);
-  console.log("\nSlowest tests:");
-  for (const { seconds, file, name } of tests.slice(0, SLOWEST_SHOWN)) {
-    console.log(`${seconds.toFixed(0).padStart(5)} s  ${file}: ${name}`);
+function printCpuTimes(results: readonly JobResult[], count: number): void {
+  const files = results.flatMap(({ cpuSecondsByFile }) => [...cpuSecondsByFile]).sort((a, b) => b[1] - a[1]);
+  console.log("\nCPU time by file:");
+  for (const [file, seconds] of files.slice(0, count)) {
+    console.log(`${seconds.toFixed(1).padStart(7)} s  ${file}`);
   }
 }
 
+/** A node starts from a bundle in about half the CPU time, and the bundle is what users run. */
+async function bundledProgram(directory: string): Promise<string> {
+  const { bundleProgram } = await import("../../net/cli/packaging/bundle_program.ts");
+  await Deno.mkdir(directory);
+  const { programName } = await bundleProgram(`${ROOT}main.ts`, directory);
+  takeChildSeconds();
+  return `${directory}/${programName}`;
+}
+
 /** Prints each failure with its replay command, and then the totals. Returns whether the run passed. */
-function printSummary(results: readonly JobResult[], rotation: string | undefined): boolean {
+function printSummary(results: readonly JobResult[], options: RunOptions): boolean {
   let failed = 0;
   for (const { job, tests, failure } of results) {
     const failures = tests.filter(({ outcome }) => outcome === "failed");
     for (const test of failures) {
-      console.log(`\nFAILED ${test.name}\n  ${replayCommand(job, test, rotation)}`);
+      console.log(`\nFAILED ${test.name}\n  ${replayCommand(job, test, options)}`);
     }
     failed += failures.length;
     if (failure === undefined || failures.length > 0) continue;
-    console.log(`\nFAILED ${job.name} ${failure}\n  ${replayCommand(job, undefined, rotation)}`);
+    console.log(`\nFAILED ${job.name} ${failure}\n  ${replayCommand(job, undefined, options)}`);
     failed++;
   }
   const tests = results.flatMap(({ tests }) => tests);
   const count = (wanted: string): number => tests.filter(({ outcome }) => outcome === wanted).length;
   const files = new Set(results.flatMap(({ job }) => job.files)).size;
-  console.log(
-    `\nRan ${tests.length} tests from ${files} files in ${(performance.now() / 1_000).toFixed(0)} s`,
-  );
+  const times = `${(performance.now() / 1_000).toFixed(0)} s, with ${
+    childSeconds().toFixed(0)
+  } s of CPU time`;
+  console.log(`\nRan ${tests.length} tests from ${files} files in ${times}`);
   if (tests.length === 0 && failed === 0) console.log("No test name contains the text in --filter");
   console.log(`${count("passed")} passed, ${failed} failed, ${count("skipped")} skipped`);
   return failed === 0 && tests.length > 0;
@@ -82,8 +94,12 @@ const command = new Command("deno task test")
   .addOption(new Option("--tier <name>", "run this tier; full includes ci, but not first").choices(TIERS))
   .option("--rotation <hash>", "run the part of each large matrix that this commit hash selects")
   .option("--filter <text>", "run the tests whose names contain this text")
+  .option("--times", "print the CPU time of every file, not only of the slowest")
+  .option("--bundle", "start nodes from a bundle, as the CI tier does, instead of from the source")
   .parse();
-const { tier, rotation, filter } = command.opts<{ tier?: Tier; rotation?: string; filter?: string }>();
+const { tier, rotation, filter, times, bundle } = command.opts<
+  { tier?: Tier; rotation?: string; filter?: string; times?: true; bundle?: true }
+>();
 const paths = command.args.map((path) => relative(ROOT, resolve(Deno.env.get("INIT_CWD") ?? ".", path)));
 
 let files: string[];
@@ -102,6 +118,10 @@ addEventListener("unload", () => {
 });
 Deno.addSignalListener("SIGINT", () => Deno.exit(130));
 Deno.addSignalListener("SIGTERM", () => Deno.exit(143));
-const results = await runAll(jobsOf(files), { scratch, rotation, filter });
-if (tier !== undefined) printSlowest(results);
-Deno.exit(printSummary(results, rotation) ? 0 : 1);
+// Bundling takes as long as starting ten nodes, so it pays only for many files.
+const isBundled = bundle ?? (tier === "ci" || tier === "full");
+const program = isBundled ? await bundledProgram(`${scratch}/program`) : undefined;
+const options = { scratch, rotation, filter, program };
+const results = await runAll(jobsOf(files), options);
+if (times || paths.length === 0) printCpuTimes(results, times ? Infinity : SLOWEST_SHOWN);
+Deno.exit(printSummary(results, options) ? 0 : 1);

@@ -32,12 +32,17 @@ export function parseReport(xml: string): TestResult[] {
  * Returns a shell command that runs a test again with the same seeds and releases.
  * @param test undefined if the job failed outside a test, for example while loading a file
  */
-export function replayCommand(job: Job, test: TestResult | undefined, rotation: string | undefined): string {
+export function replayCommand(
+  job: Job,
+  test: TestResult | undefined,
+  { rotation, program }: { readonly rotation?: string | undefined; readonly program?: string | undefined },
+): string {
   const files = test !== undefined && job.files.includes(test.file) ? [test.file] : job.files;
   return [
     "deno task test",
     ...files,
     ...rotation === undefined ? [] : ["--rotation", rotation],
+    ...program === undefined ? [] : ["--bundle"],
     ...test === undefined ? [] : [`--filter='${test.name.replaceAll("'", "'\\''")}'`],
   ].join(" ");
 }

@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync } from "node:fs";
+import { childSeconds, MARK, secondsByFile } from "./cpu_time.ts";
 import type { Job } from "./jobs.ts";
 import { parseReport, type TestResult } from "./report.ts";
 
@@ -17,6 +18,8 @@ export interface RunOptions {
   readonly scratch: string;
   readonly rotation: string | undefined;
   readonly filter: string | undefined;
+  /** The bundle from which the tests start nodes and commands. Without it, they run the source. */
+  readonly program: string | undefined;
 }
 
 export interface JobResult {
@@ -26,14 +29,27 @@ export interface JobResult {
   readonly failure: string | undefined;
   readonly output: string;
   readonly seconds: number;
+  /** Includes the processes that the tests started, except those that outlived their parent. */
+  readonly cpuSeconds: number;
+  /** If the job has several files, loading them is not included. */
+  readonly cpuSecondsByFile: ReadonlyMap<string, number>;
 }
 
 const running = new Set<ChildProcess>();
+let countedSeconds = 0;
 
-export async function runJob(job: Job, { scratch, rotation, filter }: RunOptions): Promise<JobResult> {
+/** Returns the CPU time of the child processes that have ended since the previous call. */
+export function takeChildSeconds(): number {
+  const before = countedSeconds;
+  countedSeconds = childSeconds();
+  return countedSeconds - before;
+}
+
+export async function runJob(job: Job, options: RunOptions): Promise<JobResult> {
+  const { scratch, rotation, filter } = options;
   const startMs = performance.now();
   const directory = await Deno.makeTempDir({ dir: scratch, prefix: "job-" });
-  const [report, log] = [`${directory}/report.xml`, `${directory}/output`];
+  const [report, log, marks] = [`${directory}/report.xml`, `${directory}/output`, `${directory}/cpu`];
   // The third-party clients have their own dependencies, so that users do not download them.
   const isClient = job.files.some((file) => file.startsWith("tests/clients/"));
   const [program = "", ...args] = [
@@ -46,13 +62,19 @@ export async function runJob(job: Job, { scratch, rotation, filter }: RunOptions
     `--config=${isClient ? "tests/clients/" : ""}deno.json`,
     `--junit-path=${report}`,
     ...filter === undefined ? [] : [`--filter=${filter}`],
-    await entryModule(job.files, directory),
+    await entryModule(job.files, directory, marks),
   ];
   // With a pipe instead of a file, a process that a test left behind would keep the job from ending.
   const descriptor = openSync(log, "w");
   const child = spawn(program, args, {
     cwd: ROOT,
-    env: { ...Deno.env.toObject(), ...job.environment, TEST_SCRATCH: scratch, TEST_ROTATION: rotation ?? "" },
+    env: {
+      ...Deno.env.toObject(),
+      ...job.environment,
+      TEST_SCRATCH: scratch,
+      TEST_ROTATION: rotation ?? "",
+      TEST_PROGRAM: options.program ?? "",
+    },
     stdio: ["ignore", descriptor, descriptor],
   });
   running.add(child);
@@ -63,14 +85,22 @@ export async function runJob(job: Job, { scratch, rotation, filter }: RunOptions
     child.kill("SIGKILL");
   }, minutesMax * 60_000);
   const [code, signal] = await once(child, "exit");
+  const cpuSeconds = takeChildSeconds();
   clearTimeout(timer);
   running.delete(child);
   closeSync(descriptor);
-  const tests = existsSync(report) ? parseReport(await Deno.readTextFile(report)) : [];
+  const tests = parseReport(await textOf(report)).filter(({ name }) => name !== MARK);
   if (code !== 0) failure ??= `exited with ${signal ?? `code ${code}`}`;
   else if (tests.length === 0 && filter === undefined) failure = "has no tests";
   const seconds = (performance.now() - startMs) / 1_000;
-  return { job, tests, failure, output: await Deno.readTextFile(log), seconds };
+  const cpuSecondsByFile = job.files.length > 1
+    ? secondsByFile(await textOf(marks))
+    : new Map([[job.name, cpuSeconds]]);
+  return { job, tests, failure, output: await textOf(log), seconds, cpuSeconds, cpuSecondsByFile };
+}
+
+async function textOf(path: string): Promise<string> {
+  return existsSync(path) ? await Deno.readTextFile(path) : "";
 }
 
 export function stopJobs(): void {
@@ -78,11 +108,17 @@ export function stopJobs(): void {
 }
 
 /** Deno starts an isolate for each file that it is given, so several files are imported by one module. */
-async function entryModule(files: readonly string[], directory: string): Promise<string> {
+async function entryModule(files: readonly string[], directory: string, marks: string): Promise<string> {
   const [first = ""] = files;
   if (files.length === 1) return first;
   const path = `${directory}/tests.js`;
-  const imports = files.map((file) => `import ${JSON.stringify(new URL(file, ROOT).href)};\n`);
-  await Deno.writeTextFile(path, imports.join(""));
+  const url = (file: string): string => JSON.stringify(new URL(file, ROOT).href);
+  const mark = (file: string): string => `markFile(${JSON.stringify(marks)}, ${JSON.stringify(file)});`;
+  const lines = [
+    `import { markFile } from ${url("tests/tiers/cpu_time.ts")};`,
+    mark(""),
+    ...files.map((file) => `await import(${url(file)}); ${mark(file)}`),
+  ];
+  await Deno.writeTextFile(path, lines.join("\n"));
   return path;
 }

@@ -1,6 +1,7 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { reachableFrom } from "../tidy/import_graph.ts";
 import { repositoryFiles } from "../tidy/repository_files.ts";
+import { secondsByFile } from "./cpu_time.ts";
 import { jobsOf, selectFiles } from "./jobs.ts";
 import { parseReport, replayCommand } from "./report.ts";
 import { isTestFile, SERVING_FILES } from "./tiers.ts";
@@ -61,11 +62,19 @@ Deno.test("a failed step is reported once, with a command that replays its test"
   deepStrictEqual(tests.map(({ outcome }) => outcome), ["failed", "passed", "skipped"]);
   const job = jobsOf(["core/a_test.ts", "core/b_test.ts"])[0]!;
   strictEqual(
-    replayCommand(job, tests[0], "e607fefe"),
-    `deno task test core/b_test.ts --rotation e607fefe --filter='a node'\\''s log'`,
+    replayCommand(job, tests[0], { rotation: "e607fefe", program: "walraft.js" }),
+    `deno task test core/b_test.ts --rotation e607fefe --bundle --filter='a node'\\''s log'`,
   );
   strictEqual(
-    replayCommand(job, tests[2], undefined),
+    replayCommand(job, tests[2], {}),
     "deno task test core/a_test.ts core/b_test.ts --filter='MinIO'",
   );
+});
+
+Deno.test("secondsByFile() charges each file the time since the previous mark", () => {
+  deepStrictEqual([...secondsByFile("4 \n4.5 a_test.ts\n7 b_test.ts\n")], [["a_test.ts", 0.5], [
+    "b_test.ts",
+    2.5,
+  ]]);
+  deepStrictEqual([...secondsByFile("")], []);
 });

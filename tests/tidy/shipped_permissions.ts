@@ -10,6 +10,7 @@ const TOOLS: Readonly<Record<string, RegExp>> = {
   "tests/build/npm_package_test.ts": /orders\.test/,
   "tests/clients/apps/offline.ts": /--cached-only/,
   "tests/clients/tls_test.ts": /PROGRAM, url/,
+  "tests/guards/trial_process.ts": /allow-all/,
   "tests/sim/plant_canary.ts": /tests\/sim/,
   "tests/tiers/run_job.ts": /allow-all/,
 };

@@ -4,6 +4,7 @@ import type { EventName } from "../../core/base/monitoring/log_events.ts";
 import { messageOf } from "../../core/base/thrown.ts";
 import { ReplacementGrace } from "./replacement_grace.ts";
 import { HandshakeRejected, ListenerHandshake, type Opening } from "./wire/handshake.ts";
+import { acceptNext } from "../common/tcp/accept_next.ts";
 import { listen } from "../common/tcp/listen.ts";
 import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
 import { type Placed, Places } from "../common/tcp/places.ts";
@@ -83,7 +84,7 @@ export class Listener {
     while (!this.#isClosed) {
       let socket: Deno.TcpConn;
       try {
-        socket = await listener.accept();
+        socket = await acceptNext(listener);
       } catch (error) {
         const text = messageOf(error);
         if (!this.#isClosed) this.#report("peer_accept_failed", { text });
@@ -137,6 +138,8 @@ export class Listener {
       unopened.handshake = new ListenerHandshake({ identity, allowOldMembers, ...accepted });
       opening = await openConnection(socket, unopened.handshake, clock, timing);
     } catch (error) {
+      // The later steps close the socket when they fail, but `setNoDelay` does not.
+      if (socket === tcp) closeSocket(tcp);
       if (!this.#isClosed) this.#reportFailed(error, tcp.remoteAddr.hostname);
       return;
     }

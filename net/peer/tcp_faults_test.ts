@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { assertDefined } from "../../core/base/assert.ts";
 import { append, heartbeat, Recorder, settle } from "../../tests/contracts/transport_contract.ts";
+import { queueResetConnections } from "../../tests/support/reset_connections.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
 import { encodeControl } from "./wire/control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "./wire/frame.ts";
@@ -91,6 +92,13 @@ function withMember(
     }
   });
 }
+
+withMember("TcpTransport does not pause after connections that were reset", async (harness, _heard, port) => {
+  queueResetConnections(port, 5);
+  // The clock never advances, so a pause would never end.
+  (await Puppet.open(port, 2, 1, "raft")).close();
+  deepEqual(harness.eventsNamed("peer_accept_failed"), []);
+});
 
 withMember("TcpTransport closes a connection after a bit flip", async (harness, heard, port) => {
   const good = frameBytes(encodeMessage(append(2, 1, 0, 50)));

@@ -1,7 +1,8 @@
 import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import type { ByteStream } from "./byte_stream.ts";
+import { acceptNext } from "./accept_next.ts";
+import { type ByteStream, closeSocket } from "./byte_stream.ts";
 import { addressLimitOf, BorrowedPlaces, type BorrowPlaces, type Placed, Places } from "./places.ts";
 import type { ReachedLimit } from "./reached_limit.ts";
 import type { TlsDemands } from "./server_tls.ts";
@@ -164,8 +165,9 @@ export class Acceptor {
 
   async #acceptAll(listener: Deno.TcpListener): Promise<void> {
     for (let count = 1; this.#listener === listener; count++) {
+      let socket: Deno.TcpConn | undefined;
       try {
-        const socket = await listener.accept();
+        socket = await acceptNext(listener);
         if (this.#borrowed !== undefined) await this.#borrowed.reserve();
         if (this.#isStopping) socket.close();
         else this.#admit(socket);
@@ -176,9 +178,11 @@ export class Acceptor {
           await setTimeout(1);
         }
       } catch (error) {
+        if (socket !== undefined) closeSocket(socket);
         if (this.#listener !== listener) return;
         this.#options.onAcceptFailed(error);
-        await this.#pause();
+        // A failure to serve one connection must not delay the others.
+        if (socket === undefined) await this.#pause();
       }
     }
   }

@@ -1,7 +1,8 @@
-import { fail, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, fail, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { freePorts } from "../../../tests/support/free_ports.ts";
 import { until } from "../../../tests/support/http_fixture.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { queueResetConnections } from "../../../tests/support/reset_connections.ts";
 import { Acceptor } from "./acceptor.ts";
 
 Deno.test("Acceptor checks deadlines only while it has connections", async () => {
@@ -46,4 +47,37 @@ Deno.test("Acceptor.closeListener() resolves only when the port is free", async 
   });
   await acceptor.closeListener();
   Deno.listen(address).close();
+});
+
+Deno.test("Acceptor does not pause after a connection that was reset or could not be served", async () => {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const failures: unknown[] = [];
+  const failure = new Error("scripted failure");
+  let isFirst = true;
+  // The clock never advances, so a pause would never end.
+  const acceptor = new Acceptor({
+    listener,
+    clock: new ManualClock(),
+    connectionCountMax: 16,
+    onAcceptFailed: (error) => failures.push(error),
+    open: (stream) => {
+      if (isFirst) {
+        isFirst = false;
+        throw failure;
+      }
+      const run = (): Promise<void> =>
+        stream.write(Uint8Array.of(1)).catch(() => {}).then(() => stream.close());
+      return { run, close: () => {}, drain: () => {}, expire: () => {}, isEvictable: false };
+    },
+  });
+  const firstRead = async (): Promise<number | null> => {
+    using client = await Deno.connect({ hostname: "127.0.0.1", port: listener.addr.port });
+    return await client.read(new Uint8Array(1));
+  };
+  strictEqual(await firstRead(), null);
+  queueResetConnections(listener.addr.port, 5);
+  strictEqual(await firstRead(), 1);
+  deepStrictEqual(failures, [failure]);
+  await acceptor.closeListener();
+  await acceptor.untilEmpty();
 });

@@ -3,12 +3,11 @@ import { type PlainInsert, plainInsertOf } from "../../sql_text/plain_insert.ts"
 import { foldCase, nameOf } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import type { SqlSession } from "../sql_session.ts";
-import type { Statement } from "../values.ts";
+import type { SqlValue, Statement } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { replayConflict } from "./journal_entry.ts";
 
 const FUNCTION = "walraft_rowid";
-const NEXT = `${FUNCTION}()`;
 const ROWID_NAME = /^(?:rowid|oid|_rowid_)$/;
 /** Above this, sums of rowids are no longer exact, so SQLite chooses them. */
 export const RESERVED_ROWID_MAX = 2 ** 52;
@@ -48,7 +47,7 @@ export class ReservedRowids {
   /** See `UnreservedRowids`. */
   readonly #unreserved = new Map<string, UnreservedRowids[number]>();
   #current: Rewritten | undefined;
-  #next: number | undefined;
+  #first: number | undefined;
 
   constructor(session: SqlSession, place: "writer" | "view") {
     this.#session = session;
@@ -132,11 +131,12 @@ export class ReservedRowids {
   }
 
   #startAt(first: number): void {
-    if (this.#next === undefined) {
-      const next = { isDeterministic: false, argumentCount: 0, run: (): bigint => BigInt(this.#next!++) };
-      this.#session.connection.addFunction(FUNCTION, next, () => false);
+    if (this.#first === undefined) {
+      const run = ([row]: readonly SqlValue[]): bigint => BigInt(this.#first! + Number(row));
+      const rowid = { isDeterministic: false, argumentCount: 1, run };
+      this.#session.connection.addFunction(FUNCTION, rowid, () => false);
     }
-    this.#next = first;
+    this.#first = first;
   }
 
   #rewrite(sql: string): Rewritten | undefined {
@@ -188,10 +188,15 @@ function seesRowidBeforeInsert(trigger: string, key = "rowid"): boolean {
   return names.some((name) => key.startsWith(name) || ROWID_NAME.test(name));
 }
 
+/** Returns the SQL for a row's rowid. It has no side effect, because a BEFORE INSERT trigger evaluates it twice. */
+function rowidOf(row: number): string {
+  return `${FUNCTION}(${row})`;
+}
+
 /** Returns undefined if the statement specifies a rowid. */
 function withRowids(sql: string, { columns, values, rows }: PlainInsert, table: Table): string | undefined {
   if (rows.length === 0) {
-    return `${sql.slice(0, values.start)}(_rowid_) VALUES (${NEXT})${sql.slice(values.end)}`;
+    return `${sql.slice(0, values.start)}(_rowid_) VALUES (${rowidOf(0)})${sql.slice(values.end)}`;
   }
   const names = columns?.items.map(([name]) => foldCase(nameOf(name!))) ?? table.columns;
   if (names.some((name) => ROWID_NAME.test(name))) return undefined;
@@ -200,11 +205,12 @@ function withRowids(sql: string, { columns, values, rows }: PlainInsert, table: 
   const add = (at: number, text: string): void => void edits.push({ start: at, end: at, text });
   if (keyAt < 0 && columns !== undefined) add(columns.end, ", _rowid_");
   else if (keyAt < 0) add(values.start, `(${names.map(quoted).join(", ")}, _rowid_) `);
-  for (const { items, end } of rows) {
+  for (const [row, { items, end }] of rows.entries()) {
     const [value, more] = items[keyAt] ?? [];
-    if (value === undefined) add(end, `, ${NEXT}`);
-    else if (more === undefined && foldCase(value.text) === "null") edits.push({ ...value, text: NEXT });
-    else return undefined;
+    if (value === undefined) add(end, `, ${rowidOf(row)}`);
+    else if (more === undefined && foldCase(value.text) === "null") {
+      edits.push({ ...value, text: rowidOf(row) });
+    } else return undefined;
   }
   return edits.reduceRight((text, edit) => text.slice(0, edit.start) + edit.text + text.slice(edit.end), sql);
 }

@@ -65,6 +65,14 @@ function test(
 
 const countsOf = (cluster: NodeCluster) => cluster.leader!.node.member.group.writes.concurrent.counts;
 
+test("an insert into a table with a BEFORE INSERT trigger commits with its rowid", async ([a]) => {
+  await a.run("CREATE TRIGGER checked BEFORE INSERT ON orders BEGIN SELECT new.name; END");
+  deepStrictEqual(
+    await a.run("BEGIN; INSERT INTO orders (name) VALUES ('a'); COMMIT; SELECT id FROM orders"),
+    [[1]],
+  );
+});
+
 test("the setting is stored, and without it the first write takes the lock", async ([a, b], cluster) => {
   deepStrictEqual(await a.run("PRAGMA concurrent_transactions"), [[1]]);
   await cluster.finish(cluster.node(1).branch("main", { name: "copy", timeoutMs: 10_000 }));

@@ -98,6 +98,11 @@ export class SqlDatabase {
     return ReaderSession.open({ ...this.#ports(), vectorCopies, source: this.pages.source() });
   }
 
+  /** Opens a reader that rehearses the statements of concurrent transactions. */
+  openRehearser(): Promise<ReaderSession> {
+    return ReaderSession.open({ ...this.#ports(), rehearses: true, source: this.pages.source() });
+  }
+
   #ports(engine = this.engine) {
     const { clock, random, limits } = this;
     return {

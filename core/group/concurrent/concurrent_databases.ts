@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -102,7 +103,9 @@ export class ConcurrentDatabases {
     const shared = this.#shared.get(name);
     if (shared?.participants.delete(participant) !== true) return;
     shared.turns.release(participant, index);
-    if (shared.participants.size === 0) this.#shared.delete(name);
+    if (shared.participants.size > 0) return;
+    assert(shared.turns.isIdle, "A turn outlived its transaction");
+    this.#shared.delete(name);
   }
 
   /** Returns undefined while the database has no participant. SQLite then chooses rowids as usual. */

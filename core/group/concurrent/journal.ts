@@ -1,4 +1,4 @@
-import { assertDefined } from "../../base/assert.ts";
+import { assert, assertDefined } from "../../base/assert.ts";
 import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -83,6 +83,7 @@ export class Journal {
     result: Result | undefined,
   ): JournalEntry {
     const entries = assertDefined(this.#entries, "the journal's entries");
+    assert(result === undefined || wallMs !== undefined, "A result is recorded without its time");
     const expected: Expected | undefined = result && {
       size: result.bytes.length,
       bytes: this.#keep(result.bytes) ?? hexDigestOf(result.bytes),
@@ -93,6 +94,10 @@ export class Journal {
     entries.push(entry);
     this.#statementBytes += sizeOf(entry);
     this.#responseBytes += expected?.size ?? 0;
+    if (counters !== undefined) {
+      assert(!this.#hasFailure, "A journal with a failed query cannot be replayed");
+      assert(this.#statementBytes <= this.#charged.statements, "A statement is recorded without space");
+    }
     return entry;
   }
 
@@ -117,7 +122,8 @@ export class Journal {
     if (this.#entries === undefined) return false;
     for (const entry of this.#entries) {
       const result = resultOf(await outcomeOf(run(entry)));
-      if (result === undefined || !isExpected(entry.recorded.expected!, result)) return false;
+      const expected = assertDefined(entry.recorded.expected, "a query's result");
+      if (result === undefined || !isExpected(expected, result)) return false;
     }
     return true;
   }
@@ -128,6 +134,7 @@ export class Journal {
     for (const name of ["results", "statements"] as const) {
       this.#budgets[name].bytes -= this.#charged[name];
       this.#charged[name] = 0;
+      assert(this.#budgets[name].bytes >= 0, "The journals released more memory than they charged");
     }
   }
 }

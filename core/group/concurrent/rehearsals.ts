@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -72,7 +73,10 @@ export class Rehearsals {
     if (control.kind !== "savepoint" || /^(?:sqlite_)?walraft/.test(control.name)) return "statement";
     if (this.#savepoints.problemWith(control) !== undefined) return "error";
     const length = this.#savepoints.note(control, this.#writes.length);
-    if (control.action === "rollback") this.#writes.length = length!;
+    if (control.action === "rollback") {
+      assert(length !== undefined && length <= this.#writes.length, "A savepoint outlived its writes");
+      this.#writes.length = length;
+    }
     this.#deps.journal.add(
       statement,
       { format, rowShape, wallMs: undefined, counters: this.#counters },

@@ -29,6 +29,11 @@ export class RowTurns {
     this.#clock = clock;
   }
 
+  /** Whether no transaction has a turn or waits for one. */
+  get isIdle(): boolean {
+    return this.#queues.size === 0 && this.#reads.size === 0;
+  }
+
   /** Waits for the turn, and returns the index that a view needs in order to include the previous owner's commit. */
   async take(owner: object, statement: Statement, waitMsMax: Milliseconds): Promise<LogIndex> {
     const read = hashRequest("execute", [statement]).join();

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { bindParameters } from "../parameters.ts";
@@ -68,6 +69,7 @@ export class Rehearser {
     let hasWritten = false;
     const run = (each: JournalEntry): EncodedFields =>
       this.#run(each, (compiled) => {
+        assert(!connection.isAutocommit(), "A rehearsal runs outside a transaction, so it cannot be undone");
         hasWritten ||= !compiled.isReadOnly || compiled.facts.savepoint !== undefined;
         if (each === entry) this.#requireReplayable(compiled, isWrite);
       });

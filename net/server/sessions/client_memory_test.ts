@@ -1,4 +1,4 @@
-import { doesNotMatch, equal, match, throws } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, throws } from "node:assert/strict";
 import { bufferLimits } from "../../../core/base/resources/buffer_limits.ts";
 import { divideMemory } from "../../../core/base/resources/memory_budget.ts";
 import { ClientMemory, Kept } from "./client_memory.ts";
@@ -27,4 +27,33 @@ Deno.test("under --memory, the prepared statements of all connections share a sm
   const memory = new ClientMemory(LOWERED);
   new Kept(memory).take(LOWERED.keptBytesMax);
   throws(() => new Kept(memory).take(1), /close some, or raise --memory/);
+});
+
+Deno.test("ClientMemory has a separate budget for each use, and collects garbage only after large requests", () => {
+  let collections = 0;
+  const limits = {
+    ...LOWERED,
+    strangersBytesMax: 1,
+    requestBodiesBytesMax: 2,
+    keptBytesMax: 3,
+    responsesBytesMax: 4,
+  };
+  const { unauthenticated, requests, kept, responses } = new ClientMemory(limits, () => collections++);
+  deepEqual([unauthenticated, requests, kept, responses].map(({ bytesMax }) => bytesMax), [1, 2, 3, 4]);
+  requests.bytes += 64 * MIB - 1;
+  equal(collections, 0);
+  requests.bytes += 1;
+  deepEqual([requests.bytes, collections], [64 * MIB, 1]);
+});
+
+Deno.test("Kept returns exactly its own bytes to the budget", () => {
+  const kept = { bytes: 3, bytesMax: 10 };
+  const own = new Kept({ kept });
+  own.take(5);
+  own.give(2);
+  throws(() => own.take(5), { code: "queue_full", details: { limit: { name: "keptBytesMax", value: 10 } } });
+  own.take(4);
+  equal(kept.bytes, 10);
+  for (let i = 0; i < 2; i++) own.clear();
+  equal(kept.bytes, 3);
 });

@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
@@ -57,5 +58,6 @@ export class ConflictHistory {
       this.#left = this.#runLength = Math.min(this.#runLength * RUN_FACTOR || 1, RUN_MAX);
     } else if (this.#left > 0) this.#left--;
     else this.#runLength = Math.floor(this.#runLength / RUN_FACTOR);
+    assert(this.#left >= 0 && this.#left <= RUN_MAX, "A run of reservations has no end");
   }
 }

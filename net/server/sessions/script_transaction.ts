@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { type ForeignKeyMode, modeOf, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
@@ -157,7 +158,7 @@ export class ScriptTransaction implements SessionNode {
         timeoutMs,
         needsWriter: true,
       });
-      this.#held = held;
+      this.#hold(held);
       return { fields, index: 0, replayed: false };
     } finally {
       if (this.#held !== held) await held.transaction.rollback();
@@ -224,9 +225,14 @@ export class ScriptTransaction implements SessionNode {
     };
   }
 
+  #hold(held: Held): void {
+    assert(this.#held === undefined || this.#held === held, "A script postpones two transactions");
+    this.#held = held;
+  }
+
   /** Commits, unless the script still needs its temporary objects. */
   async #commitIfDone(held: Held): Promise<{ index: LogIndex }> {
-    this.#held = held;
+    this.#hold(held);
     if (this.#isRunning && !this.#names.isEmpty) return { index: 0 };
     const { index } = await held.transaction.commit(held.commitMs);
     this.#held = undefined;

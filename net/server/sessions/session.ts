@@ -566,6 +566,7 @@ export class Session {
   }
 
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
+    assert(!this.transaction.isBegun, "A statement of a transaction would commit alone");
     const own = { client: this.#client, activityId: this.#options.activityId, timeoutMs: this.timeout.ms };
     const request = { ...RESPONSE, ...own, format: this.#format, database: this.#database };
     this.#observeIndex(0);

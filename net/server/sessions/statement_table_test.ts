@@ -44,3 +44,12 @@ Deno.test("all connections share one memory limit, and closing a connection free
   for (const kept of connections) kept.clear();
   strictEqual(memory.kept.bytes, 0);
 });
+
+Deno.test("StatementTable charges a statement's memory only while it holds the statement", () => {
+  const kept = { bytes: 0, bytesMax: 500 };
+  const table = new StatementTable(new Kept({ kept }));
+  const id = table.add(statement("abc"));
+  throws(() => table.add(statement("x".repeat(LIMITS.preparedCharactersMax - 3))), /of all connections/);
+  deepStrictEqual([table.add(statement("d")), kept.bytes], [1, 404]);
+  deepStrictEqual([table.remove(id), table.remove(id), kept.bytes], [statement("abc"), undefined, 201]);
+});

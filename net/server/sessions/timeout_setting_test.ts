@@ -1,5 +1,6 @@
 /** Tests raised statement timeouts from the client to the executor, on in-process nodes with a manual clock. */
 import { deepStrictEqual, match, ok, rejects, strictEqual, throws } from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -82,4 +83,20 @@ Deno.test("a raised timeout holds for libSQL streams on a follower and for the c
   ok(Number(row!.statement_timeout) > LIMITS.requestMsMax);
   await rejects(cluster.finish(fixture.db.batch(["PRAGMA statement_timeout = 0"])), /request's timeout/);
   await cluster.close();
+});
+
+Deno.test("TimeoutSetting names its own syntax only in a statement timeout, and never shortens a commit", () => {
+  const setting = new TimeoutSetting({ role: "admin" }, "SET x");
+  for (const [ms, commitMs] of [[1, LIMITS.requestMsDefault], [0, LIMITS.adminRequestMsMax]] as const) {
+    setting.set(ms);
+    deepStrictEqual([setting.commitMs, setting.isDefault], [commitMs, false]);
+  }
+  const timedOut = new NodeError("statement_timeout", "raise the timeout", { field: "f" });
+  throws(() => setting.rethrow(timedOut), {
+    message: "raise the timeout with `SET x`",
+    details: { field: "f" },
+  });
+  for (const error of [new NodeError("timeout", "raise the timeout"), undefined]) {
+    throws(() => setting.rethrow(error), (thrown) => thrown === error);
+  }
 });

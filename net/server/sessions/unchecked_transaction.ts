@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
@@ -95,6 +96,8 @@ export class UncheckedTransaction implements Transaction {
 
   /** Replaces the current transaction. If the new one cannot begin, the snapshot remains usable. */
   async #begin(takesWriter: boolean, { timeoutMs, signal, noWait }: TransactionRunOptions): Promise<void> {
+    assert(!this.#hasWriter, "A transaction would discard its writes");
+    assert(!takesWriter || !this.isReadOnly, "A read-only transaction takes the write lock");
     const access = takesWriter ? "write" : "read";
     const options = { ...this.#options, access, timeoutMs, signal, noWait } as const;
     const next = await this.#node.beginTransaction(this.#database, options);

@@ -26,3 +26,14 @@ Deno.test("an error other than read_only fails the call without a write attempt"
     failed,
   );
 });
+
+Deno.test("WritingCalls remembers each procedure of each database separately, until it stops writing", async () => {
+  const calls = new WritingCalls();
+  const run = (database: string, name: string, query: () => unknown = () => "query") =>
+    calls.run(database, `CALL ${name}()`, query, () => Promise.resolve("write"));
+  await run("main", "shop.buy", () => Promise.reject(new NodeError("read_only", "it may write")));
+  const others = [run("other", "shop.buy"), run("main", "bank.buy"), run("main", "shop.list")];
+  assert.deepEqual(await Promise.all(others), ["query", "query", "query"]);
+  for (let i = 0; i < 1_000; i++) assert.equal(await run("main", "shop.buy"), "write");
+  for (let i = 0; i < 2; i++) assert.equal(await run("main", "shop.buy"), "query");
+});

@@ -1,0 +1,29 @@
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { ExpectedRetries } from "./expected_retries.ts";
+
+const FIRST = { sql: "SELECT ?", parameters: [1n] };
+
+Deno.test("ExpectedRetries matches each conflict once, by client, statement and parameters", () => {
+  const all = new ExpectedRetries();
+  const [own, other] = [all.of(() => "own"), all.of(() => "other")];
+  for (const conflicts of [2, 0]) own.add(FIRST, conflicts);
+  strictEqual(other.take(FIRST), undefined);
+  for (const change of [{ sql: "SELECT -?" }, { parameters: [2n] }]) {
+    strictEqual(own.take({ ...FIRST, ...change }), undefined);
+  }
+  deepStrictEqual([1, 2, 3].map(() => all.of(() => "own").take(FIRST)), [2, 0, undefined]);
+});
+
+Deno.test("ExpectedRetries keeps the latest 64 duplicates, and only the start of a large statement", () => {
+  const retries = new ExpectedRetries().of(() => "own");
+  for (let conflicts = 1; conflicts <= 65; conflicts++) retries.add(FIRST, conflicts);
+  strictEqual(retries.take(FIRST), 2);
+  for (const [length, expected] of [[1_008, undefined], [1_009, 1]] as const) {
+    retries.add({ sql: "x".repeat(length), parameters: [1] }, 1);
+    strictEqual(retries.take({ sql: "x".repeat(length), parameters: [2] }), expected);
+  }
+  for (const [length, expected] of [[1_023, undefined], [1_024, 1]] as const) {
+    retries.add({ ...FIRST, sql: `${"x".repeat(length)}a` }, 1);
+    strictEqual(retries.take({ ...FIRST, sql: `${"x".repeat(length)}b` }), expected);
+  }
+});

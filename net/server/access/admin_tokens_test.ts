@@ -59,6 +59,9 @@ Deno.test("a reload turns no comment into a token, and no token into a comment",
     ["#old", ["#note\n#old", "#old", "#note"], ["#old"]],
     ["#old", ["#note\n#other", "#note"], ["#old"]],
     ["#old", ["##old"], ["#old"]],
+    ["#old", ["#sixteen-letters"], ["#sixteen-letters"]],
+    ["#old", ["#fifteen-digits"], ["#old"]],
+    ["old", [`#${LONG}`], ["old"]],
     ["#old", ["#old", "", `#${LONG}`], [`#${LONG}`]],
     ["#old", ["#production", "#production\nnew"], ["new"]],
   ];
@@ -83,5 +86,44 @@ Deno.test("AdminTokenFile warns about a token that is short or looks like a comm
       event: (name, facts) => logged.push(name, JSON.stringify(facts).includes(token)),
     });
     deepStrictEqual(logged, ["secret_weak", false]);
+  }
+});
+
+Deno.test("AdminTokenFile checks its file once a second, and logs an error again after a recovery", () => {
+  const directory = Deno.makeTempDirSync();
+  const [path, clock, logged] = [`${directory}/token`, new ManualClock(), [] as string[]];
+  try {
+    Deno.mkdirSync(path);
+    const file = new AdminTokenFile({ path, tokens: [LONG] }, clock, { event: (name) => logged.push(name) });
+    const after = (byMs: number) => (clock.advance(byMs), [file.digests, logged.splice(0)]);
+    const [old, changed] = [[digestOf(LONG)], [digestOf("new")]];
+    deepStrictEqual(after(0), [old, ["token_file_unusable"]]);
+    Deno.removeSync(path);
+    Deno.writeTextFileSync(path, "new");
+    deepStrictEqual([after(999), after(1)], [[old, []], [changed, ["token_file_changed", "secret_weak"]]]);
+    Deno.removeSync(path);
+    Deno.mkdirSync(path);
+    deepStrictEqual(after(1_000), [changed, ["token_file_unusable"]]);
+    Deno.removeSync(path);
+    deepStrictEqual([after(1_000), after(1_000)], [[changed, ["token_file_unusable"]], [changed, []]]);
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
+});
+
+Deno.test("AdminTokenFile reads neither standard input nor a device that replaced its file", () => {
+  const directory = Deno.makeTempDirSync();
+  const [path, errors] = [`${directory}/token`, [] as unknown[]];
+  try {
+    const files = [path, "/dev/stdin"].map((path) =>
+      new AdminTokenFile({ path, tokens: [LONG] }, new ManualClock(), {
+        event: (_name, facts) => errors.push((facts as { error?: string }).error),
+      })
+    );
+    Deno.symlinkSync("/dev/null", path);
+    for (const { digests } of files) deepStrictEqual(digests, [digestOf(LONG)]);
+    deepStrictEqual(errors, ["it is not a regular file"]);
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
   }
 });

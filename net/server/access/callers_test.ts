@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { SignJWT } from "jose";
 import { TRUSTED_CALLER } from "../../../core/base/caller.ts";
+import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { toRows } from "../../../core/base/settings.ts";
+import { CREATION_RATE_LIMIT } from "../../../core/base/tables/first_use.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
@@ -11,6 +13,7 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { Access } from "./access.ts";
+import { callerOf, userOf, withoutDiagnostics } from "./callers.ts";
 import { SignedTokens } from "./signed_tokens.ts";
 
 const PROCEDURES = `
@@ -97,4 +100,50 @@ Deno.test("a procedure receives its caller in queries, writes and transactions, 
     assert.deepEqual(resultOf(fields), { internal: true });
   }
   await cluster.close();
+});
+
+Deno.test("callerOf() names the tenant of the called database, and follows that database's permissions", () => {
+  const user = { subject: "ann", claims: "{}" };
+  const grants = [
+    { database: "b", right: "read" },
+    { database: "a", right: "call", tenant: "A" },
+    { database: "b", right: "call", tenant: "B" },
+    { database: "c", right: "write" },
+  ] as const;
+  const principal = { id: undefined, role: "client", grants, user } as const;
+  assert.deepEqual(["a", "b", "c"].map((database) => callerOf(principal, database)), [
+    { user: { ...user, tenant: "A" }, mayRunInternal: false, seesDiagnostics: false },
+    { user: { ...user, tenant: "B" }, mayRunInternal: false, seesDiagnostics: true },
+    { user, mayRunInternal: true, seesDiagnostics: true },
+  ]);
+  const users = ([null, "unknown"] as const).map((user) => callerOf({ ...principal, user }, "a").user);
+  assert.deepEqual(users, [undefined, "unknown"]);
+});
+
+Deno.test("userOf() needs a subject, and claims within the limit", () => {
+  for (const subject of ["", 7, undefined]) assert.equal(userOf(subject, "{}"), null);
+  assert.deepEqual([userOf("ann", "{}", 2), userOf("ann", "{}", 1)], [
+    { subject: "ann", claims: "{}" },
+    "unknown",
+  ]);
+});
+
+Deno.test("withoutDiagnostics() removes source locations, output and everything about the cluster", () => {
+  const visible = (error: NodeError) => {
+    const { code, message, details } = withoutDiagnostics(error);
+    assert.equal(code, error.code);
+    return [message, details];
+  };
+  const text = "failed (a.ts:1) here (cart.ts:12)";
+  const hidden = { printed: "output", leader: "10.0.0.1", thrown: { stack: "at cart.ts:12", name: "Own" } };
+  assert.deepEqual(visible(new NodeError("procedure_failed", text, { ...hidden, field: "f" })), [
+    "failed (a.ts:1) here",
+    { field: "f", thrown: { name: "Own" } },
+  ]);
+  assert.deepEqual(visible(new NodeError("sql_error", text)), [text, {}]);
+  for (const code of ["not_leader", "commit_unknown", "internal", "engine_failed"] as const) {
+    assert.deepEqual(visible(new NodeError(code, text)), [ERROR_CODES[code].meaning, {}]);
+  }
+  const limit = { name: CREATION_RATE_LIMIT, value: 1 };
+  assert.deepEqual(visible(new NodeError("rate_limited", text, { limit })), [text, { limit }]);
 });

@@ -1,4 +1,6 @@
 import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
+import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -53,4 +55,31 @@ Deno.test("links expire after a minute and are limited in number", async () => {
     await rejects(cluster.finish(links!.take(first, false)), { code: "not_found" });
     strictEqual(typeof links!.make(DOWNLOAD), "string");
   });
+});
+
+Deno.test("each link lasts exactly a minute, and a malformed ID is not sent to any node", async () => {
+  const [node, clock] = [new FakeNodeService(), new ManualClock()];
+  const links = new DownloadLinks(node, clock, new SeededRandom(1));
+  const first = links.make(DOWNLOAD);
+  clock.advance(1);
+  const second = links.make({ ...DOWNLOAD, database: "blog" });
+  clock.advance(LIMITS.downloadLinkMsMax - 1);
+  await rejects(links.take(first, true), { code: "not_found" });
+  strictEqual((await links.take(second, true)).database, "blog");
+  for (const id of [`0${second}`, `${second}x`, `x${second}`]) {
+    await rejects(links.take(id, true), { code: "not_found", cause: undefined });
+  }
+});
+
+Deno.test("signed tokens with different grants have separate shares, and expired links free a share", () => {
+  const clock = new ManualClock();
+  const links = new DownloadLinks(new FakeNodeService(), clock, new SeededRandom(1));
+  const make = (database: string, id?: string) =>
+    links.make({ ...DOWNLOAD, principal: { id, role: "client", grants: [{ database, right: "read" }] } });
+  for (let i = 0; i < LIMITS.downloadLinksMax / 2; i++) make("shop");
+  const limit = { name: "downloadLinksMax", value: 1_000 };
+  throws(() => make("shop"), { code: "queue_full", message: /500 of them/, details: { limit } });
+  for (const id of [make("blog"), make("shop", "0123456789ab")]) match(id, /^1-/);
+  clock.advance(LIMITS.downloadLinkMsMax);
+  match(make("shop"), /^1-/);
 });

@@ -39,3 +39,14 @@ Deno.test("a token's database pages are full and contain only its own databases"
   }
   await cluster.close();
 });
+
+Deno.test("grantedRanges() narrows each scan to the requested range, and keeps the larger of two limits", () => {
+  const range = { prefix: "ab", after: "abc", limit: 3 };
+  assert.deepEqual(grantedRanges(grantsOf(["b*", "abb", "c"]), range), [{
+    prefix: "abb",
+    after: "abc",
+    limit: 1,
+  }]);
+  assert.deepEqual(grantedRanges(grantsOf(["a*", "ab"]), range), [{ ...range, limit: 4 }]);
+  assert.deepEqual(grantedRanges(grantsOf(["a*x", "a*"]), range), [{ ...range, limit: undefined }]);
+});

@@ -22,7 +22,7 @@ Deno.test("a claim selects no pattern, template, shared database or rollback cop
 
 Deno.test("GrantRules names the missing claim or grant", () => {
   const cases: readonly (readonly [GrantRules, unknown, string, string, RegExp])[] = [
-    [SINGLE, undefined, "desk", "team-red", /"teams" claim is missing/],
+    [SINGLE, undefined, "desk", "team-red", /"teams" claim is missing$/],
     [
       new GrantRules([{ ...TEAMS, claim: "teams|al" }]),
       ["red"],
@@ -30,6 +30,7 @@ Deno.test("GrantRules names the missing claim or grant", () => {
       "team-red",
       /if \|al is meant as a filter/,
     ],
+    [ALL, Array(256).fill("blue"), "desk", "team-red", /does not name "red" under the filter all$/],
     [SINGLE, ["red"], "desk", "team-red", /is an array, which needs --jwks-grant/],
     [SINGLE, "blue", "desk", "team-red", /does not name "red"/],
     [SINGLE, "red", "chat", "team-red", /--jwks-call does not list the module chat/],
@@ -121,4 +122,53 @@ Deno.test("only a grant with a filter reads a field of a URL-namespaced claim", 
     const reason = rules.explain({ id: undefined, role: "client", grants: [], user }, "desk", "team-red");
     assert.ok(reason.endsWith(`use team-{${claim}|all} in --jwks-grant`), reason);
   }
+});
+
+Deno.test("a grant carries its rule's modules and template, and the claim's value unless the rule is single", () => {
+  const template = { from: "base", prefix: "team-", suffix: "-db", countMax: 1, perMinuteMax: 1 };
+  const rule = { ...TEAMS, suffix: "-db", template };
+  const grant = { database: "team-red-db", right: "call", modules: ["desk"], template };
+  const grantsOf = (more: Partial<GrantRule>, teams: string) =>
+    new GrantRules([{ ...rule, ...more }]).grantsOf({ teams });
+  assert.deepEqual(grantsOf({ filter: "prefix:/" }, "/red"), [{ ...grant, tenant: "red" }]);
+  assert.deepEqual(grantsOf({ isSingle: true }, "red"), [grant]);
+  // The first 40 digits of SHA-256("abc") name stored databases.
+  assert.equal(
+    grantsOf({ filter: "hash" }, "abc")[0]?.database,
+    "team-ba7816bf8f01cfea414140de5dae2223b00361a3-db",
+  );
+  assert.deepEqual(RULES.grantsOf({}), [{ database: "team-all", right: "call", modules: ["people"] }]);
+  const rules = new GrantRules([rule]);
+  assert.deepEqual(["team-red-db", "team-red", "red-db"].map((name) => rules.claimFor(name)), [
+    "teams",
+    undefined,
+    undefined,
+  ]);
+});
+
+Deno.test("a claim's path follows only own fields of objects, and selects no settings database", () => {
+  for (const org of [null, "text", Object.create({ id: "red" })]) {
+    assert.deepEqual(selected({ claim: "org.id" }, { org }), []);
+  }
+  assert.deepEqual(selected({ claim: "org.id", filter: "all" }, { org: { id: "red" }, undefined: "x" }), [
+    "team-red",
+  ]);
+  const nested = { "https://app": { "example/org": { id: "red" } } };
+  assert.deepEqual(selected({ claim: "https://app.example/org.id", filter: "all" }, nested), ["team-red"]);
+  assert.deepEqual(selected({ prefix: "" }, { teams: ["_walraft", "red"] }), ["red"]);
+});
+
+Deno.test("only Cognito's claim has social groups, and only a single rule can select a rollback copy", () => {
+  const [group, copy] = ["us-east-1_Ab1_Google", "red-undone-20261220-101500"];
+  assert.deepEqual(selected({}, { teams: group }), [`team-${group}`]);
+  assert.deepEqual(
+    selected({ claim: "cognito:groups", filter: "prefix:us-" }, { "cognito:groups": [group, "us-a"] }),
+    ["team-a"],
+  );
+  assert.deepEqual(selected({ isSingle: true }, { teams: copy }), [`team-${copy}`]);
+  const user = { subject: "ann", claims: '{"teams":null}' };
+  const explain = (database: string) =>
+    RULES.explain({ id: undefined, role: "client", grants: [], user }, "desk", database);
+  assert.match(explain(`team-${copy}`), /no claim can select/);
+  assert.equal(explain("team-red"), 'its "teams" claim is missing');
 });

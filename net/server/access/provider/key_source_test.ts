@@ -9,13 +9,16 @@ Deno.test("keySource() limits size and time, and follows no redirect", async () 
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, ({ url }) => {
     if (url.endsWith("/moved")) return new Response(null, { status: 302, headers: { location: "/keys" } });
     if (url.endsWith("/large")) return new Response("x".repeat(LIMITS.jwksBytesMax + 1));
+    if (url.endsWith("/largest")) return new Response("x".repeat(LIMITS.jwksBytesMax));
     if (url.endsWith("/slow")) clock.advance(LIMITS.jwksFetchMsMax);
     return new Response("keys");
   });
   const read = (path: string) => keySource(new URL(`http://127.0.0.1:${server.addr.port}${path}`), clock)();
   assert.equal(await read("/keys"), "keys");
   await assert.rejects(read("/moved"), /status 302/);
+  assert.equal((await read("/largest")).length, LIMITS.jwksBytesMax);
   await assert.rejects(read("/large"), /exceeds 262144 bytes/);
+  assert.equal(clock.timerCount, 0);
   await assert.rejects(read("/slow"), /timed out after 5000 ms/);
 });
 

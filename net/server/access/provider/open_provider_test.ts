@@ -21,3 +21,32 @@ Deno.test("openProvider() warns if an unsafe claim selects the database", async 
     "jwks_groups_unfiltered",
   ]);
 });
+
+Deno.test("openProvider() fails for an unusable file, and warns about ignored options but not filtered groups", async () => {
+  const keys = await Deno.makeTempFile();
+  const logged: string[] = [];
+  const rules = [{
+    prefix: "team-",
+    claim: "cognito:groups",
+    filter: "prefix:team-",
+    suffix: "",
+    modules: [],
+  }] as const;
+  const options = {
+    keys,
+    issuer: "i",
+    audiences: ["a"],
+    audienceClaim: "aud",
+    rules,
+    ignoredDatabases: ["old"],
+  };
+  try {
+    await assert.rejects(
+      openProvider(options, new ManualClock(), { event: (name) => logged.push(name) }),
+      /for --jwks-file: the content is not a JSON Web Key Set/,
+    );
+  } finally {
+    await Deno.remove(keys);
+  }
+  assert.deepEqual(logged, ["jwks_database_repeated", "jwks_unavailable"]);
+});

@@ -27,7 +27,7 @@ function provider(options: Partial<ProviderOptions> = {}) {
   };
   const tokens = new ProviderTokens({ ...defaults, rules: [], ...options }, keys, clock);
   const verify = async (token: string | Promise<string>) => await tokens.verify(await token);
-  return { clock, key, server, events, keys, verify };
+  return { clock, key, server, events, keys, tokens, verify };
 }
 
 Deno.test("a provider's token identifies a user and grants nothing by default", async () => {
@@ -181,4 +181,37 @@ Deno.test("a grant with a filter admits larger tokens, also to a shared database
     "team-red",
   ]);
   await assert.rejects(verify(key.sign({ more: "x".repeat(16_384) })), /exceed 16384 characters$/);
+});
+
+Deno.test("a provider's token is cached until ten seconds after its expiry, and only for the same keys", async () => {
+  const { clock, key, server, keys, tokens, verify } = provider();
+  const [short, lasting] = [await key.sign({ exp: clock.wallMs() / 1000 }), await key.sign(FAR)];
+  const principal = await verify(short);
+  await verify(lasting);
+  clock.advance(9_999);
+  assert.equal(tokens.verify(short), principal);
+  clock.advance(1);
+  await assert.rejects(verify(short), /it has expired/);
+  server.text = keySetText();
+  await keys.reload();
+  await assert.rejects(verify(lasting), UNAUTHORIZED);
+});
+
+Deno.test("a provider's token is rejected while its session is pending, and keys without IDs give the real reason", async () => {
+  const { clock, server, verify } = provider({ rejectsBoundTokens: true });
+  const keys = [new SigningKey(clock, undefined), new SigningKey(clock, undefined)] as const;
+  server.text = keySetText(...keys);
+  const { user, role } = await verify(keys[1].sign());
+  assert.deepEqual([role, (user as { subject: string }).subject], ["client", "ann"]);
+  assert.equal((await verify(keys[1].sign({ sts: "active", cnf: null }))).isEndUser, true);
+  await assert.rejects(verify(keys[1].sign({ sts: "pending" })), { ...UNAUTHORIZED, message: /pending/ });
+  await assert.rejects(verify(keys[1].sign({ exp: 1 })), /it has expired/);
+  await assert.rejects(verify(new SigningKey(clock, undefined).sign()), /does not match any/);
+});
+
+Deno.test("ProviderTokens recognizes its issuer's tokens without verifying them", async () => {
+  const { key, tokens } = provider();
+  const candidates = [await key.sign(), await key.sign({ exp: 1 }), await key.sign({ iss: "other" }), "eyJ"];
+  await tokens.verify(candidates[0]!);
+  assert.deepEqual(candidates.map((token) => tokens.isIssuerOf(token)), [true, true, false, false]);
 });

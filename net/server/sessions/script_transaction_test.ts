@@ -247,3 +247,10 @@ Deno.test("a transaction's error or end keeps the temporary objects of its scrip
   await run(`COMMIT; BEGIN; ROLLBACK`);
   deepStrictEqual([session.temporary.isEmpty, session.temporary.hasDiscarded], [false, false]);
 });
+
+Deno.test("a failed COMMIT without temporary objects leaves a script's transaction open", async () => {
+  const { node, session, runScript } = open();
+  node.fail("commit", FAILED);
+  await rejects(runScript("BEGIN; COMMIT"), FAILED);
+  deepStrictEqual([session.hasTransaction, node.transaction.isOpen], [true, true]);
+});

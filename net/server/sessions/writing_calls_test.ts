@@ -35,5 +35,6 @@ Deno.test("WritingCalls remembers each procedure of each database separately, un
   const others = [run("other", "shop.buy"), run("main", "bank.buy"), run("main", "shop.list")];
   assert.deepEqual(await Promise.all(others), ["query", "query", "query"]);
   for (let i = 0; i < 1_000; i++) assert.equal(await run("main", "shop.buy"), "write");
-  for (let i = 0; i < 2; i++) assert.equal(await run("main", "shop.buy"), "query");
+  assert.deepEqual(await Promise.all([run("main", "shop.buy"), run("main", "shop.buy")]), ["query", "write"]);
+  assert.equal(await run("main", "shop.buy"), "query");
 });

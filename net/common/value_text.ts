@@ -40,18 +40,31 @@ export function csvField(text: string, delimiter = ","): string {
   return isPlain ? text : `"${text.replaceAll('"', '""')}"`;
 }
 
+export const quoteText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+
 /**
- * Characters that cannot appear literally in a SQL script. SQLite ends a statement at NUL, and the SQLite
- * shell drops a CR before a line feed.
+ * Characters that cannot appear literally in a SQL script, and their escapes. The SQLite shell drops a CR before a
+ * line feed, and SQLite ends a statement at NUL.
  */
-const UNSAFE = /[\0\r]/;
+const UNSAFE: readonly (readonly [character: string, escape: string])[] = [["\r", "\\r"], ["\0", "\\0"]];
+
+/** Unlike a cast from a blob, `replace` gives the same text in UTF-8 and UTF-16 databases. */
+function textLiteral(text: string): string {
+  let [escaped, before, after] = [text, "", ""];
+  for (const [character, escape] of UNSAFE) {
+    if (!text.includes(character)) continue;
+    let unused = escape;
+    for (let count = 1; text.includes(unused); count++) unused = `${escape}${count}`;
+    escaped = escaped.replaceAll(character, unused);
+    before += "replace(";
+    after += `,'${unused}',char(${character.charCodeAt(0)}))`;
+  }
+  return before + quoteText(escaped) + after;
+}
 
 /** Returns a SQL expression that evaluates to exactly this value. */
 export function sqlLiteral(value: SqlValue): string {
-  if (typeof value === "string") {
-    if (!UNSAFE.test(value)) return `'${value.replaceAll("'", "''")}'`;
-    return `CAST(x'${toHex(new TextEncoder().encode(value))}' AS TEXT)`;
-  }
+  if (typeof value === "string") return textLiteral(value);
   if (typeof value === "number" && !Number.isFinite(value)) return value > 0 ? "1e999" : "-1e999";
   return formatValue(value);
 }

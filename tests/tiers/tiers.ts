@@ -28,7 +28,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/releases\/behavior_test\.ts$/, CI],
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
-  [/\/(program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
+  [/\/(dump_database|program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
   // The tests in these in-process files take seconds each.
   [
     /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|inline_handover|rollbacks_random|spilled_readers)_test\.ts$/,

@@ -2,7 +2,7 @@
  * Rewrites a dump from Python's `iterdump()`, so that its virtual tables have the same form as in sqlite3's
  * `.dump`.
  */
-import { quoteName, sqlLiteral } from "../../common/value_text.ts";
+import { quoteName, quoteText } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { ENTRY, SHADOW } from "./virtual_tables.ts";
 
@@ -55,7 +55,7 @@ export class PythonDump {
     }
     if (!table.shadows.has(shadow)) return undefined;
     this.#created.delete(owner);
-    const values = `'table',${sqlLiteral(owner)},${sqlLiteral(owner)},0,${sqlLiteral(table.sql)}`;
+    const values = `'table',${quoteText(owner)},${quoteText(owner)},0,${quoteText(table.sql)}`;
     return [
       `DROP TABLE ${quoteName(owner)}`,
       "PRAGMA writable_schema=ON",

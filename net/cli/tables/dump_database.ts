@@ -1,10 +1,10 @@
 /** Dumps a database in sqlite3's `.dump` format, which sqlite3, `walraft load` and the shell can read. */
-import { Buffer } from "node:buffer";
 import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
-import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
-import { quoteName, sqlLiteral } from "../../common/value_text.ts";
+import { StatementScanner } from "../../../core/sql_text/statements.ts";
+import { quoteText, sqlLiteral } from "../../common/value_text.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import type { CopiedDatabase } from "./copied_database.ts";
+import { dumpRows, ROW_CHARACTERS_MAX } from "./dump_rows.ts";
 
 interface SchemaEntry {
   readonly type: string;
@@ -12,17 +12,19 @@ interface SchemaEntry {
   readonly sql: string;
 }
 
-/** A GLOB pattern for text with a character outside ASCII. */
-const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
-
 const isVirtual = (sql: string): boolean => /^CREATE\s+VIRTUAL\s+TABLE/i.test(sql);
 
 /**
  * Yields the script in chunks.
  *
  * @param patterns LIKE patterns for table names; if empty, everything is dumped
+ * @param rowCharactersMax a longer row is written in parts
  */
-export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = []): Generator<string> {
+export function* dumpDatabase(
+  db: CopiedDatabase,
+  patterns: readonly string[] = [],
+  rowCharactersMax: number = ROW_CHARACTERS_MAX,
+): Generator<string> {
   const entries = readSchema(db, patterns);
   if (patterns.length > 0 && entries.length === 0) {
     throw new Error(`Cannot dump ${patterns.join(", ")}: there is no such table`);
@@ -33,19 +35,26 @@ export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = 
   for (const { name, sql } of tables) {
     if (isVirtual(sql)) {
       // Dump only the definition of a virtual table. Its rows are dumped later, as part of its shadow tables.
-      const entry = `'table',${sqlLiteral(name)},${sqlLiteral(name)},0,${sqlLiteral(sql)}`;
+      const entry = `'table',${quoteText(name)},${quoteText(name)},0,${quoteText(sql)}`;
       yield "PRAGMA writable_schema=ON;\n";
       yield `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES(${entry});\n`;
       continue;
     }
-    yield `${sql.replace(/^CREATE TABLE (?=['"])/, "CREATE TABLE IF NOT EXISTS ")};\n`;
-    yield* dumpRows(db, name);
+    yield terminated(sql.replace(/^CREATE TABLE (?=['"])/, "CREATE TABLE IF NOT EXISTS "));
+    yield* dumpRows(db, name, rowCharactersMax);
   }
   yield* dumpSequences(db, tables, patterns.length === 0);
-  for (const { type, sql } of entries) if (type !== "table") yield `${sql};\n`;
+  for (const { type, sql } of entries) if (type !== "table") yield terminated(sql);
   if (hasVirtual) yield "PRAGMA writable_schema=OFF;\n";
   if (patterns.length === 0) yield* dumpHeaderFields(db);
   yield "COMMIT;\n";
+}
+
+/** Adds the semicolon. A stored definition can end inside a comment, which must be closed first. */
+function terminated(sql: string): string {
+  const scanner = new StatementScanner(`${sql};`);
+  if (scanner.next(true) !== undefined) return `${sql};\n`;
+  return `${sql}${scanner.open === "comment" ? "*/" : "\n"};\n`;
 }
 
 /** Dumps the header fields that sqlite3 omits. Applications keep their schema version there. */
@@ -74,49 +83,6 @@ function readSchema(db: CopiedDatabase, patterns: readonly string[]): SchemaEntr
       ).map(([type, name, sql]) => ({ type, name, sql }) as unknown as SchemaEntry)
     );
   return [...entries, ...missing.filter(({ name }) => !entries.some((entry) => entry.name === name))];
-}
-
-function* dumpRows(db: CopiedDatabase, table: string): Generator<string> {
-  const info = db.all("SELECT name, hidden, pk, type FROM pragma_table_xinfo(?) ORDER BY cid", [table]);
-  const stored = info.filter(([, hidden]) => hidden === 0n).map(([name]) => String(name));
-  const rowid = hiddenRowid(db, table, info);
-  const names = [...(rowid === undefined ? [] : [rowid]), ...stored.map(quoteName)];
-  const isAll = rowid === undefined && stored.length === info.length;
-  const start = `INSERT INTO ${quoteName(table)}${isAll ? "" : `(${names.join(",")})`} VALUES(`;
-  // The driver truncates text at its first NUL and replaces invalid UTF-8, so such text is also read as hex.
-  const bytes = stored.map(quoteName).map((name) =>
-    `iif(typeof(${name}) = 'text' AND (instr(CAST(${name} AS BLOB), x'00') OR ${name} GLOB ${NON_ASCII}), hex(${name}), '')`
-  ).join(" || ',' || ");
-  const { rows } = db.query(`SELECT ${names.join(", ")}, ${bytes} FROM ${quoteName(table)}`);
-  for (const chunk of rows) yield chunk.map((row) => `${start}${toLiterals(row, names.length)});\n`).join("");
-}
-
-function toLiterals(row: SqlRowArray, width: number): string {
-  const hex = String(row[width]).split(",");
-  const from = width - hex.length;
-  return row.slice(0, width).map((value: SqlValue, i) => {
-    const bytes = hex[i - from] ?? "";
-    const isAltered = typeof value === "string" && bytes !== "" &&
-      (value.includes("\ufffd") || 2 * Buffer.byteLength(value) !== bytes.length);
-    return isAltered ? `CAST(x'${bytes}' AS TEXT)` : sqlLiteral(value);
-  }).join(",");
-}
-
-/**
- * Returns a column name for the table's rowid, or undefined if the dump can omit rowids. Rowids are included
- * if the rows would otherwise be renumbered on load, because full-text tables refer to rows by rowid.
- */
-function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
-  const keys = info.filter(([, , position]) => position !== 0n);
-  const isAlias = keys.length === 1 && /^INTEGER$/i.test(String(keys[0]?.[3]));
-  const [row] = db.all("SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?", [table]);
-  if (isAlias || row?.[0] !== 0n) return undefined;
-  const taken = new Set(info.map(([name]) => String(name).toLowerCase()));
-  const rowid = ["rowid", "_rowid_", "oid"].find((name) => !taken.has(name));
-  if (rowid === undefined) return undefined;
-  const [counts] = db.all(`SELECT count(*), max(${rowid}), min(${rowid}) FROM ${quoteName(table)}`);
-  const isDense = counts?.[0] === 0n || (counts?.[0] === counts?.[1] && counts?.[2] === 1n);
-  return isDense ? undefined : rowid;
 }
 
 /** Dumps the AUTOINCREMENT counters, which prevent the IDs of deleted rows from being reused. */

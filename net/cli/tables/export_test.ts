@@ -34,7 +34,7 @@ Deno.test("a dump preserves text that is not valid UTF-8", async () => {
   await runCommand("export", node.url, "shop", file, "--replace");
   const out = await Deno.readTextFile(file);
   await Deno.remove(file);
-  match(out, /VALUES\(CAST\(x'4DF86C' AS TEXT\),'é',CAST\(x'610062' AS TEXT\)\)/);
+  match(out, /VALUES\(CAST\(x'4DF86C' AS TEXT\),'é',replace\('a\\0b','\\0',char\(0\)\)\)/);
 });
 
 /** A node that responds to successive queries with these bodies. */

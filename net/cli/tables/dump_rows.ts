@@ -1,0 +1,106 @@
+/** Writes a table's rows as INSERT statements that reproduce every value, whatever the database's text encoding. */
+import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
+import { quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
+import type { CopiedDatabase } from "./copied_database.ts";
+import { dumpedReal } from "./dumped_real.ts";
+import { CHUNK_BYTES } from "./result_chunks.ts";
+import { storedRows, StoredText, type StoredValue } from "./stored_rows.ts";
+
+/** The length of a row's literals. It leaves space for the column names within the statement limit of `load`. */
+export const ROW_CHARACTERS_MAX = 60 * 1024 * 1024;
+
+/** @param charactersMax a longer row is written in parts */
+export function* dumpRows(db: CopiedDatabase, table: string, charactersMax: number): Generator<string> {
+  const info = db.all("SELECT name, hidden, pk FROM pragma_table_xinfo(?) ORDER BY cid", [table]);
+  const stored = info.filter(([, hidden]) => hidden === 0n).map(([name]) => quoteName(String(name)));
+  const rowid = hiddenRowid(db, table, info);
+  const names = rowid === undefined ? stored : [rowid, ...stored];
+  const isAll = rowid === undefined && stored.length === info.length;
+  const start = `INSERT INTO ${quoteName(table)}${isAll ? "" : `(${names.join(",")})`} VALUES(`;
+  let chunk = "";
+  for (const row of storedRows(db, table, stored, rowid)) {
+    const literals = literalsOf(row, charactersMax);
+    if (literals !== undefined) chunk += `${start}${literals});\n`;
+    if (literals !== undefined && chunk.length < CHUNK_BYTES) continue;
+    yield chunk;
+    chunk = "";
+    if (literals === undefined) yield* dumpLargeRow(start, row, unusedName(db), charactersMax);
+  }
+  yield chunk;
+}
+
+/** Returns undefined if the literals would be too long. */
+function literalsOf(row: readonly StoredValue[], charactersMax: number): string | undefined {
+  // Test the size first, because the literals may not fit in a string.
+  if (row.reduce((sum: number, value) => sum + sizeOf(value), 0) > charactersMax) return undefined;
+  const literals = row.map(literalOf).join(",");
+  return literals.length > charactersMax ? undefined : literals;
+}
+
+function sizeOf(value: StoredValue): number {
+  if (value instanceof StoredText) return value.utf8.length;
+  return typeof value === "string" || value instanceof Uint8Array ? value.length : 0;
+}
+
+function literalOf(value: StoredValue): string {
+  if (typeof value === "number") return dumpedReal(value);
+  if (!(value instanceof StoredText)) return sqlLiteral(value);
+  const text = value.decode();
+  return text === undefined ? `CAST(x'${toHex(value.utf8).toUpperCase()}' AS TEXT)` : sqlLiteral(text);
+}
+
+/** Collects a row's strings and blobs in a temporary table, from which SQLite joins them. */
+function* dumpLargeRow(
+  start: string,
+  row: readonly StoredValue[],
+  table: string,
+  charactersMax: number,
+): Generator<string> {
+  const partBytes = Math.min(charactersMax, CHUNK_BYTES);
+  // A UTF-16 database would convert the parts while it joins them.
+  const check = `CONSTRAINT "large values need a UTF-8 database" CHECK (hex('a') = '61')`;
+  yield `CREATE TEMP TABLE ${table}(field, part, ${check});\n`;
+  const literals: string[] = [];
+  for (const [field, value] of row.entries()) {
+    if (sizeOf(value) === 0) {
+      literals.push(literalOf(value));
+      continue;
+    }
+    const bytes = value instanceof StoredText ? value.utf8 : bytesOf(value);
+    for (let at = 0; at < bytes.length; at += partBytes) {
+      yield `INSERT INTO temp.${table} VALUES(${field},x'${toHex(bytes.subarray(at, at + partBytes))}');\n`;
+    }
+    const type = value instanceof Uint8Array ? "BLOB" : "TEXT";
+    literals.push(`(SELECT CAST(group_concat(part,'') AS ${type}) FROM temp.${table} WHERE field=${field})`);
+  }
+  yield `${start}${literals.join(",")});\nDROP TABLE temp.${table};\n`;
+}
+
+function bytesOf(value: SqlValue): Uint8Array {
+  return value instanceof Uint8Array ? value : new TextEncoder().encode(String(value));
+}
+
+/** Returns a name for a temporary table that hides none of the database's own. */
+function unusedName(db: CopiedDatabase): string {
+  let name = "dump_parts";
+  while (db.all("SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE", [name]).length > 0) name += "_";
+  return name;
+}
+
+/**
+ * Returns a column name for the table's rowid, or undefined if the dump can omit rowids. Rowids are included
+ * if the rows would otherwise be renumbered on load, because full-text tables refer to rows by rowid.
+ */
+function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
+  // A primary key without an index is the rowid itself.
+  const isAlias = info.some(([, , position]) => position !== 0n) &&
+    db.all("SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'", [table]).length === 0;
+  const [row] = db.all("SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?", [table]);
+  if (isAlias || row?.[0] !== 0n) return undefined;
+  const taken = new Set(info.map(([name]) => String(name).toLowerCase()));
+  const rowid = ["rowid", "_rowid_", "oid"].find((name) => !taken.has(name));
+  if (rowid === undefined) return undefined;
+  const [counts] = db.all(`SELECT count(*), max(${rowid}), min(${rowid}) FROM ${quoteName(table)}`);
+  const isDense = counts?.[0] === 0n || (counts?.[0] === counts?.[1] && counts?.[2] === 1n);
+  return isDense ? undefined : rowid;
+}

@@ -1,0 +1,86 @@
+/** Reads a table's exact values. The driver alone would truncate text at NUL, and replace invalid characters. */
+import { Buffer, isUtf8 } from "node:buffer";
+import type { SqlValue } from "../../client/mod.ts";
+import { quoteName } from "../../common/value_text.ts";
+import type { CopiedDatabase } from "./copied_database.ts";
+
+/** Text that may be invalid, or too long for a string. */
+export class StoredText {
+  readonly utf8: Uint8Array;
+
+  constructor(utf8: Uint8Array) {
+    this.utf8 = utf8;
+  }
+
+  /** Returns undefined if the text is not valid UTF-8. */
+  decode(): string | undefined {
+    return isUtf8(this.utf8) ? DECODER.decode(this.utf8) : undefined;
+  }
+}
+
+export type StoredValue = SqlValue | StoredText;
+
+const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
+/** A GLOB pattern for text with a character outside ASCII. */
+const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
+/** Longer text is always read as bytes. */
+const STRING_BYTES_MAX = 1024 * 1024;
+
+/**
+ * Yields the rows in storage order. Throws if not all of them can be read.
+ *
+ * @param columns quoted names
+ * @param rowid a name for the rowid, if each row is to begin with it
+ */
+export function* storedRows(
+  db: CopiedDatabase,
+  table: string,
+  columns: readonly string[],
+  rowid: string | undefined,
+): Generator<StoredValue[]> {
+  // A table can be as wide as a result, so a random prefix, not another column, distinguishes text from blobs.
+  const mark = `'${crypto.randomUUID()}'`;
+  const [prefix, encoding] = db.all(
+    `SELECT CAST(${mark} AS BLOB), encoding FROM pragma_encoding`,
+  )[0] as unknown as [Uint8Array, string];
+  const restore = (value: SqlValue): StoredValue =>
+    value instanceof Uint8Array && prefix.every((byte, at) => value[at] === byte)
+      ? new StoredText(toUtf8(value.subarray(prefix.length), encoding))
+      : value;
+  const results = columns.map((name) =>
+    `iif(typeof(${name}) = 'text' AND (octet_length(${name}) > ${STRING_BYTES_MAX} OR ` +
+    `instr(CAST(${name} AS BLOB), x'00') OR ${name} GLOB ${NON_ASCII}), CAST(${mark} || ${name} AS BLOB), ${name})`
+  );
+  const select = (list: string): IteratorObject<readonly SqlValue[], undefined> =>
+    Iterator.from(db.query(`SELECT ${list} FROM ${quoteName(table)} NOT INDEXED`).rows).flatMap((rows) =>
+      rows
+    );
+  const rowids = rowid === undefined ? undefined : select(rowid);
+  let count = 0;
+  for (const row of select(results.join(", "))) {
+    count++;
+    yield rowids === undefined ? row.map(restore) : [rowids.next().value![0]!, ...row.map(restore)];
+  }
+  // Deno's driver ends an iteration without an error if the query fails on a row.
+  const total = Number(db.all(`SELECT count(*) FROM ${quoteName(table)}`)[0]?.[0]);
+  if (count === total) return;
+  throw new Error(
+    `Cannot dump table ${table}: only ${count} of ${total} rows could be read; copy the database with walraft backup`,
+  );
+}
+
+/** A surrogate without its partner becomes three bytes, as in SQLite's `char()`. */
+function toUtf8(bytes: Uint8Array, encoding: string): Uint8Array {
+  if (encoding === "UTF-8") return bytes;
+  const units = Buffer.from(bytes);
+  const text = (encoding === "UTF-16be" ? units.swap16() : units).toString("utf16le");
+  if (text.isWellFormed()) return Buffer.from(text);
+  return Buffer.concat(
+    text.split(/(\p{Cs})/u).map((part, at) => {
+      const unit = part.charCodeAt(0);
+      return at % 2 === 0
+        ? Buffer.from(part)
+        : Uint8Array.of(0xed, 0x80 | unit >> 6 & 0x3f, 0x80 | unit & 0x3f);
+    }),
+  );
+}

@@ -4,6 +4,8 @@ import { fileURLToPath } from "node:url";
 import type { Outcome, Request, Setup, TestName } from "./trial.ts";
 
 const PROGRAM = fileURLToPath(new URL("trial.ts", import.meta.url));
+/** An edit can make a loop allocate without end. */
+const HEAP_LIMIT = "--v8-flags=--max-old-space-size=768";
 /** This limit only detects a hang in the unedited source. */
 const UNEDITED_MS_MAX = 600_000;
 
@@ -18,7 +20,7 @@ export class TrialProcess implements Disposable {
   /** Starts a fresh process, and returns the tests that it found. */
   async start(): Promise<TestName[]> {
     this[Symbol.dispose]();
-    this.#child = spawn(Deno.execPath(), ["run", "--allow-all", "--no-check", PROGRAM], {
+    this.#child = spawn(Deno.execPath(), ["run", "--allow-all", "--no-check", HEAP_LIMIT, PROGRAM], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
     const tests = await this.#exchange<TestName[]>(this.#setup, UNEDITED_MS_MAX);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { idle } from "../../tests/support/call_script.ts";
 import { GroupSync } from "./group_sync.ts";
 
 interface Run {
@@ -42,4 +43,18 @@ Deno.test("GroupSync fails permanently after an error", async () => {
   await assert.rejects(group.run(), /broken/);
   assert.equal(runs.length, 1);
   await group.idle();
+});
+
+Deno.test("GroupSync starts a new run for each caller that arrives during a queued run", async () => {
+  const ends: (() => void)[] = [];
+  const group = new GroupSync(() => new Promise((resolve) => ends.push(resolve)));
+  let previous = group.run();
+  for (let count = 1; count <= 3; count++) {
+    const next = group.run();
+    ends.at(-1)!();
+    await previous;
+    previous = next;
+    await idle();
+    assert.equal(ends.length, count + 1);
+  }
 });

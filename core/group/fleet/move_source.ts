@@ -6,6 +6,7 @@ import { sleep } from "../../base/async/sleep.ts";
 import { clusterNamed, databaseMoving, type Placement } from "../../pages/placements.ts";
 import type { FleetSteps, PageChunk, Round, UnfinishedMove } from "../../service/fleet.ts";
 import { type FleetDeps, refusal, requireMembership, startOver } from "./fleet_deps.ts";
+import { assertMayBegin } from "./invariants.ts";
 import { type MoveSession, MoveSessions } from "./move_sessions.ts";
 import type { Owners } from "./owners.ts";
 import { PageRounds } from "./page_rounds.ts";
@@ -146,6 +147,7 @@ export class MoveSource {
       const suspension = placements.suspension?.();
       if (suspension !== undefined) throw suspension;
       const sealed: Placement = { name, state: "sealed", epoch, cluster, arrival: before?.arrival };
+      assertMayBegin(placements.at(name), sealed);
       const committed = catalog.fence.place({ placements: [sealed] }, deadlineMs);
       catalog.fence.closeWriter(rounds.database, databaseMoving(name));
       await committed;

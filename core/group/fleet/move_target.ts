@@ -8,6 +8,7 @@ import { encodePart } from "../../pages/entry_body.ts";
 import { databaseLost, type Placement } from "../../pages/placements.ts";
 import type { FleetSteps, PageChunk } from "../../service/fleet.ts";
 import { type FleetDeps, refusal, requireMembership, startOver } from "./fleet_deps.ts";
+import { assertMayBegin } from "./invariants.ts";
 import { type MoveSession, MoveSessions } from "./move_sessions.ts";
 import type { Owners } from "./owners.ts";
 import { CHUNK_BYTES, readPages } from "./page_rounds.ts";
@@ -156,6 +157,7 @@ export class MoveTarget {
       const { id: databaseId } = catalog.stagedOrThrow(copy.id);
       const arrival = { from: cluster, index: store.publishedIndex, wallMs: Math.floor(clock.wallMs()) };
       const arriving: Placement = { name, state: "arriving", epoch, cluster, arrival, databaseId };
+      assertMayBegin(store.placements.at(name), arriving);
       const committed = catalog.fence.place({ placements: [arriving] }, deadlineMs);
       session.hasArrived = true;
       this.sessions.end(move);

@@ -8,6 +8,7 @@ import { requireValidName } from "../database_name.ts";
 import type { NameClaims } from "../writes/write_fence.ts";
 import { type FleetDeps, requireMembership } from "./fleet_deps.ts";
 import type { Ownership } from "./fleet_store.ts";
+import { assertFollowsRecord, assertMayCompete } from "./invariants.ts";
 
 /** A claim is needed only until its database exists. A forgotten one costs three requests. */
 const CLAIMS_MAX = 10_000;
@@ -85,6 +86,7 @@ export class Owners implements NameClaims {
     // A cluster may act only on a placement that a majority has stored.
     await writes.confirmTip(deadlineMs);
     if (before === undefined || !isPending(before)) return;
+    assertMayCompete(store, before);
     const { cluster } = requireMembership(this.#deps, `move ${name}`);
     const { epoch, databaseId, arrival } = before;
     const stored = store.get(databaseId ?? 0);
@@ -103,6 +105,7 @@ export class Owners implements NameClaims {
     const after: Placement = record.cluster === cluster
       ? { name, state: hasData ? "here" : "lost", epoch, cluster, arrival }
       : { name, state: "away", epoch, cluster: record.cluster };
+    assertFollowsRecord(cluster, before, after, record);
     if (copy?.isStaged === true) await writes.catalog.finishMove(copy, after, deadlineMs);
     else await writes.catalog.fence.place({ placements: [after] }, deadlineMs);
     const hasMoved = (before.state === "sealed") === (after.state === "away");
@@ -146,6 +149,7 @@ export class Owners implements NameClaims {
     if (newest === undefined || newest.epoch === (before?.epoch ?? 0)) return;
     this.#requireUnchanged(name, before, term);
     const after = placementFrom(name, cluster, before, records, store.findAtTip(name) !== undefined);
+    assertFollowsRecord(cluster, before, after, newest);
     await writes.catalog.fence.place({ placements: [after] }, deadlineMs);
     if (after.state === "lost") events.event("database_lost", { database: name, epoch: after.epoch });
   }

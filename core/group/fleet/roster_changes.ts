@@ -17,6 +17,7 @@ import type { NamedCluster } from "../../service/fleet.ts";
 import { beginIndexRange } from "../storage/range_change.ts";
 import { pagesOf } from "../system_tables/kept_revocations.ts";
 import { type FleetDeps, ownEntry, refusal, requireMembership } from "./fleet_deps.ts";
+import { assertNextRoster } from "./invariants.ts";
 import type { StartupCheck } from "./startup_check.ts";
 
 /** The time after which a `found` step stops claiming names, so that the command can show progress. */
@@ -248,6 +249,7 @@ export class RosterChanges {
       const roster = await this.#read(action);
       const next = { ...roster, revision: roster.revision + 1, clusters: change(roster) };
       if (JSON.stringify(next.clusters) === JSON.stringify(roster.clusters)) return roster;
+      assertNextRoster(roster, next);
       if (await this.#deps.shared.addRoster(next)) return next;
     }
     throw new NodeError("timeout", `Cannot ${action}: other clusters keep changing the fleet; try again`);

@@ -3,6 +3,7 @@ import { timeText } from "../base/text/time_text.ts";
 import type { AsOf } from "../service/sql.ts";
 import { decodeDropNote, type DropNote } from "./drop_note.ts";
 import type { IsForeign } from "./history/foreign_files.ts";
+import { assertReaches } from "./invariants.ts";
 import type { LtxHeader } from "./ltx/header.ts";
 import { fileName, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
 import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files.ts";
@@ -138,6 +139,7 @@ export class StateSearch {
       this.#files.passOver(fileName(this.#files.database, next), "it is missing");
     }
     const chosen = filesUpTo(files, number);
+    assertReaches(chosen, number);
     return { files: chosen, header: await this.#files.header(chosen.at(-1) as StoredFile) };
   }
 

@@ -8,6 +8,7 @@ import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchivePeriods } from "../archive_options.ts";
 import { goneNames } from "../gone_names.ts";
+import { assertKeepsNewest } from "../invariants.ts";
 import { parseDroppedName, parseFileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 import type { CheckProgress, RunningCheck } from "../progress.ts";
@@ -197,8 +198,9 @@ export class DailyCheck {
       if (state !== undefined) await archiveOf(name).writeSnapshot(state).finally(() => state.view.close());
     }
     const oldest = oldestKept(files, keeping);
-    const expired = [...expiredFiles(files, keeping), ...drops.filter(({ last }) => last < oldest)];
-    await archiveOf(name).remove([expired], false);
+    const expired = expiredFiles(files, keeping);
+    assertKeepsNewest(files, expired);
+    await archiveOf(name).remove([[...expired, ...drops.filter(({ last }) => last < oldest)]], false);
   }
 
   /**

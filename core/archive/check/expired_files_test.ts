@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { fileOf } from "../../../tests/support/scripted_archive.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { restorableNumbers } from "../restore_plan.ts";
 import { MergeWindows, wholeSet } from "../write/merge_windows.ts";
@@ -61,4 +62,38 @@ Deno.test("expiredFiles() keeps a state within two level-1 windows of every poin
     }
     ok(removedCount > 400, `seed ${seed}: ${removedCount} were removed`);
   }
+});
+
+/** Parses files such as `9:1-4@20`, which was written at the time 20. */
+function listed(files: string, bytes = 1): ListedFile[] {
+  return files.split(" ").map((name) => {
+    const [file, writtenMs] = name.split("@");
+    return { ...fileOf(file!), name, writtenMs: Number(writtenMs), bytes };
+  });
+}
+
+Deno.test("expiredFiles() deletes exactly what an old snapshot or an old merged file replaces", () => {
+  for (
+    const [files, expired] of [
+      ["9:1-1@0 2@0 1:2-3@0 9:1-3@60 1:4-5@99", "9:1-1@0 2@0 1:2-3@0"],
+      ["9:1-1@0 2@0 9:1-3@61 4@99", ""],
+      ["9:1-1@0 2@61 9:1-3@0 4@99", ""],
+      ["9:1-1@0 2@0 9:1-2@0", "9:1-1@0"],
+      ["9:1-1@0 2@0 3@0 4@90 5@0 1:3-4@90 6@0", "3@0 4@90"],
+      ["9:1-1@0 2@0 3@91 1:2-3@90 2:2-3@0 4@0", "2@0"],
+      ["9:1-1@0 2@0 3@0 1:2-3@91 2:2-3@0 4@0", ""],
+      ["9:1-1@0 2@0 3@0 1:2-3@0", "2@0"],
+    ] as const
+  ) {
+    const found = expiredFiles(listed(files), { nowMs: 100, keepMs: 40, mergedKeepMs: 10 });
+    strictEqual(found.map(({ name }) => name).join(" "), expired, files);
+  }
+});
+
+Deno.test("needsSnapshot() turns true at half the snapshot's size or a quarter of the retention window", () => {
+  for (const [bytes, nowMs, isNeeded] of [[24, 9, false], [25, 9, true], [24, 10, true]] as const) {
+    const files = [...listed("9:1-1@0 9:1-2@0 2@0", 100), ...listed("3@0 4@0", bytes)];
+    strictEqual(needsSnapshot(files, { nowMs, keepMs: 40, mergedKeepMs: 10 }), isNeeded);
+  }
+  strictEqual(needsSnapshot(listed("2@0"), { nowMs: 0, keepMs: 40, mergedKeepMs: 10 }), true);
 });

@@ -3,6 +3,7 @@
  * the rest with real databases.
  */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { emptyDatabasePage } from "../../pages/database_header.ts";
 import { CRC_START } from "../ltx/crc64.ts";
 import { lockPage } from "../ltx/header.ts";
 import { framesIn } from "../ltx/packed_pages.ts";
@@ -34,4 +35,11 @@ Deno.test("findDifference() ignores the lock page", () => {
   });
   strictEqual(findDifference(pages, restored(), LOCK - 1, 5), undefined);
   strictEqual(findDifference(pages, restored(LOCK + 1), LOCK - 1, 5), LOCK + 1);
+});
+
+Deno.test("FilePages records the index and the size in page 1, which it generates for an empty database", () => {
+  const page = new FilePages(source, { index: 7, pageCount: 1, isEmpty: true }).read(1)!;
+  const view = new DataView(page.buffer);
+  deepStrictEqual([view.getUint32(24), view.getUint32(28)], [7, 1]);
+  deepStrictEqual(page.slice(0, 18), emptyDatabasePage(PAGE_SIZE).slice(0, 18));
 });

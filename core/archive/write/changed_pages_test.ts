@@ -1,11 +1,14 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { LIMITS } from "../../base/limits.ts";
 import type { Catalog } from "../../pages/catalog.ts";
 import {
+  decodeEntryBody,
   encodeActivate,
   encodeCreate,
   encodeDrop,
   encodePages,
   encodeRollback,
+  type PagesBody,
 } from "../../pages/entry_body.ts";
 import { PageStore, type StoredCheckpoint } from "../../pages/page_store.ts";
 import { ChangedPages } from "./changed_pages.ts";
@@ -185,4 +188,52 @@ Deno.test("ChangedPages does not use the last write's time for a later rename", 
   const started = new Bench([stored], { index: renamed, databases });
   for (const body of before.entries) started.append(body);
   deepStrictEqual([written, renamed].map((index) => started.changed.timeOf(id, index)), [1, undefined]);
+});
+
+Deno.test("ChangedPages forgets exactly what an upload or a progress note covers", () => {
+  const bench = new Bench();
+  const id = bench.create("a");
+  const first = bench.pages(id, [1]);
+  bench.since(id, id);
+  const second = bench.pages(id, [2]);
+  bench.changed.archivedThrough(first);
+  deepStrictEqual([bench.since(id, id), bench.since(id, first)], [undefined, [2]]);
+  bench.changed.archivedThrough(second);
+  deepStrictEqual([bench.since(id, second), bench.changed.count], [undefined, 0]);
+});
+
+Deno.test("ChangedPages tracks a transaction that fills a chunk of the feed", () => {
+  const bench = new Bench();
+  const id = bench.create("a");
+  const first = bench.pages(id, [1], 5_000);
+  const { changed, store } = bench;
+  changed.archived(id, first);
+  const { feed } = store.get(id)!;
+  const numbers = Array.from({ length: 8_191 }, (_, at) => at + 2);
+  const last = bench.pages(id, numbers, 9_000, 10_000_000);
+  changed.beginAt(first);
+  changed.published(id, first, 7, feed.readChunk(4_096, 8_192));
+  const { pages, leastCount } = changed.since(id, first)!;
+  deepStrictEqual([[...[...pages.chunks(9_000, 9_000)][0]!], leastCount], [numbers.slice(-4_096), 9_000]);
+  deepStrictEqual([changed.timeOf(id, last), changed.timeOf(id, last + 1)], [7, undefined]);
+});
+
+Deno.test("ChangedPages learns the smallest size from the log, and reports the drops that it forgets", () => {
+  const changed = new ChangedPages();
+  const frames = [{ pageNumber: 1, bytes: new Uint8Array(PAGE_SIZE) }];
+  for (const [at, pageCount] of [3, 9].entries()) {
+    const options = { databaseId: 1, pageSize: PAGE_SIZE, pageCount, entryBytesMax: 9_999, wallMs: 1 };
+    changed.read(1, 2 + at, decodeEntryBody(encodePages(frames, options)[0]!) as PagesBody);
+  }
+  strictEqual(changed.since(1, 1)?.leastCount, 3);
+  for (let index = 0; index <= LIMITS.databaseCountMax; index++) {
+    changed.freed({ name: `${index}`, index, timeMs: 1 });
+  }
+  changed.archivedThrough(0);
+  deepStrictEqual([changed.drops.size, changed.dropsFrom], [
+    LIMITS.databaseCountMax,
+    LIMITS.databaseCountMax,
+  ]);
+  changed.beginAt(7);
+  deepStrictEqual([changed.count, changed.drops.size, changed.dropsFrom], [0, 0, 7]);
 });

@@ -9,6 +9,7 @@ import type { ArchiveExecutors } from "../archive_executors.ts";
 import { writeDropNote } from "../drop_note.ts";
 import { type IsForeign, markOf } from "../history/foreign_files.ts";
 import type { OwnHistory } from "../history/own_history.ts";
+import { assertNextFiles, assertNextState } from "../invariants.ts";
 import { type LtxHeader, type Stamp, stateIdOf } from "../ltx/header.ts";
 import { type ArchiveFile, fileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo, ObjectStore } from "../object_store.ts";
@@ -289,6 +290,8 @@ export class DatabaseArchive {
       }
     }
     const plan = this.#plan(newest, header, view.database);
+    if (before !== undefined) assertNextState(before, header, sharesIndexes(newest));
+    assertNextFiles(newest.number, newest.isIntact && newest.standing === "own", plan);
     const hasSnapshot = plan.some(({ level }) => level === SNAPSHOT_LEVEL);
     const files: (ArchiveFile & FileChunks)[] = [];
     for (const { pages, base, ...file } of plan) {

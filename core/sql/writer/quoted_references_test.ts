@@ -17,7 +17,9 @@ const NESTED = [
   'CREATE VIEW v AS SELECT "email" FROM everyone',
 ];
 
-/** The last statement of each batch must fail. */
+const REPLACE = ["DROP VIEW v", 'CREATE VIEW v AS SELECT "name" FROM "person"'];
+
+/** Each batch would use or commit a name that has become a string. */
 const REJECTED: readonly (readonly string[])[] = [
   [VIEW, DROP],
   [VIEW, "alter table main.[person] drop EMAIL;"],
@@ -26,6 +28,24 @@ const REJECTED: readonly (readonly string[])[] = [
   [`CREATE TEMP ${TRIGGER}`, DROP],
   [...NESTED, DROP],
   [...NESTED, "ALTER TABLE person RENAME email TO address"],
+  [VIEW, DROP, "ALTER TABLE person RENAME name TO title"],
+  [VIEW, DROP, "DROP VIEW v", VIEW],
+  [VIEW, VIEW.replace("v", "w"), DROP, ...REPLACE],
+  [VIEW, "CREATE VIEW w AS SELECT 1 FROM v", DROP, "INSERT INTO other SELECT count(*) FROM w", ...REPLACE],
+  [`CREATE ${TRIGGER}`, DROP, "INSERT INTO other VALUES (1)", "DROP TRIGGER g"],
+];
+
+const ACCEPTED: readonly (readonly string[])[] = [
+  [VIEW, DROP, "INSERT INTO other SELECT name FROM imported", ...REPLACE, "SELECT * FROM v"],
+  [VIEW, DROP, "ALTER TABLE person ADD email TEXT"],
+  [
+    'CREATE VIEW v AS SELECT "email", "name", \'email\' FROM person',
+    DROP,
+    "ALTER TABLE person DROP name",
+    "DROP VIEW v",
+  ],
+  [`CREATE ${TRIGGER}`, DROP, "UPDATE person SET name = 'Cy'", "DROP TRIGGER g"],
+  [`CREATE ${TRIGGER}`, DROP, "DROP TABLE other"],
 ];
 
 for (const engine of ENGINE_NAMES) {
@@ -35,6 +55,7 @@ for (const engine of ENGINE_NAMES) {
     for (const statements of REJECTED) {
       throws(() => database.batch([...statements]), /no such column: "email"; change/i, statements.join());
     }
+    for (const statements of ACCEPTED) database.batch([...statements], { isDry: true });
     database.execute(VIEW);
     throws(() => database.execute(DROP), /error in view v after drop column/);
     database.execute("ALTER TABLE person RENAME email TO address");

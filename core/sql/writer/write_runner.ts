@@ -24,7 +24,7 @@ import { SystemTableChanges } from "../procedures/system_table_changes.ts";
 import { PROCEDURE_RESPONSE, type ProcedureContext, type Procedures } from "../procedures/procedures.ts";
 import { isOutdatedIndexError, rebuildIndexes } from "./outdated_indexes.ts";
 import { newReservedName, reservedNames } from "./key_table.ts";
-import { requireNoQuotedReference } from "./quoted_references.ts";
+import { QuotedReferences } from "./quoted_references.ts";
 import { hashRequest } from "./request_hash.ts";
 import { type SchemaChange, schemaChangeOf } from "./schema_changes.ts";
 import { reloadSchema } from "./schema_text.ts";
@@ -63,6 +63,7 @@ export class WriteRunner {
   readonly #writers: ResultWriters;
   readonly #temporary: TemporarySchema;
   readonly #legacyAlter: LegacyAlterTable;
+  readonly #quotedReferences: QuotedReferences;
   readonly rowids: ReservedRowids;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
@@ -97,6 +98,7 @@ export class WriteRunner {
     this.foreignKeys = new ForeignKeys(session);
     this.#temporary = new TemporarySchema(session, this.foreignKeys, temporarySpace, limits.cacheKib);
     this.#legacyAlter = new LegacyAlterTable(session);
+    this.#quotedReferences = new QuotedReferences(session);
     this.rowids = new ReservedRowids(session, "writer");
     this.procedures = procedures;
     this.changeTotal = new ChangeTotal(session.connection);
@@ -228,6 +230,7 @@ export class WriteRunner {
     this.procedures.beginTransaction();
     this.foreignKeys.load(client);
     this.#legacyAlter.reset();
+    this.#quotedReferences.reset();
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
     connection.setChanges(client?.changes ?? 0);
     this.changeTotal.load(client);
@@ -423,6 +426,7 @@ export class WriteRunner {
         this.#clock.nowMs() + this.#finishMsMax,
         () => this.foreignKeys.finishRebuilds(),
       );
+      this.#quotedReferences.finish();
       if (key === undefined || this.#isReadOnly) return commitAfter(() => this.#quota.checkData());
       if (!mayChangeSchema && !this.#keys.hasTable(keyTable)) {
         throw new Error("An executor must create the key table");
@@ -606,7 +610,7 @@ export class WriteRunner {
     const { engine } = compiled;
     const reserved = compiled.facts.altersTable ? reservedNames(this.#session) : undefined;
     this.#temporary.beforeStatement(compiled.facts);
-    if (compiled.facts.altersTable) requireNoQuotedReference(this.#session, compiled.sql);
+    this.#quotedReferences.beforeStatement(compiled);
     const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
     const { analyzedCount } = this.#session.policy;
@@ -716,6 +720,7 @@ export class WriteRunner {
       this.#quota.onBegin();
       const result = work();
       this.foreignKeys.finishRebuilds();
+      this.#quotedReferences.finish();
       // A request with a key was checked before the key was added.
       if (this.#wal.isWithinQuota === undefined) this.#quota.checkData();
       this.#end();

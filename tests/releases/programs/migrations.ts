@@ -1,4 +1,5 @@
 /** Migrations. Every new tenant replays them and an applied file cannot be edited, so they must keep working. */
+import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program } from "../program.ts";
 
 /** Returns a program that applies the files with `walraft migrate` and with `local()`, and records a query's rows. */
@@ -36,12 +37,17 @@ export const MIGRATION_PROGRAMS: readonly Program[] = [
     UPDATE person SET email = lower(email);
     UPDATE audit SET changed = total_changes() - changed - 1;`,
   ], "SELECT * FROM audit"),
-  migration("a migration drops a column before it replaces a view", [
-    `CREATE TABLE "person" ("name", "fax"); CREATE VIEW "contact" AS SELECT "name", "fax" FROM "person";`,
-    `ALTER TABLE "person" DROP COLUMN "fax";
+  migration(
+    "a migration drops a column before it replaces a view",
+    [
+      `CREATE TABLE "person" ("name", "fax"); CREATE VIEW "contact" AS SELECT "name", "fax" FROM "person";`,
+      `ALTER TABLE "person" DROP COLUMN "fax";
     DROP VIEW "contact";
     CREATE VIEW "contact" AS SELECT "name" FROM "person";`,
-  ], "SELECT name FROM pragma_table_info('contact')"),
+    ],
+    "SELECT name FROM pragma_table_info('contact')",
+    { release: RELEASE_0_6 },
+  ),
   migration("a migration rebuilds a table with foreign keys off", [
     PEOPLE + POSTS,
     `PRAGMA foreign_keys=OFF;

@@ -9,7 +9,7 @@ import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
 import { ClusterLink } from "./cluster_link.ts";
 import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
-import { keepingDigest, PermanentFailure } from "./permanent_failures.ts";
+import { isRedirect, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
@@ -404,7 +404,8 @@ export class CallRunner {
         if (cluster.topology.leader !== undefined) return;
       } catch (error) {
         if (isWalraftError(error, "forbidden")) this.#isDiscoveryForbidden = true;
-        if (error instanceof PermanentFailure || isWalraftError(error, "network_error")) {
+        const isUnusable = error instanceof PermanentFailure || isRedirect(error as WalraftError);
+        if (isUnusable || isWalraftError(error, "network_error")) {
           cluster.topology.onFailure(url, this.runtime.nowMs());
         } else if ((error as WalraftError).retry === "never") return;
       }

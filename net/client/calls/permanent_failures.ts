@@ -18,15 +18,17 @@ const REJECTIONS: readonly RegExp[] = [
 ];
 
 /** Browsers hide a redirect's status and location. */
-export function isRedirect({ type, status }: Response): boolean {
+export function isRedirect({ type, status }: { readonly type?: string; readonly status: number }): boolean {
   return type === "opaqueredirect" || [301, 302, 303, 307, 308].includes(status);
 }
 
+/** Only 301 and 308 are permanent. A proxy may send the others for a few seconds, for example during maintenance. */
 export function redirectFailure(url: string, { status, headers }: Response, isWrite: boolean): WalraftError {
   // A proxy can also send 302 or 303 after it has forwarded the request.
   const mayHaveCommitted = isWrite && ![301, 307, 308].includes(status);
   const location = headers.get("location")?.replace(/[?#].*/, "") ?? "another address";
-  return new PermanentFailure({
+  const Failure = status === 301 || status === 308 ? PermanentFailure : WalraftError;
+  return new Failure({
     code: "invalid_answer",
     message: `Cannot use ${url}: it redirects to ${location}, and the client does not follow redirects; ` +
       "connect to the final URL",

@@ -15,22 +15,38 @@ function open(urls: string[], options: ClientOptions, fetch?: Fetch): { db: Data
   };
 }
 
-Deno.test("a redirect is neither followed nor retried, but another URL is tried", async () => {
+Deno.test("a temporary redirect is retried, but not followed", async () => {
+  await using proxy = new ScriptedNode();
+  await using target = new ScriptedNode();
+  const { db } = open([proxy.url], { attemptsMax: 4 });
+  const statuses = [302, 303, 307];
+  proxy.script = () =>
+    statuses.length > 0 ? Response.redirect(target.url, statuses.pop()) : answer({ changes: 1, index: 1 });
+  assert.equal((await db.execute("DELETE FROM t")).changes, 1);
+  proxy.script = () => Response.redirect(target.url, 302);
+  const failure = { code: "invalid_answer", message: /redirects to http:/, retry: "with_key" };
+  await assert.rejects(db.execute("DELETE FROM t"), failure);
+  await assert.rejects(db.execute("DELETE FROM t", [], { idempotencyKey: false }), {
+    mayHaveCommitted: true,
+  });
+  assert.deepEqual([proxy.requests.length, target.requests.length], [4 + 4 + 1, 0]);
+});
+
+Deno.test("a permanent redirect is neither followed nor retried, but another URL is tried", async () => {
   await using proxy = new ScriptedNode();
   await using target = new ScriptedNode();
   const { db } = open([proxy.url], { token: "secret" });
-  for (const status of [301, 302, 303, 307, 308]) {
+  for (const status of [301, 308]) {
     proxy.script = () => Response.redirect(target.url, status);
-    const mayHaveCommitted = status === 302 || status === 303;
     await assert.rejects(db.execute("DELETE FROM t"), {
       code: "invalid_answer",
       message: /redirects to http:/,
       retry: "never",
-      mayHaveCommitted,
+      mayHaveCommitted: false,
     });
   }
   await assert.rejects(db.transaction((tx) => tx.run("DELETE FROM t")), { retry: "never" });
-  assert.deepEqual([proxy.requests.length, target.requests.length], [6, 0]);
+  assert.deepEqual([proxy.requests.length, target.requests.length], [3, 0]);
   target.script = () => answer({ changes: 1, index: 1 });
   assert.equal((await open([proxy.url, target.url], {}).db.execute("DELETE FROM t")).changes, 1);
 });

@@ -34,7 +34,7 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
   Deno.test(`the client and both adapters work in ${name}`, async (test) => {
     await using cluster = await ProcessCluster.start(3);
     await using proxy = new ScriptedNode();
-    proxy.script = () => Response.redirect(`${proxy.url}/elsewhere`, 307);
+    proxy.script = () => Response.redirect(`${proxy.url}/elsewhere`, 308);
     const urls = cluster.nodes.map(({ url }) => url);
     const db = connect(urls, { database: "main" });
     await db.batch(["CREATE TABLE counter (n INTEGER)", "INSERT INTO counter VALUES (0)"]);
@@ -62,7 +62,7 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
       }
     });
     await test.step("concurrent transactions commit once", writeConcurrently);
-    await test.step("a redirect is neither followed nor retried", async () => {
+    await test.step("a permanent redirect is neither followed nor retried", async () => {
       deepStrictEqual(await act("redirect"), ["invalid_answer", "never"]);
       strictEqual(proxy.requests.length, 1);
     });

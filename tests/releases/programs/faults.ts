@@ -1,5 +1,6 @@
 /** The client behind a proxy that fails a few requests. */
 import type { Database } from "../../../net/client/database.ts";
+import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Fault } from "../faulty_proxy.ts";
 import type { Program } from "../program.ts";
 
@@ -70,7 +71,7 @@ function subscriptions(name: string, faults: readonly Fault[], pin: Pin = {}): P
 export const FAULT_PROGRAMS: readonly Program[] = [
   calls("calls meet broken connections", ["reset", "lost", "truncated"]),
   calls("calls meet a proxy's error pages", [404, 429, 500, 502, 503, 504]),
-  calls("calls meet temporary redirects", [302, 303, 307]),
+  calls("calls meet temporary redirects", [302, 303, 307], { release: RELEASE_0_6 }),
   subscriptions("subscriptions meet an unavailable node", ["reset", 503]),
-  subscriptions("subscriptions meet temporary redirects", [302, 307]),
+  subscriptions("subscriptions meet temporary redirects", [302, 307], { release: RELEASE_0_6 }),
 ];

@@ -97,10 +97,15 @@ export interface ClientOptions {
   readonly token?: string | TokenFunction;
   /** A replacement for the global `fetch`. */
   readonly fetch?: Fetch;
+  /**
+   * Whether Next.js may prerender and cache pages that use this client, so that their `revalidate` setting applies.
+   * Default: false.
+   */
+  readonly prerender?: boolean;
 }
 
 /** The client options that are not specific to HTTP. */
-export type SqlClientOptions = Omit<ClientOptions, "token" | "fetch">;
+export type SqlClientOptions = Omit<ClientOptions, "token" | "fetch" | "prerender">;
 
 export interface CreateDatabaseOptions extends CallOptions {
   readonly ifNotExists?: boolean;
@@ -125,7 +130,7 @@ export interface ClientDeps {
 export function clientDeps(
   urls: string | readonly string[],
   options: ClientOptions,
-  runtime: Runtime = webRuntime(options.fetch),
+  runtime: Runtime = webRuntime(options.fetch, options.prerender),
   pin?: Pin,
 ): ClientDeps {
   checkOptions("connect", options);

@@ -2,6 +2,7 @@
  * The only allowed differences from an earlier release. Each entry names a wrong result that has been corrected,
  * and the reference that shows the correct one. Never add an entry for a result that was merely different.
  */
+import { RELEASE_0_6 } from "../cluster/older_program.ts";
 import type { EntryName } from "../scripts/entries.ts";
 
 interface Described {
@@ -42,4 +43,12 @@ export interface ProgramCorrection extends Described {
 
 export type Correction = ScriptCorrection | MysqlCorrection | DqliteCorrection | ProgramCorrection;
 
-export const CORRECTED: readonly Correction[] = [];
+export const CORRECTED: readonly Correction[] = [
+  {
+    release: RELEASE_0_6,
+    wrong: "Next.js served query results from its cache indefinitely, because requests set no cache mode.",
+    reference: "The step called no read is stale, in tests/clients/apps/runtimes_test.ts",
+    program: "the client passes options to fetch",
+    correct: { cache: ["no-store"] },
+  },
+];

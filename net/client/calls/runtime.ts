@@ -75,9 +75,10 @@ function cacheOption(): RequestInit {
   }
 }
 
-export function webRuntime(customFetch?: Fetch): Runtime {
+/** @param allowsPrerendering whether to leave caching to the framework */
+export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Runtime {
   const isGlobalFetch = customFetch === undefined || customFetch === globalThis.fetch;
-  let cache: RequestInit | undefined;
+  let cache: RequestInit | undefined = allowsPrerendering ? {} : undefined;
   const startTimer = (ms: number, callback: () => void): () => void => {
     // A longer delay would overflow and fire immediately.
     const timer = setTimeout(callback, Math.min(ms, 2 ** 31 - 1));

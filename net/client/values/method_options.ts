@@ -17,7 +17,7 @@ const DRY_RUN = ["dryRun"];
 
 /** Maps each method to its own options and to the unsupported options that it must reject. */
 const METHODS = {
-  connect: [["idempotencyKeys", "discover"]],
+  connect: [["idempotencyKeys", "discover", "prerender"]],
   query: [[...ROWS, ...READ]],
   live: [ROWS, READ],
   watch: [["onError"]],

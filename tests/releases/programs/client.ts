@@ -1,5 +1,6 @@
 /** Applications that use the TypeScript client, on a node and with `local()`. */
 import type { Database } from "../../../net/client/database.ts";
+import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program, ProgramContext } from "../program.ts";
 
 const PLANS =
@@ -73,18 +74,24 @@ export const CLIENT_PROGRAMS: readonly Program[] = [
   }),
   {
     name: "the client passes options to fetch",
+    release: RELEASE_0_6,
     async run({ db, url, modules, note }) {
       await db.migrate([PLANS]);
       // Frameworks such as Next.js replace fetch, and decide by this option whether a page can be cached.
-      const options = new Set<unknown>();
-      const client = new modules.Client(url, {
-        fetch(target, init) {
-          options.add(init.cache);
-          return fetch(target, init);
-        },
-      });
-      await client.database(db.name).first("SELECT 1");
-      await note("cache", [...options]);
+      const modesWith = async (options: { readonly prerender?: boolean }): Promise<unknown[]> => {
+        const modes = new Set<unknown>();
+        const client = new modules.Client(url, {
+          ...options,
+          fetch(target, init) {
+            modes.add(init.cache);
+            return fetch(target, init);
+          },
+        });
+        await client.database(db.name).first("SELECT 1");
+        return [...modes];
+      };
+      await note("cache", modesWith({}));
+      await note("cache for pages that set revalidate", modesWith({ prerender: true }));
     },
   },
 ];

@@ -104,15 +104,17 @@ export async function runMigration(
   const runner = new ScriptRunner(new ScriptConnection(db), rules);
   runner.settings.startWithForeignKeys(foreignKeys === "unchecked" ? "off" : foreignKeys);
   runner.settings.timeoutMs = timeoutMs;
-  // The history row would count toward `total_changes()`.
-  runner.connection.lastWrite.hasEarlierWrites = true;
   const script = statements.map(toScriptStatement);
   const call = { ...options, timeoutMs: LONGEST_MS };
   let current: ScriptStatement | undefined;
   try {
     for (current of script) {
       await runner.run(current, call);
-      if (current.text !== ADD_MIGRATION || !script.some(({ text }) => callsCounter(text))) continue;
+      if (current.text !== ADD_MIGRATION) continue;
+      const resets = script.some(({ text }) => callsCounter(text));
+      // `total_changes()` must omit the history row, and the row that the reset inserts and deletes.
+      runner.connection.lastWrite.totalOffset = resets ? -3 : -1;
+      if (!resets) continue;
       for (const reset of RESET_COUNTERS) await runner.run(toScriptStatement(reset), call);
     }
     await runner.finish(call);

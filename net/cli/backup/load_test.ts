@@ -341,7 +341,7 @@ Deno.test("load sends a script to a database with tables in atomic batches", asy
     const batches = node.seen("/v1/databases/main/batch").map((request) =>
       request.json?.statements as { sql: string }[]
     );
-    assert.deepEqual(batches.map((statements) => statements.length), [4, 4, 4]);
+    assert.deepEqual(batches.map((statements) => statements.length), [5, 5, 5]);
     for (const [first] of batches) assert.equal(first?.sql, "PRAGMA defer_foreign_keys = ON");
   });
 });

@@ -6,35 +6,46 @@ import type { SqlStatement, StatementResult } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { toScriptStatement } from "./script_statement.ts";
 
-const MENTION = /\b(?:last_insert_rowid|changes)\b/i;
+const MENTION = /\b(?:last_insert_rowid|changes|total_changes)\b/i;
+const COUNTER = /^(?:last_insert_rowid|changes|total_changes)$/;
 /** Matches the replacements that `rewrite` makes, and captures the original call. */
 const INSTEAD =
   /coalesce\((?:nullif\((\W?last_insert_rowid\b[^)]*\)), 0\), -?\d+|\d+, (\W?changes\b[^)]*\)))\)/gi;
+
+const INSTEAD_OF_TOTAL = /coalesce\((\W?total_changes\b[^)]*\)) \+ -?\d+, 0\)/gi;
+
+/** Ends a batch whose count must be carried over, because results omit the changes of triggers and foreign keys. */
+export const READ_TOTAL = "SELECT total_changes()";
 
 const callsTotal = callsOneOf("total_changes");
 const WRITES: ReadonlySet<string> = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
 /**
- * Emulates `last_insert_rowid()` and `changes()` across the requests of a script. On a node, both functions
- * return 0 at the start of each request. This class rewrites statements to use the values from earlier
+ * Emulates `last_insert_rowid()`, `changes()` and `total_changes()` across the requests of a script. On a node,
+ * they return 0 at the start of each request. This class rewrites statements to use the values from earlier
  * requests.
  */
 export class LastWrite {
   #rowid: number | bigint = 0;
   #changes = 0;
-  /** Whether `total_changes()` is unknown, because results omit the changes that triggers and foreign keys made. */
-  hasEarlierWrites = false;
+  /** The amount to add to a request's `total_changes()`. It is undefined if an earlier request did not report its count. */
+  totalOffset: number | undefined = 0;
 
-  /** Records the results of a request. */
+  /**
+   * Records the results of a request.
+   * @param total the request's final value of `total_changes()`, if it was read
+   */
   note(
     statements: readonly SqlStatement[],
     results: readonly Pick<StatementResult, "lastInsertRowid" | "changes">[],
+    total?: number,
   ): void {
+    if (total !== undefined && this.totalOffset !== undefined) this.totalOffset += total;
     for (const [position, { lastInsertRowid, changes }] of results.entries()) {
       if (BigInt(lastInsertRowid) !== 0n) this.#rowid = lastInsertRowid;
       if (!countsChanges(statements[position]!)) continue;
       this.#changes = changes;
-      this.hasEarlierWrites = true;
+      if (total === undefined) this.totalOffset = undefined;
     }
   }
 
@@ -42,40 +53,38 @@ export class LastWrite {
   noteFailure(statement: SqlStatement, error: unknown): void {
     if (!isWalraftError(error) || !countsChanges(statement)) return;
     const { counters } = error.details;
-    this.hasEarlierWrites = true;
+    this.totalOffset = undefined;
     if (counters !== undefined) this.#rowid = BigInt(counters.rowid);
     if (counters !== undefined || error.code === "constraint_failed") this.#changes = counters?.changes ?? 0;
   }
 
   /**
    * Rewrites the statements of a request.
-   * @throws WalraftError if one would read a wrong value of `total_changes()`
+   * @param discardsRows whether the results of queries are ignored
+   * @throws WalraftError if one would use a wrong value of `total_changes()`
    */
-  rewrite<Statement extends SqlStatement>(statements: readonly Statement[]): Statement[] {
+  rewrite<Statement extends SqlStatement>(
+    statements: readonly Statement[],
+    discardsRows = false,
+  ): Statement[] {
     const firstWrite = statements.findIndex(countsChanges);
     return statements.map((statement, at) => {
-      const { sql } = statement;
-      if (this.hasEarlierWrites && callsTotal(sql) && !isStored(sql)) {
+      if (!MENTION.test(statement.sql)) return statement;
+      const isIgnored = discardsRows && toScriptStatement(statement).kind === "read";
+      if (
+        this.totalOffset === undefined && !isIgnored && callsTotal(statement.sql) && !isStored(statement.sql)
+      ) {
         throw invalidArgument(
-          "Cannot run the statement: total_changes() is unknown in a migration, and after a script's earlier " +
-            "transactions; use changes()",
+          "Cannot run the statement: total_changes() is unknown after this script's earlier transactions; use changes()",
         );
       }
-      if (!MENTION.test(sql) || isStored(sql)) return statement;
-      let [rewritten, from] = ["", 0];
-      for (const { name, start, end, isColumn } of callsIn(sql)) {
-        if (name === "changes" && firstWrite >= 0 && at > firstWrite) continue;
-        const call = sql.slice(start, end);
+      const sql = replaceCalls(statement.sql, (name, call) => {
+        if (name === "total_changes") return shiftedTotal(call, this.totalOffset ?? 0);
         // SQLite's rowid comes first, because an earlier statement in this request may have inserted a row.
-        const values = name === "changes"
-          ? `${this.#changes}, ${call}`
-          : `nullif(${call}, 0), ${this.#rowid}`;
-        rewritten += `${sql.slice(from, start)}coalesce(${values})`;
-        // A new table keeps the names of its query's columns.
-        if (isColumn && keywordOf(sql) === "CREATE") rewritten += ` AS ${quoteName(call)}`;
-        from = end;
-      }
-      return { ...statement, sql: rewritten + sql.slice(from) };
+        if (name === "last_insert_rowid") return `coalesce(nullif(${call}, 0), ${this.#rowid})`;
+        return firstWrite >= 0 && at > firstWrite ? call : `coalesce(${this.#changes}, ${call})`;
+      });
+      return { ...statement, sql };
     });
   }
 
@@ -84,8 +93,39 @@ export class LastWrite {
    * the expression changes the name.
    */
   static columnOf(name: string): string {
-    return name.replace(INSTEAD, (_, rowid?: string, changes?: string) => rowid ?? changes ?? "");
+    return unshiftedName(name).replace(
+      INSTEAD,
+      (_, rowid?: string, changes?: string) => rowid ?? changes ?? "",
+    );
   }
+}
+
+/** Adds `offset` to each call of `total_changes()`. `unshiftedName` restores the names of the result columns. */
+export function shiftTotalChanges(sql: string, offset: number): string {
+  if (!callsTotal(sql)) return sql;
+  return replaceCalls(sql, (name, call) => name === "total_changes" ? shiftedTotal(call, offset) : call);
+}
+
+export function unshiftedName(column: string): string {
+  return column.replace(INSTEAD_OF_TOTAL, "$1");
+}
+
+function shiftedTotal(call: string, offset: number): string {
+  return offset === 0 ? call : `coalesce(${call} + ${offset}, 0)`;
+}
+
+/** Replaces the calls of the three counters, unless the statement stores them in the schema. */
+function replaceCalls(sql: string, replace: (name: string, call: string) => string): string {
+  if (isStored(sql)) return sql;
+  let [rewritten, from] = ["", 0];
+  for (const { name, start, end, isColumn } of callsIn(sql)) {
+    const call = sql.slice(start, end);
+    rewritten += sql.slice(from, start) + replace(name, call);
+    // A new table keeps the names of its query's columns.
+    if (isColumn && keywordOf(sql) === "CREATE") rewritten += ` AS ${quoteName(call)}`;
+    from = end;
+  }
+  return rewritten + sql.slice(from);
 }
 
 export function countsChanges(statement: SqlStatement): boolean {
@@ -111,9 +151,7 @@ function* callsIn(sql: string): Generator<{ name: string; start: number; end: nu
   for (const [at, { start, depth }] of tokens.entries()) {
     const name = unquote(wordAt(at));
     if (depth === 0 && /^(?:select|by|limit)$/.test(wordAt(at))) clause = name;
-    if ((name !== "changes" && name !== "last_insert_rowid") || wordAt(at + 1) + wordAt(at + 2) !== "()") {
-      continue;
-    }
+    if (!COUNTER.test(name) || wordAt(at + 1) + wordAt(at + 2) !== "()") continue;
     const isColumn = depth === 0 && clause === "select" && /^(?:select|,)$/.test(wordAt(at - 1)) &&
       /^(?:from|[,;])$/.test(wordAt(at + 3));
     yield { name, start, end: tokens[at + 2]!.end, isColumn };

@@ -368,6 +368,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       way,
       checksOrphans: this.#checksOrphans,
       defersForeignKeys: this.#rules.unit === "batch",
+      carriesTotal: this.#rules.unit === "batch",
       options: { ...options, dryRun: this.dryRun },
       view: this.view,
     };

@@ -1,7 +1,8 @@
+import { LIMITS } from "../../../core/base/limits.ts";
 import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { Database } from "../database.ts";
 import { isWalraftError } from "../walraft_error.ts";
-import { LastWrite } from "./last_write.ts";
+import { LastWrite, READ_TOTAL } from "./last_write.ts";
 import type { Entry, Request } from "./pending_statements.ts";
 import {
   type CommitFacts,
@@ -53,6 +54,8 @@ export interface Unit<Statement> {
   readonly checksOrphans: boolean;
   /** Whether child rows may precede their parents, as they do in dumps. */
   readonly defersForeignKeys: boolean;
+  /** Whether a batch reads its `total_changes()` for later requests. */
+  readonly carriesTotal: boolean;
   readonly options: SendOptions;
   readonly view: ScriptView;
 }
@@ -132,7 +135,12 @@ export class ScriptSender<Statement extends ScriptStatement> {
     // A script may restore the default timeout at its end, so the longest setting applies.
     const timeoutMs = requests.reduce((longest, each) => Math.max(longest, each.timeoutMs ?? 0), 0);
     const options = { ...unit.options, ...(timeoutMs > 0 && { timeoutMs }) };
-    const response = await Promise.resolve().then(() => send(lastWrite.rewrite(requests), options)).catch(
+    const readsTotal = unit.carriesTotal && unit.way === "batch" && first !== undefined &&
+      entries.length < LIMITS.statementsPerBatchMax;
+    const extra = readsTotal ? [{ sql: READ_TOTAL, foreignKeys: requests.at(-1)!.foreignKeys }] : [];
+    const rewritten =
+      (): Request[] => [...lastWrite.rewrite(requests, this.#hooks.onResult === undefined), ...extra];
+    const response = await Promise.resolve().then(() => send(rewritten(), options)).catch(
       (error) => {
         const failed = sent[sent.length === 1 ? 0 : failedIndexOf(error) ?? -1];
         const reached = failed === undefined ? 0 : entries.indexOf(failed);
@@ -141,7 +149,12 @@ export class ScriptSender<Statement extends ScriptStatement> {
         throw new ScriptFailure(error, failed?.statement, statementsOf(entries));
       },
     );
-    lastWrite.note(requests, response.results);
+    const total = response.results[requests.length]?.rows[0]?.[0];
+    lastWrite.note(
+      requests,
+      response.results.slice(0, requests.length),
+      total === undefined ? total : Number(total),
+    );
     const results = response.results.values();
     for (const { request, statement, callback } of entries) {
       callback?.(true);

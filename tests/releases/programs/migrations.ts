@@ -30,13 +30,18 @@ const POSTS =
   "CREATE TABLE post (person REFERENCES person ON DELETE CASCADE); INSERT INTO post VALUES (1), (2);";
 
 export const MIGRATION_PROGRAMS: readonly Program[] = [
-  migration("a migration counts its changes with total_changes()", [
-    PEOPLE,
-    `CREATE TABLE audit (changed);
+  migration(
+    "a migration counts its changes with total_changes()",
+    [
+      PEOPLE,
+      `CREATE TABLE audit (changed);
     INSERT INTO audit VALUES (total_changes());
     UPDATE person SET email = lower(email);
     UPDATE audit SET changed = total_changes() - changed - 1;`,
-  ], "SELECT * FROM audit"),
+    ],
+    "SELECT * FROM audit",
+    { release: RELEASE_0_6 },
+  ),
   migration(
     "a migration drops a column before it replaces a view",
     [

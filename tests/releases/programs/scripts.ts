@@ -1,4 +1,5 @@
 /** Scripts that the generator does not produce. Each runs through `load`, the shell and one batch. */
+import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program } from "../program.ts";
 
 const COLUMNS = "(id INTEGER PRIMARY KEY, name TEXT)";
@@ -70,6 +71,7 @@ export const SCRIPT_PROGRAMS: readonly Program[] = [
   ]),
   {
     name: "a long script ends with total_changes()",
+    release: RELEASE_0_6,
     async run({ db, note, rows, exitCode, file }) {
       await db.execute("CREATE TABLE t (x)");
       const inserts = Array.from({ length: 30 }, (_, n) => `INSERT INTO t VALUES (${n});\n`).join("");

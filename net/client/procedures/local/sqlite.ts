@@ -4,6 +4,7 @@ import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
 import { nativeArguments } from "../../native/native_parameters.ts";
 import { rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
+import { shiftTotalChanges, unshiftedName } from "../../scripts/last_write.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
 import { requireOneStatement } from "./local_checks.ts";
@@ -44,6 +45,8 @@ export class LocalSqlite {
   /** The current time in SQL, which is constant during a statement. */
   #statementMs: number | undefined;
   #rowid = 0n;
+  /** The value of `total_changes()` when the request began. */
+  #totalBefore = 0;
 
   /** @param path a file path or `:memory:` */
   constructor(path: string) {
@@ -119,7 +122,7 @@ export class LocalSqlite {
   }
 
   #run(sql: string, params: unknown): LocalResult {
-    const statement = this.#db.prepare(sql);
+    const statement = this.#db.prepare(shiftTotalChanges(sql, -this.#totalBefore));
     statement.setReadBigInts(true);
     statement.setReturnArrays(true);
     const columns = statement.columns();
@@ -140,7 +143,7 @@ export class LocalSqlite {
     const hasInserted = changes > 0 && /^(?:INSERT|REPLACE)$/.test(keyword) && !/\bDO\s+UPDATE\b/i.test(sql);
     if (hasInserted || (changes > 0 && after.rowid !== before.rowid)) this.#rowid = after.rowid;
     return {
-      columns: columns.map(({ name }) => name),
+      columns: columns.map(({ name }) => unshiftedName(name)),
       types: columns.map(({ type }) => type),
       rows: rows.map((row) => row.map(toJson)),
       changes,
@@ -148,9 +151,10 @@ export class LocalSqlite {
     };
   }
 
-  /** Starts a request or an interactive transaction. As on a node, it reports only the rowids that it has inserted. */
+  /** Starts a request or an interactive transaction. As on a node, it reports only its own rowids and changes. */
   beginRequest(): void {
     this.#rowid = 0n;
+    this.#totalBefore = this.totalChanges;
   }
 
   /** Runs `work` atomically, using a savepoint if a transaction is already open. */

@@ -77,6 +77,12 @@ const SAME: Calls = {
   "a failed transaction": (db) => db.transaction((tx) => tx.execute(ADD).then(() => tx.execute("nonsense"))),
   "another table during a transaction": (db) =>
     db.transaction((tx) => tx.execute(ADD).then(() => db.first("SELECT count(*) AS n FROM other"))),
+  "a changed table during a transaction": (db) =>
+    db.transaction((tx) => tx.execute(ADD).then(() => db.first("SELECT count(*) AS n FROM every"))),
+  "a call during a transaction": (db) =>
+    db.transaction((tx) =>
+      tx.jobs.add("mail", 1).then(() => db.query("CALL jobs.next(?)", ['{"name":"mail"}']))
+    ),
   "a query during a transaction that rolls back": async (db) => {
     const tx = await db.begin();
     await tx.execute(ADD);
@@ -96,8 +102,6 @@ const REJECTED_LOCALLY: Calls = {
   "asOf": (db) => db.query("SELECT * FROM t", [], { asOf: db.lastIndex }),
   "asOf in a call": (db) => db.module("cache", { asOf: db.lastIndex }).get!({ key: "k" }),
   "REGEXP": (db) => db.execute("UPDATE t SET v = 'z' WHERE v REGEXP '^a'"),
-  "a query that would see its caller's open transaction": (db) =>
-    db.transaction((tx) => tx.execute(ADD).then(() => db.query("SELECT * FROM every"))),
   "outcome": (db) => db.outcome("order-1"),
 };
 

@@ -65,7 +65,7 @@ export const CLIENT_PROGRAMS: readonly Program[] = [
       db.transaction((tx) => tx.execute("UPDATE plan SET price = 0 WHERE id = 2").then(price)),
     );
     await note("after adding a job", db.transaction((tx) => tx.jobs.add("mail.x", 1).then(price)));
-  }),
+  }, { release: RELEASE_0_6 }),
   everywhere("the cache stores values", async (db, note) => {
     await db.cache.set("user:7", { name: "Ann", tags: [1, null] });
     await note("stored", db.cache.get("user:7"));

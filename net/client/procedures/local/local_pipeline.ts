@@ -31,7 +31,7 @@ export interface PipelineRequest {
 /** A query that waits longer for a transaction is probably awaited inside that transaction. */
 const QUERY_WAIT_MS_MAX = 1_000;
 
-/** Serves a client's interactive transactions. They run one at a time because there is only one connection. */
+/** Serves a client's interactive transactions. They run one at a time because only one connection writes. */
 export class LocalPipeline {
   readonly #sqlite: LocalSqlite;
   readonly #modules: LocalModules;
@@ -56,14 +56,18 @@ export class LocalPipeline {
   }
 
   /**
-   * Calls `read`, which runs the query `sql`, once it cannot see uncommitted changes.
-   * @throws NodeError if a transaction that changed those tables stays open
+   * Calls `read`, which runs the query `sql`, so that it cannot see uncommitted changes. Without a second connection,
+   * it may have to wait.
+   * @throws NodeError if it waits for a transaction that stays open
    */
   async readCommitted<Result>(sql: string, read: () => Promise<Result>): Promise<Result> {
     for (;;) {
-      const attempt = await this.#modules.exclusively(async () =>
-        this.#seesChanges(sql) ? { ended: this.#open!.ended } : { result: await read() }
-      );
+      const attempt = await this.#modules.exclusively(async () => {
+        if (this.#open !== undefined && this.#sqlite.hasReader) {
+          return { result: await this.#sqlite.readCommitted(read) };
+        }
+        return this.#seesChanges(sql) ? { ended: this.#open!.ended } : { result: await read() };
+      });
       if (attempt.ended === undefined) return attempt.result;
       let timer: ReturnType<typeof setTimeout> | undefined;
       const expired = new Promise<never>((_, reject) =>
@@ -166,8 +170,8 @@ export class LocalPipeline {
 function dirtyRead(): NodeError {
   return new NodeError(
     "statement_refused",
-    "Cannot run the query: a local database cannot hide the changes of its open transaction; " +
-      "query through that transaction, or after it ends",
+    "Cannot run the query: a local database without a file cannot hide the changes of its open transaction; " +
+      "query through that transaction or after it ends, or give local() a path",
   );
 }
 

@@ -65,3 +65,13 @@ test("runs a migration that rolls back to a savepoint", [2], async (db) => {
     "SAVEPOINT s; INSERT INTO t VALUES (1); ROLLBACK TO s; INSERT INTO t VALUES (2); RELEASE s",
   ]);
 });
+
+test("ignores the settings that would break its temporary file", [1], async (db) => {
+  for (const setting of ["journal_mode = WAL", "journal_mode = DELETE", "locking_mode = EXCLUSIVE"]) {
+    await db.execute(`PRAGMA ${setting}`);
+  }
+  await db.transaction(async (tx) => {
+    await tx.run(INSERT, [1]);
+    assert.deepEqual((await db.query("SELECT id FROM t")).rows, []);
+  });
+});

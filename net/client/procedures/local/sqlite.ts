@@ -6,8 +6,8 @@ import { nativeArguments } from "../../native/native_parameters.ts";
 import { rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
 import { shiftTotalChanges, unshiftedName } from "../../scripts/last_write.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
-import { invalidArgument } from "../../walraft_error.ts";
 import { requireOneStatement } from "./local_checks.ts";
+import { forDeletedFile, openLocalFile, openSqlite } from "./local_file.ts";
 import { LocalRebuilds } from "./local_rebuilds.ts";
 import { overrideSqlClock } from "./sql_clock.ts";
 
@@ -34,12 +34,20 @@ export function rowObjects({ rows, columns }: LocalResult): { [column: string]: 
   return rows.map((row) => Object.fromEntries(row.map((value, i) => [columns[i], value])));
 }
 
+interface Connection {
+  readonly db: Sqlite;
+  /** Created on first use. */
+  additions?: NativeAdditions;
+}
+
 /** An in-process SQLite database that uses the same value encoding and errors as a node. */
 export class LocalSqlite {
-  readonly #db: Sqlite;
-  readonly #additions: NativeAdditions;
+  readonly #main: Connection;
+  readonly #reader: Connection | undefined;
+  readonly #isDeleted: boolean;
+  /** The connection that runs statements. */
+  #current: Connection;
   readonly #rebuilds: LocalRebuilds;
-  readonly #openEmpty: () => Sqlite;
   /** The connection that evaluates date and time functions once `follow` has been called. */
   #originals: Sqlite | undefined;
   /** The current time in SQL, which is constant during a statement. */
@@ -50,29 +58,48 @@ export class LocalSqlite {
 
   /** @param path a file path or `:memory:` */
   constructor(path: string) {
-    const { process } = globalThis as {
-      process?: {
-        getBuiltinModule?(name: string): { DatabaseSync: new (path: string, options: object) => Sqlite };
-      };
-    };
-    const module = process?.getBuiltinModule?.("node:sqlite");
-    if (module === undefined) {
-      throw invalidArgument(
-        "Cannot open a local database: it requires node:sqlite; use Deno, or Node.js 22.24 or later",
-      );
+    const { main, reader, isDeleted = false } = openLocalFile(path);
+    this.#isDeleted = isDeleted;
+    this.#current = this.#main = { db: main, additions: new NativeAdditions(main) };
+    this.#reader = reader && { db: reader };
+    this.#rebuilds = new LocalRebuilds(textQueryOf(main));
+  }
+
+  get #db(): Sqlite {
+    return this.#current.db;
+  }
+
+  get #additions(): NativeAdditions {
+    return this.#current.additions ??= new NativeAdditions(this.#db);
+  }
+
+  /** Whether `readCommitted` is available. */
+  get hasReader(): boolean {
+    return this.#reader !== undefined;
+  }
+
+  /** Runs `read` on a connection that cannot see the open transaction. No other request may run meanwhile. */
+  async readCommitted<Result>(read: () => Promise<Result>): Promise<Result> {
+    const [reader, totalBefore] = [this.#reader!, this.#totalBefore];
+    this.#current = reader;
+    this.#totalBefore = 0;
+    reader.db.exec("BEGIN");
+    try {
+      return await read();
+    } finally {
+      this.#current = this.#main;
+      this.#totalBefore = totalBefore;
+      if (reader.db.isTransaction) reader.db.exec("ROLLBACK");
     }
-    // Turn off defensive mode, which would prevent creating system tables with the reserved `sqlite_` prefix.
-    this.#db = new module.DatabaseSync(path, { defensive: false });
-    this.#additions = new NativeAdditions(this.#db);
-    this.#rebuilds = new LocalRebuilds(textQueryOf(this.#db));
-    this.#openEmpty = () => new module.DatabaseSync(":memory:", {});
   }
 
   /** Makes SQL's date and time functions use `clock` from now on. */
   follow(clock: { readonly nowMs: number }): void {
     if (this.#originals !== undefined) return;
-    this.#originals = this.#openEmpty();
-    overrideSqlClock(this.#db, this.#originals, () => this.#statementMs ??= clock.nowMs);
+    this.#originals = openSqlite(":memory:");
+    for (const { db } of [this.#main, this.#reader ?? []].flat()) {
+      overrideSqlClock(db, this.#originals, () => this.#statementMs ??= clock.nowMs);
+    }
   }
 
   get isInTransaction(): boolean {
@@ -95,7 +122,8 @@ export class LocalSqlite {
   }
 
   close(): void {
-    this.#db.close();
+    this.#reader?.db.close();
+    this.#main.db.close();
     this.#originals?.close();
   }
 
@@ -122,7 +150,8 @@ export class LocalSqlite {
   }
 
   #run(sql: string, params: unknown): LocalResult {
-    const statement = this.#db.prepare(shiftTotalChanges(sql, -this.#totalBefore));
+    const text = this.#isDeleted ? forDeletedFile(sql) : sql;
+    const statement = this.#db.prepare(shiftTotalChanges(text, -this.#totalBefore));
     statement.setReadBigInts(true);
     statement.setReturnArrays(true);
     const columns = statement.columns();

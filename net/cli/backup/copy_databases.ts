@@ -146,7 +146,7 @@ async function withOwnSettings(
 /** @returns a message that describes the outcome */
 async function restoreFile(
   { name, file }: Copy,
-  { database, replace, timeoutMs }: Connected<CopyOptions>,
+  { database, replace, keepCopy, timeoutMs }: Connected<CopyOptions>,
   context: ClientContext,
 ): Promise<string> {
   const source = await openSource(file, context);
@@ -172,7 +172,10 @@ async function restoreFile(
       context,
     );
   const hasTables = old !== undefined;
-  const { summary } = await replaceDatabase({ database: name, hasTables, source, timeoutMs, send }, context);
+  const { summary } = await replaceDatabase(
+    { database: name, hasTables, keepCopy, source, timeoutMs, send },
+    context,
+  );
   return `restored from ${source.name}, ${summary}${
     old === undefined ? "" : `; it replaced ${formatBytes(old)}`
   }`;

@@ -9,6 +9,13 @@ import { UsageError } from "../../common/usage_error.ts";
 export const replaceOption = (help: string) =>
   ({ kind: "boolean", name: "replace", default: false, help }) as const;
 
+export const KEEP_COPY = {
+  kind: "boolean",
+  name: "keep-copy",
+  default: true,
+  help: "keep a copy of a database that is replaced by a source without tables",
+} as const satisfies OptionSpec;
+
 /** Selects which state of a database is read. */
 export interface StateOptions {
   readonly level: "linearizable" | "stale";
@@ -55,6 +62,8 @@ export interface CopyOptions {
   /** The database's file. When all databases are copied, this is the directory that holds the NAME.db files. */
   readonly path: string;
   readonly replace: boolean;
+  /** The value of `KEEP_COPY`, for a restore. */
+  readonly keepCopy?: boolean;
 }
 
 export const copyArguments = (file: string) =>

@@ -2,12 +2,14 @@
  * Keeps a copy of a database before a source without tables replaces it. Such a source is usually a mistake, such as
  * the dump of a misspelled path.
  */
+import { tmpdir } from "node:os";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { undoneName } from "../../../core/service/undone_name.ts";
 import { Client, isWalraftError } from "../../client/mod.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { saveDatabase } from "./save_database.ts";
+import { shellQuote } from "./shell_word.ts";
 import { rereadable, type Source } from "./source.ts";
 import { findContent } from "./upload.ts";
 
@@ -18,6 +20,8 @@ interface Replacement<Result> {
   readonly database: string;
   /** Whether the database has tables now. */
   readonly hasTables: boolean;
+  /** Default: true. */
+  readonly keepCopy?: boolean | undefined;
   readonly source: Source;
   readonly timeoutMs: number;
   /** Uploads the source under the given name. */
@@ -29,15 +33,18 @@ export async function replaceDatabase<Result>(
   replacement: Replacement<Result>,
   context: ClientContext,
 ): Promise<Result> {
-  const { database, hasTables, timeoutMs, send } = replacement;
-  if (!hasTables || !lacksTables(replacement.source.header)) return await send(database, replacement.source);
-  const { client, output, signal } = context;
+  const { database, hasTables, keepCopy = true, timeoutMs, send } = replacement;
+  if (!hasTables || !keepCopy || !lacksTables(replacement.source.header)) {
+    return await send(database, replacement.source);
+  }
+  const { client, output } = context;
   // An upload never follows a move, so this fails before a copy is left in the wrong cluster.
   const { routes } = Client.depsOf(client).runner.router;
   if (routes.of(database) !== routes.home) return await send(database, replacement.source);
   const warn = (where: string, undo: string): void =>
     output.stderr(
       `Warning: the source has no tables, so the previous contents of ${database} were kept ${where}. ` +
+        "Pass --keep-copy=false to keep nothing. " +
         `To undo the replacement, run walraft ${undo}\n`,
     );
   using source = await rereadable(replacement.source);
@@ -48,19 +55,38 @@ export async function replaceDatabase<Result>(
   } catch (error) {
     if (!isWalraftError(error) || !NO_ROLLBACK.includes(error.code)) throw error;
   }
-  const file = `${database}-replaced-${Date.now()}.db`;
-  const call = { level: "linearizable", replace: false, timeoutMs, signal } as const;
-  await saveDatabase(client.database(database), file, call, output, () => {}).catch((cause) => {
-    const message =
-      `Cannot replace ${database}: the source has no tables, and the current ones could not be ` +
-      `saved as ${file} (${
-        messageOf(cause)
-      }); run the command in a writable directory, or drop the database first`;
-    throw new Error(message, { cause });
-  });
+  const saved = await saveCopy(database, timeoutMs, context);
   const result = await send(database, source);
-  warn(`in the file ${file}`, `restore ${database} ${file} --replace`);
+  if ("file" in saved) {
+    warn(`in the file ${saved.file}`, `restore ${database} ${shellQuote(saved.file)} --replace`);
+  } else {
+    output.stderr(
+      `Warning: the source has no tables, and no copy of the previous contents of ${database} could be kept: ` +
+        `${saved.problem}\n`,
+    );
+  }
   return result;
+}
+
+/** Saves the database in the current directory, or else in the temporary one. Throws if the cluster fails. */
+async function saveCopy(
+  database: string,
+  timeoutMs: number,
+  { client, output, signal }: ClientContext,
+): Promise<{ readonly file: string } | { readonly problem: string }> {
+  const name = `${database}-replaced-${Date.now()}.db`;
+  const call = { level: "linearizable", replace: false, timeoutMs, signal } as const;
+  let problem = "";
+  for (const file of [name, `${tmpdir()}/${name}`]) {
+    try {
+      await saveDatabase(client.database(database), file, call, output);
+      return { file };
+    } catch (error) {
+      if (signal.aborted || (isWalraftError(error) && error.code !== "forbidden")) throw error;
+      problem = messageOf(error);
+    }
+  }
+  return { problem };
 }
 
 /** Uploads the source under an unused name, and atomically swaps the two names. */

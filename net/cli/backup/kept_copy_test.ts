@@ -10,7 +10,7 @@ import { runLoad } from "./load_file.ts";
 interface Scene extends Pick<ClientCluster, "client" | "cluster"> {
   readonly directory: string;
   /** Replaces `main` with the result of the SQL, as a script or a SQLite file. Returns standard error. */
-  replace(how: "script" | "load" | "restore", sql: string): Promise<string>;
+  replace(how: "script" | "load" | "restore", sql: string, keepCopy?: boolean): Promise<string>;
   tablesOf(database: string): Promise<string>;
 }
 
@@ -25,10 +25,10 @@ async function withScene(run: (scene: Scene) => Promise<void>): Promise<void> {
       client,
       cluster,
       directory,
-      async replace(how, sql) {
+      async replace(how, sql, keepCopy = true) {
         const file = `${directory}/${crypto.randomUUID()}`;
         const context = { ...capturedContext(), client };
-        const options = { database: "main", replace: true, timeoutMs: 600_000 };
+        const options = { database: "main", replace: true, keepCopy, timeoutMs: 600_000 };
         if (how === "script") await Deno.writeTextFile(file, sql);
         else {
           const db = new DatabaseSync(file);
@@ -86,4 +86,39 @@ Deno.test("the copy is a local file if the cluster permits no rollback", () =>
     assert.equal(copy.prepare("SELECT name FROM sqlite_schema").get()?.name, "book");
     assert.equal(await tablesOf("main"), "");
     assert.equal((await client.databases()).length, 1);
+  }));
+
+Deno.test("the copy is in the temporary directory if the current one is not writable, or is omitted", () =>
+  withScene(async ({ client, cluster, directory, replace, tablesOf }) => {
+    cluster.node(1).rollback = () => Promise.reject(new NodeError("forbidden", "Cannot roll back"));
+    using cleanup = new DisposableStack();
+    cleanup.adopt(Deno.cwd(), Deno.chdir);
+    // Unlike a read-only directory, a removed one is not writable for root either.
+    Deno.mkdirSync(`${directory}/removed`);
+    Deno.chdir(`${directory}/removed`);
+    Deno.removeSync(`${directory}/removed`);
+    const [, file = ""] =
+      /kept in the file (\/.+\.db)\. /.exec(await replace("load", "PRAGMA user_version = 1")) ?? [];
+    Deno.removeSync(file);
+    assert.equal(await tablesOf("main"), "");
+
+    await client.database("main").execute("CREATE TABLE t (a)");
+    const { open } = Deno;
+    cleanup.defer(() => void (Deno.open = open));
+    Deno.open = (path, options) =>
+      options?.createNew ? Promise.reject(new Error("full")) : open(path, options);
+    assert.match(
+      await replace("load", "PRAGMA user_version = 1"),
+      /^Warning: .* no copy .* could be kept: .*full/,
+    );
+    assert.equal(await tablesOf("main"), "");
+  }));
+
+Deno.test("--keep-copy=false leaves no copy", () =>
+  withScene(async ({ client, replace, tablesOf }) => {
+    for (const how of ["script", "restore"] as const) {
+      await client.database("main").execute("CREATE TABLE t (a)");
+      assert.equal(await replace(how, "PRAGMA user_version = 1", false), "");
+      assert.deepEqual([await tablesOf("main"), (await client.databases()).length], ["", 1]);
+    }
   }));

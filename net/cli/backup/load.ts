@@ -2,13 +2,14 @@ import type { ReadOptions } from "../../client/tabular/tabular_types.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { READ_OPTIONS, toReadOptions } from "../tables/table_options.ts";
-import { replaceOption } from "./file_options.ts";
+import { KEEP_COPY, replaceOption } from "./file_options.ts";
 
 export interface LoadOptions {
   readonly database: string;
   readonly file: string;
   /** Whether to replace a database that already has tables. */
   readonly replace: boolean;
+  readonly keepCopy?: boolean;
   readonly batchStatements: number;
   /** The target table for CSV and JSON files. Defaults to the file name. */
   readonly table?: string | undefined;
@@ -28,6 +29,7 @@ export const LOAD = clientCommand({
   ],
   options: [
     replaceOption("replace the existing database or, for CSV and JSON, the table's rows"),
+    KEEP_COPY,
     {
       kind: "integer",
       name: "batch-statements",

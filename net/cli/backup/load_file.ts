@@ -184,12 +184,12 @@ async function uploadLocalFile(
 
 /** @param index the log index at which the database was inspected */
 function uploadFile(
-  { database, replace, timeoutMs }: LoadOptions,
+  { database, replace, keepCopy, timeoutMs }: LoadOptions,
   source: Source,
   { hasTables, index }: { readonly hasTables: boolean; readonly index: number },
   context: ClientContext,
 ): Promise<Uploaded> {
   const options = { timeoutMs, ifUnchangedSince: replace ? undefined : index };
   const send = (name: string, file: Source) => upload(context.client, name, file, options, context);
-  return replaceDatabase({ database, hasTables, source, timeoutMs, send }, context);
+  return replaceDatabase({ database, hasTables, keepCopy, source, timeoutMs, send }, context);
 }

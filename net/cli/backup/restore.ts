@@ -4,7 +4,14 @@ import type { OptionReader } from "../../options/option_reader.ts";
 import { INSTANCE_ROLE } from "../../options/shared_options.ts";
 import type { ArchiveEncryption } from "../../common/object_stores/archive_encryption.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import { copyArguments, type CopyOptions, readCopy, readState, replaceOption } from "./file_options.ts";
+import {
+  copyArguments,
+  type CopyOptions,
+  KEEP_COPY,
+  readCopy,
+  readState,
+  replaceOption,
+} from "./file_options.ts";
 import { PAST, readPast, restorePast } from "./restore_past.ts";
 
 /** Options for restoring from files or an archive. The fields below apply only to an archive. */
@@ -30,6 +37,7 @@ export const RESTORE = clientCommand({
         "restore every database in an archive (s3://BUCKET/PREFIX or a directory), or every NAME.db file in a directory",
     },
     replaceOption("overwrite existing databases, discarding any later writes"),
+    KEEP_COPY,
     ...PAST,
     { kind: "list", name: "skip", value: "NAME", help: "with --all and an archive, leave out this database" },
     {
@@ -74,6 +82,7 @@ first; --all then skips the databases that other clusters own.`,
     const timeMs = readTime(given.asOf, reader);
     return {
       ...readCopy(given),
+      keepCopy: given.keepCopy,
       timeMs,
       skip,
       concurrency,

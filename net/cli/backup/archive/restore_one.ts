@@ -23,6 +23,7 @@ export interface RestoreOptions {
   /** The point in time to restore. If undefined, the latest state is restored. */
   readonly asOf: AsOf | undefined;
   readonly replace: boolean;
+  readonly keepCopy?: boolean;
   readonly timeoutMs: number;
 }
 
@@ -56,7 +57,7 @@ interface OneDatabase {
 export async function restoreOne(
   source: ArchiveSource,
   { directory, name, onBytes, prepare }: OneDatabase,
-  { asOf, replace, timeoutMs }: RestoreOptions,
+  { asOf, replace, keepCopy, timeoutMs }: RestoreOptions,
   context: ClientContext,
 ): Promise<RestoredState> {
   const { client, signal } = context;
@@ -93,7 +94,7 @@ export async function restoreOne(
     });
   const fetched = await openSource(file.path, context);
   await replaceDatabase(
-    { database: name, hasTables: old !== undefined, source: fetched, timeoutMs, send },
+    { database: name, hasTables: old !== undefined, keepCopy, source: fetched, timeoutMs, send },
     context,
   );
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;

@@ -89,6 +89,7 @@ Deno.test("StateSearch rejects a point at or after a drop, until the name's next
   store.deleteFiles("9:1-1");
   strictEqual(await find(store), "database_not_found lost");
   store.deleteFiles("3");
+  store.set(droppedName("shop", 1));
   strictEqual(await find(store), dropped);
 });
 
@@ -208,4 +209,11 @@ Deno.test("archivedChanges() reports each step's last readable state and the siz
   const many = new StoredFiles(storeWith(numbers.join(" ")), "shop");
   const all = await archivedChanges(many, numbers.map((number) => 1_000 * number));
   deepStrictEqual(all.map(({ header }) => header.last), numbers);
+});
+
+Deno.test("StateSearch finds this history's files after a long run of foreign ones", async () => {
+  const store = new ArchiveObjects();
+  store.setHeaders("9:1-1 2 3 4", { stamp: FOREIGN });
+  store.setHeaders("9:1-5 6");
+  strictEqual(await find(store, { index: 5 }), "5");
 });

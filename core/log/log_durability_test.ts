@@ -372,3 +372,18 @@ Deno.test("Log preallocates ahead of its records, stops on a full disk, and repo
   broken.disk.onTrace = (operation) => operation === "write 1" && broken.disk.failAt("write 1", BROKEN);
   throws(() => broken.append(1), BROKEN);
 });
+
+Deno.test("Log handles its last entry and its base like any other boundary", async () => {
+  const { log, replaceFrom, corrupt } = await start(3);
+  corrupt(3);
+  deepStrictEqual(log.scrub(3, 1), { next: 4, damaged: 3 });
+  throws(() => log.positionOf(0), { message: /not in the log/ });
+  replaceFrom(3);
+  deepStrictEqual([log.lastIndex(), log.termAt(3)], [3, 2]);
+  await log.removeBefore(3, true);
+  strictEqual(log.firstIndex(), 1);
+  const saved = await start(2);
+  saved.append(3);
+  await saved.log.removeBefore(3, true);
+  strictEqual(saved.log.firstIndex(), 1);
+});

@@ -4,6 +4,7 @@ import { entriesAfter, TracedDisk } from "../../tests/support/traced_disk.ts";
 import { crc32 } from "../codec/crc32.ts";
 import type { Entry } from "../raft/message.ts";
 import { type CorruptRange, DamageError, UnknownFormatError } from "./corruption.ts";
+import { HardStateFile } from "./hard_state.ts";
 import { Log } from "./log.ts";
 import type { LogOptions } from "./log_options.ts";
 import { encodeNote, encodeRecord, type RecordHeader, writeRecordHeader } from "./record.ts";
@@ -348,5 +349,33 @@ Deno.test("LogRepair writes nothing without a proof, or beyond the corrupt range
     const repair = new LogRepair(disk, { ...OPTIONS, publishedIndex: 2 });
     const isIntact = await repair.run((index) => Promise.resolve(entry(index)));
     deepStrictEqual([isIntact, disk.take().includes("write")], [false, false]);
+  }
+});
+
+Deno.test("Log.open(), LogRepair and HardStateFile wait for every sync (promise 1)", async () => {
+  for (
+    const work of [
+      (disk) => open(disk),
+      (disk) => open(disk, { base: baseAt(5) }),
+      (disk) =>
+        new LogRepair(disk, { ...OPTIONS, publishedIndex: 3 }).run((index) => Promise.resolve(entry(index))),
+      (disk) => open(disk).then(({ log }) => log.repair(entry(2))),
+      (disk) =>
+        HardStateFile.open(disk).then((file) =>
+          file.saveBase({ ...baseAt(1), membership: new Uint8Array(0) })
+        ),
+    ] as ((disk: TracedDisk) => Promise<unknown>)[]
+  ) {
+    const start = () => diskWith([0, {}, record(1), record(2), badBody(3)]);
+    const first = start();
+    await work(first);
+    for (const [failing] of first.take().match(/sync/g)!.entries()) {
+      const disk = start();
+      let count = 0;
+      disk.onTrace = (operation) => {
+        if (operation.startsWith("sync") && count++ === failing) throw new Error("it failed");
+      };
+      await rejects(work(disk), { message: "it failed" });
+    }
   }
 });

@@ -102,9 +102,11 @@ Deno.test("node.json keeps every field and feature, and a file with any invalid 
     const change of [
       ...[{ formatVersion: 0 }, { formatVersion: "5" }, { clusterId: 1 }, { nodeId: 1.5 }, { nodeId: 0 }],
       ...[{ state: "joining", nodeId: -1 }, { state: "other" }, { peers: {} }, { joinToken: 1 }],
-      ...[null, ...withEachField(peers[0]!)].map((peer) => ({ peers: [peer] })),
+      ...[null, ...withEachField(peers[0]!)].map((peer) => ({ peers: [...peers, peer] })),
       ...[null, ...withEachField(first)].map((first) => ({ first })),
-      ...withEachField(first.founders[0]!).map((founder) => ({ first: { ...first, founders: [founder] } })),
+      ...withEachField(first.founders[0]!).map((founder) => ({
+        first: { ...first, founders: [...first.founders, founder] },
+      })),
     ]
   ) throws(() => read(change), { name: "DamageError" }, JSON.stringify(change));
 });

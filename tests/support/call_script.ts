@@ -1,4 +1,5 @@
 /** Records the calls that code makes to its ports, and lets a test intervene before any of them. */
+import { notStrictEqual, rejects } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { NodeError } from "../../core/base/errors.ts";
@@ -90,4 +91,28 @@ export function watch(work: Promise<unknown>): () => Promise<string> {
   let state = "pending";
   work.then(() => state = "done", (error) => state = error.code ?? String(error));
   return () => idle().then(() => state);
+}
+
+/**
+ * Runs the work once for each call that it makes, and fails that call. The work must fail too, which shows that it
+ * waits for the call.
+ * @param optional the calls whose failure the work may ignore
+ */
+export async function assertNeedsEveryCall<Started extends { readonly script: CallScript }>(
+  start: () => Started | Promise<Started>,
+  work: (started: Started) => Promise<unknown>,
+  optional = /^$/,
+): Promise<void> {
+  const first = await start();
+  first.script.take();
+  await work(first);
+  const calls = first.script.take();
+  notStrictEqual(calls.length, 0);
+  for (const [at, call] of calls.entries()) {
+    if (optional.test(call)) continue;
+    const started = await start();
+    for (let skipped = 0; skipped < at; skipped++) started.script.before("", () => {});
+    started.script.fail("");
+    await rejects(work(started), Error, `The work ignored the failure of ${call}`);
+  }
 }

@@ -81,7 +81,10 @@ export class ScriptedFleetNode extends EntryStore {
       writes: { catalog: this.#catalog(), confirmTip: () => this.#confirmTip() },
       storage: {
         checkpoints: { checkpoint: () => {} },
-        install: { skipTo: (index: number) => (this.lastIndex = index - 1, this.log({}), true) },
+        install: {
+          skipTo: (index: number) =>
+            script.call("skipTo").then(() => (this.lastIndex = index - 1, this.log({}), true)),
+        },
       },
       systemTables: { addFrom: ({ name }: Database) => script.call(`addFrom ${name}`) },
       retirement: { afterDrop: (name: string, index: number) => script.call(`afterDrop ${name} ${index}`) },

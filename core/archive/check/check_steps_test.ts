@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
-import { idle, pass } from "../../../tests/support/call_script.ts";
+import { assertNeedsEveryCall, idle, pass } from "../../../tests/support/call_script.ts";
 import {
   CHECK_MS,
   CLUSTER_HASH,
@@ -181,6 +181,7 @@ Deno.test("DailyCheck archives a corrupt database again, after every number in u
     ]]
   ) {
     const { node, objects, work } = await start();
+    objects.set(droppedName("shop", 0));
     objects.set(name!, {}, node.clock.wallMs());
     const { flaw, proven } = await work();
     match(flaw!, /shop was archived again/);
@@ -283,4 +284,28 @@ Deno.test("DailyCheck shortens its pause again after a retry succeeds", async ()
     await work(check);
     deepStrictEqual([(await work(check, 999)).count, (await work(check, 1)).count], [count - 1, count]);
   }
+});
+
+Deno.test("DailyCheck does not finish if any request fails", async () => {
+  await assertNeedsEveryCall(
+    async () => {
+      const started = await start();
+      started.node.write(started.database, { 2: 9 });
+      for (const name of ["expired", "unnoted"]) started.objects.setHeaders("9:1-1", {}, name);
+      started.objects.set(droppedName("expired", 1));
+      return started;
+    },
+    async ({ work }) => strictEqual((await work()).count, 1),
+    /^unpack/,
+  );
+});
+
+Deno.test("DailyCheck lets a name start again at file 1 after it has deleted all of its objects", async () => {
+  const { node, objects, database, update, work } = await start();
+  node.drop(database);
+  await work();
+  await work(undefined, KEEP_MS);
+  node.filled("shop");
+  await update();
+  strictEqual(objects.files(), "9:1-1");
 });

@@ -31,6 +31,7 @@ Deno.test("foreignFiles() excludes later owners, and the owners that a takeover 
       ["first former other own!", "former", 2, false],
       ["first former other own!", "first", 1, false],
       ["first other first! own", "other", 2, true],
+      ["former first former other own!", "first", 2, false],
       ["other own!", "other", 1, false],
     ] as const
   ) {

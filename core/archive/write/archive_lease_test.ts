@@ -1,4 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
+import { assertNeedsEveryCall } from "../../../tests/support/call_script.ts";
 import {
   CLUSTER_ID,
   headerOf,
@@ -189,4 +190,15 @@ Deno.test("ArchiveLease.take() inspects 100 databases if the last writer did not
     strictEqual(await take().then(() => false, () => true), isStopped);
     strictEqual(objects.objects.has(progressName(2)), !isStopped);
   }
+});
+
+Deno.test("ArchiveLease waits for every request, and for its cluster before it judges a file", async () => {
+  await assertNeedsEveryCall(start, async ({ history, take }) => {
+    const lease = await take();
+    await lease.announce(history.markAt(4));
+    await lease.standingOf("shop", headerOf("1"));
+    await lease.standingOf("shop", headerOf("1", { clusterHash: 5 }));
+    await lease.renew();
+    await lease.release(WORK);
+  });
 });

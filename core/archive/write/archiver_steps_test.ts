@@ -243,3 +243,41 @@ Deno.test("Archiver reports an emptied archive once, even if an upload notices i
     undefined,
   ]], "9:1-1"]);
 });
+
+Deno.test("Archiver checks nothing in an empty cluster, and retries a failed note of an unseen drop", async () => {
+  const node = new ScriptedArchive();
+  const archiver = new Archiver({ ...node.deps, archive: node.deps });
+  for (let i = 0; i < 3; i++) await pass(node.clock, 0).then(() => archiver.tick());
+  deepStrictEqual([archiver.hasLease, node.events], [true, []]);
+  const { node: { changed }, script, objects, tick } = start();
+  objects.setHeaders("9:1-1", {}, "gone");
+  changed.dropsFrom = 1;
+  script.fail("put gone/");
+  await tick(0, 0, 0, RENEWAL_MS, 0);
+  strictEqual(objects.objects.has(droppedName("gone", 1)), true);
+});
+
+Deno.test("Archiver logs each new conflict, and reports its latest loss", async () => {
+  const { node, objects, archiver, tick, eventNames } = await running();
+  for (const file of ["9:1-1", "9:1-2"]) {
+    objects.deleteFiles(file);
+    await tick(RENEWAL_MS, RENEWAL_MS);
+    const lostMs = node.clock.wallMs();
+    await tick(0, 0, 0);
+    strictEqual(objects.progress.loss!.wallMs >= lostMs - RENEWAL_MS, true);
+  }
+  eventNames();
+  for (const owner of ["1", "2", "2"]) {
+    node.memory.conflict = { owner, problem: "it is in use" };
+    archiver.logProblem(undefined);
+  }
+  deepStrictEqual(eventNames(), ["archive_conflict", "archive_conflict"]);
+});
+
+Deno.test("Archiver starts no upload while it is over its request budget", async () => {
+  const { node, objects, database, archiver, tick } = await running();
+  node.write(database, { 2: 9 });
+  for (let count = 0; count < 25_000; count++) void archiver.requests.begin(() => new Promise(() => {}));
+  await tick(100);
+  deepStrictEqual([objects.files(), archiver.status.waitingCount], ["9:1-1", 1]);
+});

@@ -136,6 +136,8 @@ Deno.test("Backoff doubles its pause up to a limit, and starts again after a suc
   };
   for (const seconds of [1, 2, 4, 8, 16, 30]) check(1_000 * seconds);
   check(70, 70);
+  backoff.failed(5, new Error("it failed again"));
+  strictEqual(backoff.problem, "it failed again");
   backoff.succeeded();
   strictEqual(backoff.problem, undefined);
   check(1_000);

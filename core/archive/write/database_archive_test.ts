@@ -1,6 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { watch } from "../../../tests/support/call_script.ts";
+import { assertNeedsEveryCall, watch } from "../../../tests/support/call_script.ts";
 import { CLUSTER_HASH, ScriptedArchive, STAMP } from "../../../tests/support/scripted_archive.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { NodeError } from "../../base/errors.ts";
 import { encodeRollback } from "../../pages/entry_body.ts";
 import { stateIdOf } from "../ltx/header.ts";
@@ -269,6 +270,8 @@ Deno.test("DatabaseArchive stamps a file with the time of its last write, in asc
       ["own", 5_000, 5_000, 9_000, 5_001, 255],
       ["inherited", 0, 5_000, 9_000, 5_000, 255],
       ["inherited", 5_000, 5_000, 9_000, 9_000, 255],
+      ["inherited", 4_999, 5_000, 9_000, 5_000, 255],
+      ["own", 4_999, 6_001, 5_000, 5_000, 255],
       ["own", 0, 6_000, 5_000, 6_000, 255],
       ["own", 0, 6_001, 5_000, 5_000, 255],
       ["own", 5_000, 6_001, 5_000, 6_001, 255],
@@ -411,4 +414,32 @@ Deno.test("DatabaseArchive repeats neither another cluster's state nor that of a
   node.drop(database);
   await archive.update(() => database);
   strictEqual(objects.files(), "9:1-1 2");
+});
+
+Deno.test("DatabaseArchive waits for every announcement and every request", async () => {
+  await assertNeedsEveryCall(start, async ({ archive, find, change }) => {
+    await change();
+    await archive.writeSnapshot((await archive.updateAndOpen(find))!);
+    await archive.restartChain(find, 0);
+    await archive.noteDrop({ index: 3, timeMs: 0 });
+    await archive.remove([[]], true);
+  });
+});
+
+Deno.test("DatabaseArchive keeps its view open while any file of a state is streamed", async () => {
+  const { node, script, clock, database, archive, find, change } = start([10_000]);
+  node.drop(database);
+  const large = node.filled("shop", 17, 65_536);
+  await archive.update(find);
+  clock.advance(10_000);
+  await change();
+  node.write(large, Object.fromEntries(Array.from({ length: 17 }, (_, at) => [at + 1, 0])));
+  await archive.update(find);
+  const noise = new SeededRandom(1).bytes(65_536);
+  node.page = () => noise;
+  clock.advance(10_000);
+  const viewCounts: number[] = [];
+  script.before("put shop/0001/", () => viewCounts.push(large.viewCount));
+  await change();
+  deepStrictEqual([viewCounts, large.viewCount], [[1], 0]);
 });

@@ -49,7 +49,7 @@ Deno.test("MergeWindows does not merge away the last file before an idle period"
 
 Deno.test("MergeWindows writes a range of several files once, at the lowest level", () => {
   const windows = new MergeWindows([10, 10]);
-  const merged = [10, 20, 25, 30].map((ms, at, all) =>
+  const merged = [10, 20, 20, 30].map((ms, at, all) =>
     windows.add(at + 2, ms, all[at - 1] ?? 9, wholeSet(1), 7)
   );
   deepStrictEqual(merged.flat().map(({ level, first, last }) => [level, first, last]), [[1, 4, 5]]);

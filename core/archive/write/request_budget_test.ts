@@ -26,6 +26,8 @@ Deno.test("RequestBudget forwards every call, and counts the requests that S3 ne
     strictEqual((await counted(() => budget.remove(names.slice(0, count))))[1], requests);
   }
   deepStrictEqual([store.objects.size, store.script.take(/remove/).length], [2, 2]);
+  store.script.fail("remove");
+  await rejects(budget.remove(["a/1"]));
   store.put = async (_, chunks) => (await Array.fromAsync(chunks)).length > 0;
   const chunks = [LIMITS.archivePieceBytesMax, 1, 1].map((length) => ({ length }) as Uint8Array);
   deepStrictEqual(await counted(() => budget.put("large", chunks, 0)), [true, 2]);

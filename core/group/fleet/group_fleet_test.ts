@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
-import { idle, pass, watch } from "../../../tests/support/call_script.ts";
+import { assertNeedsEveryCall, idle, pass, watch } from "../../../tests/support/call_script.ts";
 import {
   ARRIVAL,
   RECOVERED_ID,
@@ -302,4 +302,19 @@ Deno.test("GroupFleet claims the founder's names again after it loses the leader
     deepStrictEqual(await step("found", { cluster: "a", urls: [] }), { left: 1 });
     fleet.onLeadershipLost();
   }
+});
+
+Deno.test("GroupFleet waits for every call that a move needs", async () => {
+  const withShop = () => start().then((started) => (started.node.filled("shop"), started));
+  await assertNeedsEveryCall(withShop, async ({ node, fleet, step }) => {
+    const handlers = handlersOf(node, fleet);
+    await step("seal", { ...await step("open", OPEN), round: 1 });
+    await step("settle", { name: "shop", abort: true });
+    await step("release", { name: "shop", epoch: 1 });
+    await step("unfinished", {});
+    await fleet.owners.claim("new", Infinity);
+    await handlers.fleet_locate({ name: "other" }, 9, PEER);
+    await step("stage", STAGE);
+    await step("arrive", { move: "m", name: "blog", epoch: 1, count: 0, chunks: 0 });
+  }, /^closeWriter/);
 });

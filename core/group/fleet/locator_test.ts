@@ -135,3 +135,13 @@ Deno.test("Locator limits the lookups in flight, including those that have timed
   await idle();
   deepStrictEqual(await locate(), { state: "unowned" });
 });
+
+Deno.test("Locator waits until the outcome of a move is published", async () => {
+  const { node, locate } = await start();
+  node.place(shop("sealed", 1, "b"));
+  node.place(shop("away", 1, "b"), false);
+  const location = locate();
+  strictEqual(await watch(location)(), "pending");
+  node.publish();
+  deepStrictEqual(await location, awayIn("b"));
+});

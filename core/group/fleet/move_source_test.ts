@@ -212,3 +212,9 @@ Deno.test("MoveSource pauses during a long list of changes, and notices a view t
     strictEqual(expires ? await state() : (await second).pages, expires ? "view_expired" : 4_100);
   }
 });
+
+Deno.test("MoveSource has no chunk after a round that fills its last one", async () => {
+  const { source, move, round } = await start(16, 65_536);
+  strictEqual((await round(1)).chunks, 1);
+  await rejects(source.read({ move, round: 1, chunk: 1 }), CONFLICT);
+});

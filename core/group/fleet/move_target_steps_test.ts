@@ -173,3 +173,14 @@ Deno.test("MoveTarget.archive() is done only if this cluster owns the name and h
   archiver.flush = () => idle().then(() => archiver.archivedIndex++);
   deepStrictEqual([await archive(true), await archive(true), archiver.archivedIndex], [true, true, id]);
 });
+
+Deno.test("MoveTarget.store() accepts a chunk of exactly 1 MiB", async () => {
+  const { node, stage, target } = await start();
+  await stage({ size: 65_536 });
+  const [numbers, pages] = [Array.from({ length: 16 }, (_, at) => at + 1), new Uint8Array(2 ** 20)];
+  await target.store(
+    { move: "m", sequence: 0, numbers, pages, count: 16, digest: hexDigestOf(pages) },
+    Infinity,
+  );
+  strictEqual(node.store.staged()[0]?.pageCount, 16);
+});

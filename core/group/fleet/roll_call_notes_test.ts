@@ -117,3 +117,16 @@ Deno.test("RollCall reports a store failure during the wait, but not an earlier 
   await pass(node.clock, 20);
   strictEqual(await waiting(), "fleet_unavailable");
 });
+
+Deno.test("RollCall calls again a full wait after the other leader's latest note", async () => {
+  const { node, alone, tick, addNote } = start();
+  await tick(0);
+  for (let i = 0; i < 2; i++) {
+    await addNote("reply");
+    await tick(100);
+  }
+  node.clock.advance(WAIT_MS - 1);
+  strictEqual(await alone()(), "fleet_refused");
+  node.clock.advance(1);
+  strictEqual(await alone()(), "timeout");
+});

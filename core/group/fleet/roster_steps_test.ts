@@ -1,4 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { assertNeedsEveryCall } from "../../../tests/support/call_script.ts";
 import {
   clusterOf,
   type ClusterStates,
@@ -267,4 +268,19 @@ Deno.test("RosterChanges.replace() rejects a replacement that could give a datab
   const clusters = [{ ...clusterOf("d"), name: "a" }];
   script.before("place", () => node.addRosters({ id: "fleet", revision: 2, clusters }));
   for (let i = 0; i < 2; i++) await rejects(changes.replace(A, Infinity), rejected(/meanwhile/));
+});
+
+Deno.test("RosterChanges waits for every request and every entry", async () => {
+  const joining = () => inside({ a: "joining", b: "member" });
+  for (
+    const [start, work] of [
+      [() => outside(), (changes) => changes.found(A, Infinity)],
+      [() => outside({ b: "member" }), (changes) => changes.join(A, Infinity)],
+      [joining, (changes) => changes.admit(Infinity)],
+      [() => inside({ a: "member", b: "joining" }), (changes) => changes.leave("b", Infinity)],
+      [() => inside(), (changes) => changes.leave("a", Infinity)],
+      [() => inside(), (changes) => changes.refresh(Infinity)],
+      [() => inside(undefined, RECOVERED_ID), (changes) => changes.replace(A, Infinity)],
+    ] as [typeof joining, (changes: RosterChanges) => Promise<unknown>][]
+  ) await assertNeedsEveryCall(start, ({ changes }) => work(changes), /^remove probes/);
 });

@@ -1,5 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { idle } from "../../../tests/support/call_script.ts";
+import { assertNeedsEveryCall, idle } from "../../../tests/support/call_script.ts";
 import {
   ARRIVAL,
   clusterOf,
@@ -114,6 +114,11 @@ Deno.test("StartupCheck on a follower relies only on published entries, after it
   node.place(shop("away", 1, "b"), false);
   strictEqual(await passes(), false);
   node.publish();
+  await node.addOwners(["a", "b", "d"], "blog");
+  node.place({ ...shop("away", 1, "b"), name: "blog" }, false);
+  script.before("catchUp", () => node.publish());
+  deepStrictEqual([await passes(), script.take(/catchUp/)], [false, ["catchUp"]]);
+  node.place({ ...shop("away", 2, "d"), name: "blog" });
   const roster = rosterOf({ a: "member" }, 2);
   await node.addRosters(roster);
   node.log({ membership: { cluster: "a", roster } }, false);
@@ -174,4 +179,14 @@ Deno.test("StartupCheck on a follower with disks from before the fleet waits for
   await node.addRosters(rosterOf({ a: "member" }));
   node.fence.place = () => script.call("place");
   deepStrictEqual([await passes(), script.take(/place/)], [false, []]);
+});
+
+Deno.test("StartupCheck does not pass if any request or entry fails", async () => {
+  await assertNeedsEveryCall(async () => {
+    const node = await ScriptedFleetNode.inFleet();
+    await node.addRosters(rosterOf({ a: "member" }, 2));
+    await node.addOwners(["a", "b"]);
+    node.create("shop");
+    return checkOf(node);
+  }, async ({ passes }) => strictEqual(await passes(), true));
 });

@@ -25,6 +25,7 @@ import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } fr
 import type { CommitJob, WriteJob } from "../sql/writer/writer_session.ts";
 import type { PartsSummary } from "./process/transaction_parts.ts";
 import type { Tally } from "../sql/statistics/tally.ts";
+import type { DropEffect } from "../sql/writer/drop_effects.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;
 
@@ -292,6 +293,7 @@ export interface LackingCode {
 
 export interface WriteResults {
   readonly kind: "write_results";
+  readonly dropEffects?: readonly DropEffect[] | undefined;
   readonly tallies?: readonly Tally[] | undefined;
   readonly jobId: number;
   readonly databaseId: DatabaseId;
@@ -333,6 +335,7 @@ export interface WriteResults {
 
 export interface TransactionResults {
   readonly kind: "transaction_results";
+  readonly dropEffects?: readonly DropEffect[] | undefined;
   readonly tallies?: readonly Tally[] | undefined;
   readonly jobId: number;
   readonly databaseId: DatabaseId;

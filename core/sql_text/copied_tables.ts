@@ -1,6 +1,6 @@
 /**
- * Recognizes table rebuilds. A DROP TABLE is part of a rebuild if the same transaction or script has already copied
- * that table's rows into another table. `core/sql/writer/rebuilds.ts` keeps the rows that refer to it.
+ * Recognizes SQL that reads like a table rebuild: a DROP TABLE after a statement that copies the table. In the writer,
+ * this can make a transaction fail, but `rebuilds/` decides which rows survive.
  */
 import { type Control, parseControl } from "./control.ts";
 import { copySourcesOf } from "./copy_sources.ts";
@@ -60,6 +60,8 @@ export class CopiedTables {
   /** The number of steps at each open transaction and savepoint. */
   readonly #savepoints = new SavepointStack<number>();
   readonly #query: TextQuery | undefined;
+  /** The tables in the copy steps since the last step of another kind. They need no second step. */
+  readonly #justCopied = new Set<string>();
 
   /** @param query if the database is at hand, copies through views or through the application are recognized too */
   constructor(query?: TextQuery) {
@@ -79,11 +81,13 @@ export class CopiedTables {
     const mayFill = this.#steps.length > 0 && MAY_FILL.test(keyword);
     const sources = [...copiedBy(sql, keyword), ...mayFill ? namesakesReadBy(sql) : []];
     for (const table of this.#query && mayUseViews ? throughViews(this.#query, sources) : sources) {
-      if (!this.#hasCopy(table)) this.#steps.push({ kind: "copy", table });
+      if (!this.#justCopied.has(table)) this.#steps.push({ kind: "copy", table });
+      this.#justCopied.add(table);
     }
     if (keyword !== "CREATE" && keyword !== "DROP" && keyword !== "ALTER") return sources.length > 0;
     const { type, schema, name: table, other } = schemaStatementOf(sql) ?? {};
     if (type !== "table" || table === undefined) return true;
+    if (keyword !== "CREATE") this.#justCopied.clear();
     if (keyword === "CREATE") this.#steps.push({ kind: "create", table });
     else if (schema === "temp") return true;
     else if (keyword === "DROP") this.#steps.push({ kind: "drop", table });
@@ -140,6 +144,8 @@ export class CopiedTables {
       ? control.action === "rollback"
       : control.kind === "rollback";
     // An unknown transaction or savepoint began before the first step.
-    if (isRollback) this.#steps.splice(count ?? 0);
+    if (!isRollback) return;
+    this.#steps.splice(count ?? 0);
+    this.#justCopied.clear();
   }
 }

@@ -59,6 +59,26 @@ export function findReferringTable(query: TextQuery, parent: string): string | u
   )?.child;
 }
 
+/** Returns the tables that refer to `parent`, the tables that refer to those, and so on. Names are in lowercase. */
+export function descendantsOf(query: TextQuery, parent: string): Set<string> {
+  const found = new Set([parent]);
+  for (const table of found) for (const { child } of referencesTo(query, table)) found.add(foldCase(child));
+  found.delete(parent);
+  return found;
+}
+
+/** Returns the statement that applies the ON DELETE action, without its WHERE clause, or undefined if there is none. */
+export function actionOf(query: TextQuery, reference: Reference): string | undefined {
+  const { child, columns, onDelete } = reference;
+  if (onDelete === "CASCADE") return `DELETE FROM ${childOf(reference)}`;
+  if (!onDelete.startsWith("SET")) return undefined;
+  const defaults = onDelete === "SET DEFAULT" ? columnsOf(query, child) : [];
+  const assignments = columns.map(({ from }) =>
+    `${quotedName(from)} = (${defaults.find(({ name }) => name === foldCase(from))?.defaultSql ?? "NULL"})`
+  );
+  return `UPDATE ${childOf(reference)} SET ${assignments.join(", ")}`;
+}
+
 export function childOf({ child }: Reference): string {
   return `main.${quotedName(child)} AS child`;
 }

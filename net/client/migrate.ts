@@ -101,7 +101,9 @@ export async function runMigration(
   { timeoutMs, foreignKeys = "on", ...options }: MigrateOptions,
 ): Promise<void> {
   const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
-  const runner = new ScriptRunner(new ScriptConnection(db), rules);
+  const runner = new ScriptRunner(new ScriptConnection(db), rules, {
+    onCommit: ({ warnings = [] }) => warnings.forEach((warning) => warnOnce(`${db.name}: ${warning}`)),
+  });
   runner.settings.startWithForeignKeys(foreignKeys === "unchecked" ? "off" : foreignKeys);
   runner.settings.timeoutMs = timeoutMs;
   const script = statements.map(toScriptStatement);

@@ -1,6 +1,6 @@
 /** Compares the behavior of the present code with the previous release's. `tests/README.md` describes the options. */
 import { fail, ok } from "node:assert/strict";
-import { extractRelease, RELEASES, releaseStep } from "../cluster/older_program.ts";
+import { extractRelease, readyToStart, RELEASES, releaseStep } from "../cluster/older_program.ts";
 import { rotatingSeeds } from "../support/rotation.ts";
 import { compareDqlite } from "./compare_dqlite.ts";
 import { compareMysql } from "./compare_mysql.ts";
@@ -58,7 +58,7 @@ function comparisons(versions: Versions, stack: AsyncDisposableStack): Map<strin
 Deno.test("programs get the same results as with the previous release", (test) =>
   releaseStep(test, COMMIT, async (extracted, step) => {
     await using stack = new AsyncDisposableStack();
-    const release = stack.use(await ReleaseNode.start(extracted));
+    const release = stack.use(await ReleaseNode.start(await readyToStart(extracted)));
     const present = stack.use(await ReleaseNode.start());
     await Promise.all([release.create(), present.create()]);
     const steps = [...comparisons({ commit: COMMIT, release, present }, stack)]

@@ -1,7 +1,6 @@
 /** The generated scripts allow some rebuilds to fail. These must succeed, or must fail, on every entry point. */
 import { equal, match } from "node:assert/strict";
 import { WireNode } from "../dqlite/wire_node.ts";
-import { runCommand } from "../support/run_command.ts";
 import { ENTRIES, ENTRY_NAMES, type EntryName } from "./entries.ts";
 import { ScriptNode } from "./script_node.ts";
 
@@ -69,29 +68,9 @@ Deno.test("every entry point keeps the rows that refer to a rebuilt table", asyn
     }
   });
 
-  await test.step("a connection's DROP TABLE cascades once it has moved on from a copy", async () => {
+  await test.step("only MySQL's DROP TABLE cascades once its connection has moved on from a copy", async () => {
     const script = [CREATE, COPY, "INSERT INTO log (v) VALUES (1);", "DROP TABLE p;"];
-    for (const entry of ["dqlite", "mysql"] as const) {
-      match((await run(entry, script)).state, /^c\(\)/, entry);
-    }
-  });
-
-  await test.step("load does not end a batch before the new table has its rows", async () => {
-    const path = `${node.directory}/rebuild.sql`;
-    await Deno.writeTextFile(
-      path,
-      [...THROUGH_COPY.slice(0, -1), ...[1, 2].map((id) => `INSERT INTO p VALUES (${id}, 0);`)].join("\n"),
-    );
-    const { code, err } = await runCommand(
-      "load",
-      "main",
-      path,
-      "--batch-statements",
-      "1",
-      "--url",
-      node.url,
-    );
-    equal(code, 0, err);
-    match(await node.takeState(true), ALL_CHILDREN);
+    match((await run("mysql", script)).state, /^c\(\)/);
+    match((await run("dqlite", script)).state, ALL_CHILDREN);
   });
 });

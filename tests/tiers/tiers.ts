@@ -26,6 +26,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
   [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
   [/^tests\/releases\/behavior_test\.ts$/, CI],
+  [/^tests\/scripts\/rebuild_outcomes_test\.ts$/, CI_TOGETHER],
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(dump_database|program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],

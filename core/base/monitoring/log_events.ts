@@ -145,6 +145,10 @@ const DATABASES = {
 } satisfies EventTable;
 
 const STATEMENTS = {
+  drop_changed_rows: [
+    "warn",
+    "The foreign key actions of a `DROP TABLE` deleted or changed rows in other tables.",
+  ],
   slow_statement: ["info", "A statement took at least `--slow`. A node logs up to ten every ten seconds."],
   slow_statements_left_out: ["info", "The number of `slow_statement` events that the rate limit suppressed."],
   statement_refused: [

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { Clock, EventSink } from "../../base/ports.ts";
 import type { Database } from "../../pages/database.ts";
 import { FeedCursor } from "../../pages/feed.ts";
 import type { QueryCosts } from "../scheduling/costs.ts";
@@ -24,6 +24,7 @@ import type { StatementStatistics } from "../monitoring/statement_statistics.ts"
 
 interface WriterPoolDeps {
   readonly clock: Clock;
+  readonly events?: EventSink;
   readonly newJobId: () => number;
   readonly statistics?: StatementStatistics;
   readonly quarantine: Quarantine;
@@ -377,13 +378,20 @@ export class WriterPool {
     else this.#onTransactionResults(slot, results);
   }
 
+  #report(database: Database, { tallies, dropEffects }: Results): void {
+    this.#deps.statistics?.add(database, tallies);
+    for (const { table, changedRows } of dropEffects ?? []) {
+      this.#deps.events?.event("drop_changed_rows", { database: database.name, table, rows: changedRows });
+    }
+  }
+
   #onWriteResults(slot: ExecutorSlot, results: WriteResults): void {
     const { jobId, cpuMs, diedAt, isSessionLost, unfinished = [] } = results;
     const job = this.#ended(slot, jobId);
     if (job === undefined || job.work.kind !== "write") return;
     const { database, work: { requests } } = job;
     const { local } = this.#deps;
-    this.#deps.statistics?.add(database, results.tallies);
+    this.#report(database, results);
     this.#killCounts.delete(database);
     if (job.schemaCookie === undefined) local?.transactions.resetStreak(database);
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
@@ -412,7 +420,7 @@ export class WriterPool {
       else local.transactions.takeJournal(job.database);
       if (results.bodies.length > 0) this.inlineCount++;
     }
-    this.#deps.statistics?.add(job.database, results.tallies);
+    this.#report(job.database, results);
     if (!results.isOpen && results.parts === undefined) {
       local?.transactions.ended(job.database);
       slot.transactions.delete(job.database);

@@ -81,6 +81,7 @@ type BatchResults =
     | "unreserved"
     | "lackingCode"
     | "tallies"
+    | "dropEffects"
   >
   & {
     /** The results before packing. */
@@ -218,6 +219,7 @@ export class OpenWriters {
       ...encoded,
       systemTables: batch.systemTables,
       unreserved: batch.unreserved,
+      dropEffects: batch.dropEffects,
       lackingCode,
     };
   }

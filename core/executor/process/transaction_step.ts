@@ -9,7 +9,16 @@ import type { Changes, WriterSession } from "../../sql/writer/writer_session.ts"
 /** The result of a step, without the fields that identify the message. */
 export type StepResults = Pick<
   TransactionResults,
-  "responses" | "isOpen" | "bodies" | "parts" | "systemTables" | "unreserved" | "died" | "wallMs" | "tallies"
+  | "responses"
+  | "isOpen"
+  | "bodies"
+  | "parts"
+  | "systemTables"
+  | "unreserved"
+  | "died"
+  | "wallMs"
+  | "tallies"
+  | "dropEffects"
 >;
 
 export type Encoded = Pick<StepResults, "bodies" | "parts">;
@@ -58,6 +67,7 @@ export function runTransactionStep(
       ...encoded,
       systemTables: committed.systemTables,
       unreserved: committed.unreserved,
+      dropEffects: committed.dropEffects,
       died: false,
       wallMs,
       tallies,

@@ -20,6 +20,18 @@ export function encodeFields(fields: object, format: ResultFormat): EncodedField
   return { format, count: Object.keys(fields).length, bytes: encoder.take() };
 }
 
+/** Appends fields to a response in an API format. A response in any other format is returned unchanged. */
+export function withFields(fields: EncodedFields, more: object): EncodedFields {
+  const encoder = encoderOf(fields.format);
+  if (encoder === undefined) return fields;
+  if (fields.count > 0) {
+    encoder.raw(fields.bytes);
+    encoder.separator();
+  }
+  writeFields(encoder, more);
+  return { ...fields, count: fields.count + Object.keys(more).length, bytes: encoder.take() };
+}
+
 /** Writes keys and values without an enclosing map. */
 export function writeFields(encoder: ValueEncoder, fields: object): void {
   Object.entries(fields).forEach(([name, value], i) => {

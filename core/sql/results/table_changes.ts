@@ -1,5 +1,5 @@
 import type { EncodedFields, TableChanges } from "../values.ts";
-import { encoderOf, writeFields } from "./plain_fields.ts";
+import { withFields } from "./plain_fields.ts";
 
 /**
  * Adds the `would_change` field to a response in an API format, such as `json` or `procedure_json`. Other
@@ -9,12 +9,5 @@ export function withTableChanges(
   fields: EncodedFields,
   changes: readonly TableChanges[] | undefined,
 ): EncodedFields {
-  const encoder = encoderOf(fields.format);
-  if (encoder === undefined || changes === undefined) return fields;
-  if (fields.count > 0) {
-    encoder.raw(fields.bytes);
-    encoder.separator();
-  }
-  writeFields(encoder, { would_change: changes });
-  return { ...fields, count: fields.count + 1, bytes: encoder.take() };
+  return changes === undefined ? fields : withFields(fields, { would_change: changes });
 }

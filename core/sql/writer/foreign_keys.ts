@@ -11,7 +11,7 @@ import { rejected } from "../sql_errors.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { ClientState, SqlParameters } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
-import { Rebuilds } from "./rebuilds.ts";
+import { type Expectation, NO_REBUILDS, Rebuilds, type RebuildState } from "./rebuilds.ts";
 
 /** A no-op statement. It replaces a client's `PRAGMA foreign_keys` after `obey` has applied the setting. */
 const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";
@@ -35,6 +35,10 @@ export class ForeignKeys {
   #check: ForeignKeyCheck | undefined;
   /** Undefined until the transaction runs a statement that `Rebuilds.concerns`. */
   #rebuilds: Rebuilds | undefined;
+  /** The tables that the transaction wrote to before `#rebuilds` existed. */
+  readonly #written = new Set<string>();
+  /** Whether the next statement is a DROP TABLE that must run with foreign keys off. */
+  #skipsActions = false;
 
   constructor(session: SqlSession) {
     this.#session = session;
@@ -45,9 +49,18 @@ export class ForeignKeys {
     return this.#isGuarded;
   }
 
+  get rebuildState(): RebuildState {
+    return this.#rebuilds?.state ?? NO_REBUILDS;
+  }
+
+  get #expectation(): Expectation {
+    return !this.#areOn ? "off" : this.#isGuarded ? "guarded" : "on";
+  }
+
   /** Sets the mode for a client's request or transaction. */
   load(client: ClientState | undefined): void {
     this.#check = this.#rebuilds = undefined;
+    if (this.#written.size > 0) this.#written.clear();
     this.#setMode(modeOf(client));
   }
 
@@ -75,17 +88,25 @@ export class ForeignKeys {
   }
 
   /**
+   * Must be called before each statement. It may run the actions of an earlier DROP TABLE.
+   * @throws NodeError, SqliteError
+   */
+  beforeStatement(compiled: CompiledStatement): void {
+    if (this.#rebuilds === undefined && Rebuilds.concerns(compiled)) {
+      this.#rebuilds = new Rebuilds(this.#session, this.#written, (work) => this.#withActions(work));
+    }
+    this.#skipsActions = this.#rebuilds?.beforeStatement(compiled, this.#expectation) ?? false;
+  }
+
+  /**
    * Runs a statement's first step, which makes all of its changes.
    * @returns whether it produced a row
    * @throws NodeError, SqliteError
    */
   step(compiled: CompiledStatement, parameters: SqlParameters, step: () => boolean): boolean {
-    if (Rebuilds.concerns(compiled)) this.#rebuilds ??= new Rebuilds(this.#session);
     const rebuilds = this.#rebuilds;
     if (!this.#areOn || compiled.isReadOnly || rebuilds === undefined) return step();
-    if (!rebuilds.beforeStatement(compiled, this.#isGuarded)) {
-      return rebuilds.repeatedRows.step(compiled, parameters, step);
-    }
+    if (!this.#skipsActions) return rebuilds.repeatedRows.step(compiled, parameters, step);
     this.enforce(false);
     return finishing(step, () => this.enforce(true));
   }
@@ -97,12 +118,16 @@ export class ForeignKeys {
    */
   afterStatement(compiled: CompiledStatement, totalBefore: number | bigint): void {
     if (this.#isGuarded) this.#checkActions(compiled.facts, totalBefore);
-    this.#rebuilds?.afterStatement(compiled, this.#areOn && !this.#isGuarded);
+    if (this.#rebuilds !== undefined) this.#rebuilds.afterStatement(compiled, this.#expectation);
+    else for (const table of compiled.facts.changedTables) this.#written.add(table);
   }
 
-  /** Must be called if an error has undone statements that succeeded, and the transaction continues. */
-  noteFailure(): void {
-    this.#rebuilds?.noteFailure();
+  /**
+   * Must be called if an error has undone statements that succeeded, and the transaction continues.
+   * @param state the value of `rebuildState` before those statements
+   */
+  noteFailure(state: RebuildState): void {
+    this.#rebuilds?.noteFailure(state);
   }
 
   /**
@@ -110,19 +135,28 @@ export class ForeignKeys {
    * @throws NodeError, SqliteError
    */
   finishRebuilds(): void {
-    const [session, rebuilds, areOn] = [this.#session, this.#rebuilds, this.#areOn];
-    if (rebuilds?.isPending !== true) return;
+    const rebuilds = this.#rebuilds;
+    if (rebuilds?.isPending === true) this.#withActions(() => rebuilds.finish());
+  }
+
+  /** Runs the actions of an earlier DROP TABLE. They leave no trace if they fail, and never change `changes()`. */
+  #withActions(work: () => void): void {
+    const [session, areOn, state] = [this.#session, this.#areOn, this.rebuildState];
+    const { connection } = session;
+    const changes = connection.changes();
     this.enforce(true);
     session.internal(`SAVEPOINT ${REBUILDS_SAVEPOINT}`);
     let isDone = false;
     finishing(() => {
-      rebuilds.finish();
+      work();
       isDone = true;
     }, () => {
       this.enforce(areOn);
-      if (session.connection.failure !== undefined || session.connection.isAutocommit()) return;
+      if (connection.failure !== undefined || connection.isAutocommit()) return;
       if (!isDone) session.internal(`ROLLBACK TO ${REBUILDS_SAVEPOINT}`);
+      if (!isDone) this.#rebuilds?.restore(state);
       session.internal(`RELEASE ${REBUILDS_SAVEPOINT}`);
+      connection.setChanges(changes);
     });
   }
 

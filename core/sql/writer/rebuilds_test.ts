@@ -187,7 +187,7 @@ Deno.test("every other DROP TABLE acts immediately", async () => {
     ["INSERT INTO other SELECT id, 'x' FROM pet WHERE owner IN (SELECT id FROM owner)"],
     ["INSERT INTO pet VALUES (4, (SELECT max(id) FROM owner))"],
     [CREATE, "INSERT INTO next VALUES (1, 'x'), (2, 'y')"],
-    ["CREATE TABLE owner_note (id, note)", "INSERT INTO owner_note VALUES (1, 'a'), (2, 'b')"],
+    ["CREATE TABLE owner_note (id, note)", "INSERT INTO owner_note VALUES (1, 'x'), (2, 'y')"],
     ["CREATE TABLE owners (id, name)", "INSERT INTO owners VALUES (1, 'x'), (2, 'y')"],
     [CREATE, "SAVEPOINT s", COPY, "ROLLBACK TO s"],
     REBUILD,

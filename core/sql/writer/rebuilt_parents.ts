@@ -1,14 +1,13 @@
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { foldCase } from "../../sql_text/sql_tokens.ts";
 import {
+  actionOf,
   childOf,
   columnsOf,
   findReferringTable,
   isOrphan,
   isResolved,
   keyText,
-  quotedName,
   type Reference,
   referencesTo,
   type TextQuery,
@@ -84,20 +83,13 @@ export class RebuiltParents {
    * @param run runs a write with foreign keys on
    * @throws NodeError
    */
-  finish(run: (sql: string, parameters: readonly string[]) => void): void {
-    const losses = [...this.#oldKeys].flatMap(([table, oldKeys]) =>
-      referencesTo(this.#query, table).map((reference): Loss => {
-        const where = `${isOrphan(reference)} AND ${
-          keyText(reference)
-        } NOT IN (SELECT value FROM json_each(?))`;
-        return { reference, where, oldKeys };
-      })
-    ).filter((loss) => this.#count(loss) > 0);
+  finish(run: (sql: string, parameters: readonly string[], parent: string) => void): void {
+    const losses = this.#losses();
     const unresolved = losses.find(({ reference }) => !isResolved(reference));
     if (unresolved !== undefined) throw this.#missingParent(unresolved);
     for (const loss of this.#allowsActions ? losses : []) {
-      const action = this.#actionOf(loss.reference);
-      if (action !== undefined) run(`${action} WHERE ${loss.where}`, [loss.oldKeys]);
+      const action = actionOf(this.#query, loss.reference);
+      if (action !== undefined) run(`${action} WHERE ${loss.where}`, [loss.oldKeys], loss.reference.parent);
     }
     // An action may have removed the rows of another foreign key, so errors come last.
     const remaining = losses.find((loss) => this.#count(loss) > 0);
@@ -112,20 +104,25 @@ export class RebuiltParents {
     this.#allowsActions = true;
   }
 
+  /** Whether `finish` would change rows or fail. */
+  hasLosses(): boolean {
+    return this.#losses().length > 0;
+  }
+
+  #losses(): Loss[] {
+    return [...this.#oldKeys].flatMap(([table, oldKeys]) =>
+      referencesTo(this.#query, table).map((reference): Loss => {
+        const where = `${isOrphan(reference)} AND ${
+          keyText(reference)
+        } NOT IN (SELECT value FROM json_each(?))`;
+        return { reference, where, oldKeys };
+      })
+    ).filter((loss) => this.#count(loss) > 0);
+  }
+
   #count({ reference, where, oldKeys }: Loss): number {
     const sql = `SELECT CAST(count(*) AS TEXT) FROM ${childOf(reference)} WHERE ${where}`;
     return Number(this.#query(sql, [oldKeys])[0]![0]);
-  }
-
-  #actionOf(reference: Reference): string | undefined {
-    const { child, columns, onDelete } = reference;
-    if (onDelete === "CASCADE") return `DELETE FROM ${childOf(reference)}`;
-    if (!onDelete.startsWith("SET")) return undefined;
-    const defaults = onDelete === "SET DEFAULT" ? columnsOf(this.#query, child) : [];
-    const assignments = columns.map(({ from }) =>
-      `${quotedName(from)} = (${defaults.find(({ name }) => name === foldCase(from))?.defaultSql ?? "NULL"})`
-    );
-    return `UPDATE ${childOf(reference)} SET ${assignments.join(", ")}`;
   }
 
   #missingParent(loss: Loss): NodeError {

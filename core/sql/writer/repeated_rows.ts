@@ -37,6 +37,11 @@ export class RepeatedRows {
     this.#dropped.add(table);
   }
 
+  /** Call this if the skipped actions have run after all. */
+  forget(table: string): void {
+    this.#dropped.delete(table);
+  }
+
   /** Calls `step`, which runs the statement, and calls it again if kept rows were in its way. */
   step(compiled: CompiledStatement, parameters: SqlParameters, step: () => boolean): boolean {
     try {

@@ -2,6 +2,7 @@ import type { Caller } from "../../base/caller.ts";
 import { assert } from "../../base/assert.ts";
 import { isCall } from "../../sql_text/call_statement.ts";
 import { hasRebuildMark } from "../../sql_text/copied_tables.ts";
+import { hasEvidence } from "../../sql_text/rebuilds/filled_tables.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -391,6 +392,7 @@ export class WriteRunner {
    */
   #inSavepoint<T>(compiled: CompiledStatement | undefined, work: () => T): T {
     const { connection } = this.#session;
+    const { rebuildState } = this.foreignKeys;
     this.#session.internal(`SAVEPOINT ${STATEMENT_SAVEPOINT}`);
     try {
       const result = work();
@@ -404,7 +406,7 @@ export class WriteRunner {
       // the statement, except for changes that `OR FAIL` keeps.
       if (compiled === undefined || !(error instanceof SqliteError)) {
         this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);
-        this.foreignKeys.noteFailure();
+        this.foreignKeys.noteFailure(rebuildState);
       }
       this.#session.internal(`RELEASE ${STATEMENT_SAVEPOINT}`);
       throw error;
@@ -496,7 +498,8 @@ export class WriteRunner {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
-      const needsCheck = this.foreignKeys.isGuarded || hasRebuildMark(sql) ||
+      const needsCheck = this.foreignKeys.isGuarded ||
+        (compiled.facts.changesSchema && (hasRebuildMark(sql) || hasEvidence(sql))) ||
         (this.#quota.isSet && compiled.facts.adds);
       if (compiled.needsTransaction || needsCheck) return this.#inTransaction(run);
       return this.#checked(() => {
@@ -611,8 +614,9 @@ export class WriteRunner {
     const reserved = compiled.facts.altersTable ? reservedNames(this.#session) : undefined;
     this.#temporary.beforeStatement(compiled.facts);
     this.#quotedReferences.beforeStatement(compiled);
-    const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
+    this.foreignKeys.beforeStatement(compiled);
+    const totalBefore = connection.totalChanges();
     const { analyzedCount } = this.#session.policy;
     let hasRow = false;
     if (compiled.columnChange === undefined) {

@@ -19,6 +19,7 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts
 import { canRunInline } from "../policy/inline_program.ts";
 import { type CancelFlag, finishing, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
+import { type DropEffect, withDropWarnings } from "./drop_effects.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage, SpilledPages } from "./wal_memory.ts";
 import { WriteRunner } from "./write_runner.ts";
@@ -123,9 +124,14 @@ export interface WriteBatch {
    */
   readonly systemTables?: SystemTableUpdate | undefined;
   readonly unreserved?: UnreservedRowids | undefined;
+  /** Present only if a committed DROP TABLE changed rows in other tables. */
+  readonly dropEffects?: readonly DropEffect[] | undefined;
 }
 
-export type Changes = Pick<WriteBatch, "pages" | "spilled" | "pageCount" | "systemTables" | "unreserved">;
+export type Changes = Pick<
+  WriteBatch,
+  "pages" | "spilled" | "pageCount" | "systemTables" | "unreserved" | "dropEffects"
+>;
 
 /**
  * The only connection that writes to a database. It reads at the last appended log index (the tip). Calls are
@@ -146,6 +152,8 @@ export class WriterSession {
    * pending. It is cleared when the indexes match this build, or when the initial rebuild is skipped.
    */
   #foreignVersion: number | undefined;
+  /** The effects of the transactions whose pages have not been taken yet. */
+  #dropEffects: readonly DropEffect[] | undefined;
 
   /** Opens a connection (see `EngineModule.createInstance` for the cost), and reads page 1. */
   static async open(options: WriterSessionOptions): Promise<WriterSession> {
@@ -337,9 +345,14 @@ export class WriterSession {
     const systemTables = changes.hasChanged ? this.#session.guard(() => changes.take(deployed)) : undefined;
     const { wal } = this.#files;
     const { pageCount } = wal;
-    if (wal.hasSpilledCommit) return { systemTables, pages: [], spilled: wal.spilledPages(), pageCount };
+    const dropEffects = this.#dropEffects;
+    this.#dropEffects = undefined;
+    if (wal.hasSpilledCommit) {
+      return { systemTables, dropEffects, pages: [], spilled: wal.spilledPages(), pageCount };
+    }
     return {
       systemTables,
+      dropEffects,
       unreserved: rowids.unreserved,
       pages: this.#files.takePages(batchNumber),
       pageCount,
@@ -424,9 +437,15 @@ export class WriterSession {
   commitTransaction(batchNumber: BatchNumber, job: CommitJob = {}): Changes {
     this.#files.wal.exceeded = undefined;
     this.#session.guard(() => this.#runner.commit(job, !this.#stopsAtPages));
-    this.#runner.procedures.countCommitted();
+    this.#noteCommit();
     this.#foreignVersion = undefined;
     return this.#takeChanges(batchNumber);
+  }
+
+  #noteCommit(): void {
+    this.#runner.procedures.countCommitted();
+    const { effects } = this.#runner.foreignKeys.rebuildState;
+    if (effects.length > 0) this.#dropEffects = [...this.#dropEffects ?? [], ...effects];
   }
 
   /** @throws NodeError, in which case the session is dead */
@@ -456,8 +475,10 @@ export class WriterSession {
     try {
       const { fields, replayed } = this.#runner.guard(() => this.#runner.run(job));
       const wrote = wal.commits > commits;
-      if (wrote) this.#runner.procedures.countCommitted();
-      return { ok: true, fields: this.#runner.changeTotal.addTo(fields), replayed, wrote };
+      if (wrote) this.#noteCommit();
+      const { changeTotal, foreignKeys } = this.#runner;
+      const warned = withDropWarnings(fields, foreignKeys.rebuildState.effects);
+      return { ok: true, fields: changeTotal.addTo(warned), replayed, wrote };
     } catch (error) {
       return { ok: false, error: toErrorRecord(error) };
     } finally {

@@ -1,5 +1,6 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError, WalraftError } from "../../client/mod.ts";
+import { visible } from "../../common/table_format.ts";
 import type { CommandContext } from "../command.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
@@ -136,7 +137,10 @@ export async function sendScript(
   using translator = new ScriptTranslator();
   const rules = { ...SCRIPT_RULES.load, batchStatements: options.batchStatements };
   const runner = new ScriptRunner<LineStatement>(new ScriptConnection(database), rules, {
-    onCommit: (commit) => note(done, commit),
+    onCommit: (commit) => {
+      note(done, commit);
+      for (const warning of commit.warnings ?? []) context.output.stderr(`Warning: ${visible(warning)}\n`);
+    },
   });
   const { signal } = context;
   const runAll = async (statements: Iterable<LineStatement>): Promise<void> => {

@@ -62,8 +62,12 @@ export class PendingStatements<Statement extends ScriptStatement> {
     return this.count > LIMITS.statementsPerBatchMax || this.#bytes > PENDING_BYTES_MAX;
   }
 
+  get entries(): Entry<Statement>[] {
+    return [...this.#fullBatches, this.#batch].flat();
+  }
+
   get requests(): Request[] {
-    return [...this.#fullBatches, this.#batch].flat().flatMap(({ request }) => request ?? []);
+    return this.entries.flatMap(({ request }) => request ?? []);
   }
 
   /**

@@ -19,10 +19,9 @@ export type ScriptResult = Omit<StatementResult<SqlRowArray>, "types">;
 export type SendOptions = Pick<WriteOptions, "signal" | "timeoutMs" | "dryRun">;
 export type ScriptView = Pick<QueryOptions, "level" | "asOf">;
 
-export interface CommitFacts extends Pick<WriteFacts, "wouldChange"> {
+export interface CommitFacts extends Pick<WriteFacts, "wouldChange" | "warnings"> {
   readonly index?: number;
   readonly timeMs?: number;
-  readonly warnings?: readonly string[];
 }
 
 export interface ScriptResponse extends CommitFacts {

@@ -1,11 +1,12 @@
 import { type Control, opens } from "../../../core/sql_text/control.ts";
 import { CopiedTables } from "../../../core/sql_text/copied_tables.ts";
-import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { DEFER_FOREIGN_KEYS, REQUIRE_SETTLED } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { FilledTables } from "../../../core/sql_text/rebuilds/filled_tables.ts";
 import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { Database } from "../database.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { LastWrite } from "./last_write.ts";
-import { type Entry, PendingStatements } from "./pending_statements.ts";
+import { type Entry, PendingStatements, type Request } from "./pending_statements.ts";
 import { type OpenTransaction, type ScriptView, sendBatch, type SendOptions } from "./script_requests.ts";
 import type { ScriptRules } from "./script_rules.ts";
 import { type ScriptHooks, ScriptSender, type Unit } from "./script_sender.ts";
@@ -19,10 +20,18 @@ export class ScriptConnection {
   readonly lastWrite: LastWrite = new LastWrite();
   readonly temporary: TemporaryNames = new TemporaryNames();
   readonly copies: CopiedTables = new CopiedTables();
+  readonly filled: FilledTables = new FilledTables();
 
   constructor(database: Database) {
     this.database = database;
   }
+}
+
+const SETTLED_REQUEST: Request = { sql: REQUIRE_SETTLED, foreignKeys: "on" };
+
+/** Whether the node may postpone the statement's foreign key actions. */
+function mayPostpone({ request, statement }: Entry<ScriptStatement>): boolean {
+  return statement?.keyword === "DROP" && request?.foreignKeys === "on";
 }
 
 /** The script ended inside a transaction. */
@@ -56,6 +65,8 @@ export class ScriptRunner<Statement extends ScriptStatement> {
   /** Whether the uncommitted statements include a transaction of the script's own. */
   #hasBegun = false;
   #isReadOnly = false;
+  /** Whether `#open` has dropped a table, or has also been found to wait for the outcome of that drop. */
+  #drop: "sent" | "undecided" | undefined;
 
   constructor(connection: ScriptConnection, rules: ScriptRules, hooks: ScriptHooks<Statement> = {}) {
     this.connection = connection;
@@ -100,6 +111,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     try {
       const message = await this.#run(statement, options, isTyped);
       this.connection.copies.note(statement.text, statement.keyword);
+      this.connection.filled.note(statement.text, statement.keyword);
       return message;
     } catch (error) {
       this.connection.copies.noteFailure();
@@ -170,6 +182,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       ? this.stream ?? new ServerTransaction(this.database, false)
       : undefined;
     this.#isTyped = this.#hasBegun = false;
+    this.#drop = undefined;
     this.#sender.noteRollback();
     this.connection.temporary.discard();
     await open?.end();
@@ -197,7 +210,8 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       return "The temporary object's name is free again.";
     }
     if (kind === "write" && statement.keyword !== "") this.#requireWritable();
-    this.#pending.add(statement, this.connection.copies.mark(text), temporary.isEmpty);
+    const { copies, filled } = this.connection;
+    this.#pending.add(statement, copies.mark(filled.mark(text, statement.keyword)), temporary.isEmpty);
     if (isTyped && !this.isInTransaction) return await this.#commitTyped(text, options);
     if (this.#isTyped) await this.#sendPart(options);
     temporary.note(text);
@@ -295,13 +309,50 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     if (unit === "batch" && !pending.needsStream && this.#open === undefined) {
       // An open transaction is held back while it fits, because the script may roll it back or be truncated.
       if (this.isInTransaction && !pending.isFull) return;
-      for (const batch of pending.takeFullBatches()) {
-        await this.#sender.commit(this.#unitOf(batch, "batch", options));
-      }
+      await this.#commitBatches(pending.takeFullBatches(), options);
       if (hasTemporary && pending.isFull) await this.#sendPart(options);
     } else if (this.isInTransaction || hasTemporary) {
       if (allowsLarge && pending.isFull) await this.#sendPart(options, !pending.needsStream);
-    } else if (unit !== "script" && !continues) await this.#commit(options);
+    } else if (unit !== "script" && !continues) {
+      if (unit !== "batch" || await this.#isSettled(options)) await this.#commit(options);
+    }
+  }
+
+  /**
+   * Commits batches that more of the script follows. If what a DROP TABLE does to other tables depends on later
+   * statements, the node rejects its batch, and a stream takes over until that is decided.
+   */
+  async #commitBatches(batches: readonly Entry<Statement>[][], options: SendOptions): Promise<void> {
+    for (const [at, batch] of batches.entries()) {
+      const hasDrop = batch.some(mayPostpone);
+      const entries = hasDrop ? [...batch, { request: SETTLED_REQUEST }] : batch;
+      try {
+        await this.#sender.commit(this.#unitOf(entries, "batch", options));
+      } catch (error) {
+        const isOwn = error instanceof ScriptFailure && error.statement === undefined;
+        if (!hasDrop || !isOwn || !isWalraftError(error.cause, "statement_refused")) throw error;
+        await this.#sendPart(options, false, batches.slice(at).flat());
+        this.#drop = "undecided";
+        return;
+      }
+    }
+  }
+
+  /** Whether the uncommitted statements can be committed without the rest of the script. */
+  async #isSettled(options: SendOptions): Promise<boolean> {
+    const pending = this.#pending;
+    if (this.#drop === undefined && !pending.entries.some(mayPostpone)) return true;
+    const isDue = pending.isFull || pending.count >= (this.#rules.batchStatements ?? 0);
+    if (this.#drop === "undecided" && !isDue) return false;
+    await this.#sendPart(options);
+    try {
+      await this.#open?.runAll([SETTLED_REQUEST], this.#timed(options));
+      return true;
+    } catch (error) {
+      if (!isWalraftError(error, "statement_refused")) throw error;
+      this.#drop = "undecided";
+      return false;
+    }
   }
 
   async #commit(options: SendOptions): Promise<void> {
@@ -322,16 +373,19 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     }
   }
 
-  /** Runs the pending statements without committing them. */
-  async #sendPart(options: SendOptions, mayUseFile = false): Promise<void> {
+  /** Runs the pending statements, or else the given earlier ones, without committing them. */
+  async #sendPart(options: SendOptions, mayUseFile = false, earlier?: Entry<Statement>[]): Promise<void> {
     try {
       this.#requireRealRun();
       if (mayUseFile) this.#open ??= await this.#hooks.openLarge?.(options);
       if (this.#open === undefined) {
         const stream = this.#open = new ServerTransaction(this.database, this.#checksOrphans);
-        await stream.beginFor(this.#pending.requests, this.#timed(options));
+        const requests = earlier?.flatMap(({ request }) => request ?? []) ?? this.#pending.requests;
+        await stream.beginFor(requests, this.#timed(options));
       }
-      await this.#sender.runIn(this.#open, this.#unitOf(this.#pending.take(), "stream", options));
+      const entries = earlier ?? this.#pending.take();
+      if (entries.some(mayPostpone)) this.#drop ??= "sent";
+      await this.#sender.runIn(this.#open, this.#unitOf(entries, "stream", options));
     } catch (error) {
       if (!this.#isTyped) await this.discard();
       throw error;

@@ -199,6 +199,7 @@ export class TransactionStream {
     const text = JSON.stringify({
       baton,
       transaction_key: baton === undefined ? this.#options.key : undefined,
+      walraft_client: baton === undefined && this.#options.key === undefined ? true : undefined,
       requests: isLast ? [...requests, { type: "close" }] : requests,
     });
     const preferred = this.#url;

@@ -28,6 +28,9 @@ export function toStatementResult<Row extends object>(
   };
 }
 
-export function toWriteFacts({ would_change: wouldChange }: Json): WriteFacts {
-  return wouldChange === undefined ? {} : { wouldChange: wouldChange as TableChanges[] };
+export function toWriteFacts({ would_change: wouldChange, warnings }: Json): WriteFacts {
+  return {
+    ...(wouldChange !== undefined && { wouldChange: wouldChange as TableChanges[] }),
+    ...(warnings !== undefined && { warnings: warnings as string[] }),
+  };
 }

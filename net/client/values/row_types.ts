@@ -222,6 +222,8 @@ export interface WriteFacts {
    * `--engine wa-sqlite`, so the field is absent there.
    */
   readonly wouldChange?: readonly TableChanges[];
+  /** Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys. */
+  readonly warnings?: readonly string[];
 }
 
 export interface ExecuteResult<Row extends object = SqlRow> extends StatementResult<Row>, WriteFacts {

@@ -66,16 +66,17 @@ export async function* runScript(
       latest = toOutcome(statement, result);
       if (result.columns.length > 0) outcomes.push(latest);
     },
-    onCommit: ({ count, changes, last, timeMs }) => {
+    onCommit: ({ count, changes, last, timeMs, warnings = [] }) => {
       if (count === 1 && last === current) {
         if (outcomes.at(-1) === latest) outcomes.pop();
         outcomes.push({ ...latest!, timeMs });
-        return;
+      } else {
+        const note = `${formatNumberOf(count, "statement")} committed, ${
+          formatNumberOf(changes, "row")
+        } changed`;
+        outcomes.push({ ...noted(current, note), timeMs });
       }
-      const note = `${formatNumberOf(count, "statement")} committed, ${
-        formatNumberOf(changes, "row")
-      } changed`;
-      outcomes.push({ ...noted(current, note), timeMs });
+      for (const warning of warnings) outcomes.push(noted(current, warning));
     },
   });
   runner.settings.timeoutMs = TIMEOUT_MS;

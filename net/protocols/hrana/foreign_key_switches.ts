@@ -29,6 +29,15 @@ interface Switch {
   readonly state: "open" | "closed" | "lost";
 }
 
+/** What a client may still expect of an OFF that it sent on another stream. */
+export type LostSetting =
+  /** Its stream wrote nothing, so the OFF was meant for later statements. */
+  | { readonly kind: "unused" }
+  /** Its stream has used it, as a dump does. `copied` lists the tables that the stream copied and did not drop. */
+  | { readonly kind: "used"; readonly copied: readonly string[] };
+
+/** Follows the random part of a used switch's ID, and precedes a JSON list. Releases before 0.8 treat it as unused. */
+const USED = " used ";
 /** The name includes the format version. `node` received the PRAGMA, and is NULL in the state `closed`. */
 const TABLE = "foreign_key_switches_1";
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (client TEXT NOT NULL, id TEXT NOT NULL, node INTEGER,
@@ -83,6 +92,10 @@ export class ForeignKeySwitches {
     ]);
   }
 
+  async addUsed(owner: SwitchOwner, copied: readonly string[]): Promise<void> {
+    await this.add(owner, this.newId() + USED + JSON.stringify(copied));
+  }
+
   async markClosed(owner: SwitchOwner, id: string): Promise<void> {
     const sql = `UPDATE ${TABLE} SET node = NULL WHERE client = ? AND id = ?`;
     await this.#write([{ sql, parameters: [storedName(owner), id] }]).finally(() => this.open.delete(id));
@@ -111,13 +124,19 @@ export class ForeignKeySwitches {
   }
 
   /**
-   * Whether the client may believe that foreign keys are off. A replica's switch that is not `lost` most likely
+   * Returns undefined unless the client may believe that foreign keys are off. A replica's switch that is not `lost` most likely
    * belongs to another replica, but an undetected proxy cannot be ruled out.
    */
-  async mayHaveLost({ client, driver }: SwitchOwner): Promise<boolean> {
-    return (await this.#list(client)).some((each) =>
-      this.#wasJustLost(each) || (driver === "replica" && each.driver === "replica")
-    );
+  async lostSetting({ client, driver }: SwitchOwner): Promise<LostSetting | undefined> {
+    const ids = (await this.#list(client))
+      .filter((each) => this.#wasJustLost(each) || (driver === "replica" && each.driver === "replica"))
+      .map(({ id }) => id);
+    if (ids.length === 0) return undefined;
+    if (ids.some((id) => !id.includes(USED))) return { kind: "unused" };
+    return {
+      kind: "used",
+      copied: ids.flatMap((id) => JSON.parse(id.slice(id.indexOf(USED) + USED.length))),
+    };
   }
 
   async hasLostReplica({ client }: SwitchOwner): Promise<boolean> {

@@ -1,5 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { droppedTableOf, withRebuildMark } from "../../../core/sql_text/copied_tables.ts";
+import { withEvidence } from "../../../core/sql_text/rebuilds/filled_tables.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
@@ -9,7 +11,7 @@ import type { EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { WITH_ACTIONS } from "../../server/sessions/foreign_key_setting.ts";
 import { type RunOptions, Session, type SessionOptions } from "../../server/sessions/session.ts";
-import type { ForeignKeySwitches, SwitchOwner } from "./foreign_key_switches.ts";
+import type { ForeignKeySwitches, LostSetting, SwitchOwner } from "./foreign_key_switches.ts";
 
 /** The first peer protocol version whose nodes know native clients and the mode `guarded`. */
 export const GUARDS_FOREIGN_KEYS = 8;
@@ -28,11 +30,16 @@ export interface GuardOptions {
   readonly isReplica: boolean;
   /** Whether this session records its client's setting. `NativeClients` does that for the native clients. */
   readonly records: boolean;
+  /** Whether the client is Go's driver, and may write. */
+  readonly isGo: boolean;
 }
 
+/** Runs the client's statement, or a marked form of it. */
+type Run = (marked?: StatementText) => MaybePromise<EncodedFields | undefined>;
+
 /**
- * The session of a libSQL client that may have turned foreign keys off on another stream. While such a setting is
- * recorded, DROP TABLE runs in the mode `guarded`. So does every write of a replica whose setting was lost.
+ * The session of a libSQL client that may have turned foreign keys off on another stream. While an unused setting
+ * is recorded, DROP TABLE runs in the mode `guarded`. So does every write of a replica whose setting was lost.
  */
 export class GuardedSession extends Session {
   readonly #node: NodeService;
@@ -40,6 +47,10 @@ export class GuardedSession extends Session {
   readonly #guard: GuardOptions;
   /** Whether the client has chosen a setting in this session. */
   #hasChosen = false;
+  /** Whether the client has written since it last turned foreign keys off. */
+  #hasUsedOff = false;
+  /** walraft's own client never relies on another stream's setting. */
+  isOwnClient = false;
 
   constructor(node: NodeService, database: string, options: SessionOptions, guard: GuardOptions) {
     super(node, database, options);
@@ -54,26 +65,35 @@ export class GuardedSession extends Session {
     signal?: CancelSignal,
     options?: RunOptions,
   ): MaybePromise<EncodedFields | undefined> {
-    const { keyword, text } = statement;
-    const run = (): MaybePromise<EncodedFields | undefined> =>
-      super.run(statement, parameters, signal, options);
+    const { kind, keyword, text } = statement;
+    const run: Run = (marked = statement) => super.run(marked, parameters, signal, options);
     if (keyword === "PRAGMA") {
       const setting = this.hasTransaction ? undefined : foreignKeysSwitch(text);
       const endsSwitch = setting === "on" && !this.#hasChosen && this.#guard.records;
       this.#hasChosen ||= setting !== undefined || OWN_SETTINGS.includes(text);
-      if (endsSwitch) return this.#record((switches, owner) => switches.remove(owner)).then(run);
-    }
-    if (this.#hasChosen) return run();
+      this.#hasUsedOff &&= setting === undefined;
+      if (endsSwitch) return this.#record((switches, owner) => switches.remove(owner)).then(() => run());
+    } else this.#hasUsedOff ||= kind === "write" && this.foreignKeys.mode === "off";
+    if (this.#hasChosen || this.isOwnClient) return run();
     if (this.#guard.isReplica) return this.#runForReplica(statement, run);
     // An OFF inside the transaction already guards it, and that guard must outlast a DROP.
     const isGuarded = this.hasTransaction && this.foreignKeys.transactionMode === "guarded";
-    return keyword === "DROP" && !isGuarded ? this.#drop(run) : run();
+    return keyword === "DROP" && !isGuarded ? this.#drop(statement, run) : run();
   }
 
-  /** Call this when the client closes its stream. It probably expects an OFF to apply to its next stream too. */
+  /** Call this when the client closes its stream. It may expect an OFF to apply to its next stream too. */
   async recordLostSetting(): Promise<void> {
-    if (!this.#guard.records || this.foreignKeys.mode !== "off") return;
-    await this.#record((switches, owner) => switches.add(owner, switches.newId()));
+    if (this.foreignKeys.mode !== "off") return;
+    const { records, isGo } = this.#guard;
+    if (!this.#hasUsedOff) {
+      if (records) await this.#record((switches, owner) => switches.add(owner, switches.newId()));
+    } else if (records || isGo) {
+      await this.#record(async (switches, owner) => {
+        // `NativeClients` has recorded the OFF as unused, unless it came in this very request.
+        if (isGo && this.foreignKeys.takePragma() === undefined) await switches.remove(owner);
+        await switches.addUsed(owner, this.copies.filled?.copiedTables ?? []);
+      });
+    }
   }
 
   /** A program that only reads may also send the PRAGMA, and must keep working while writes fail. */
@@ -83,9 +103,10 @@ export class GuardedSession extends Session {
     });
   }
 
-  async #drop(run: () => MaybePromise<EncodedFields | undefined>): Promise<EncodedFields | undefined> {
+  async #drop(statement: StatementText, run: Run): Promise<EncodedFields | undefined> {
     const { switches, owner } = this.#guard;
-    if (!await switches.mayHaveLost(owner())) return await run();
+    const lost = await switches.lostSetting(owner());
+    if (lost?.kind !== "unused") return await run(marked(statement, lost));
     await this.#requireGuard();
     this.foreignKeys.set("guarded");
     try {
@@ -96,20 +117,22 @@ export class GuardedSession extends Session {
   }
 
   async #runForReplica(
-    { kind, keyword, text }: StatementText,
-    run: () => MaybePromise<EncodedFields | undefined>,
+    statement: StatementText,
+    run: Run,
   ): Promise<EncodedFields | undefined> {
+    const { kind, keyword, text } = statement;
     const { switches, owner } = this.#guard;
     const { foreignKeys } = this;
     try {
+      const lost = keyword === "DROP" ? await switches.lostSetting(owner()) : undefined;
       const needsGuard = keyword === "DROP"
-        ? await switches.mayHaveLost(owner())
+        ? lost?.kind === "unused"
         : MAY_WRITE.test(kind) && this.isAutocommit && await switches.hasLostReplica(owner());
       if (needsGuard && foreignKeys.mode === "on") foreignKeys.set("guarded");
       if (foreignKeys.mode === "guarded" && MAY_WRITE.test(kind) && MAY_CASCADE.test(text)) {
         await this.#requireGuard();
       }
-      return await run();
+      return await run(marked(statement, lost));
     } finally {
       if (!this.hasTransaction) foreignKeys.set("on");
     }
@@ -134,4 +157,12 @@ export class GuardedSession extends Session {
         "walraft could run foreign key actions; finish the upgrade, or run PRAGMA foreign_keys = ON to allow them",
     );
   }
+}
+
+/** After a used OFF, a DROP TABLE is decided as usual, but any table with the same rows counts as this client's copy. */
+function marked(statement: StatementText, lost: LostSetting | undefined): StatementText {
+  const table = droppedTableOf(statement.text);
+  if (lost?.kind !== "used" || table === undefined) return statement;
+  const text = withEvidence(statement.text, { filled: [], copies: [], hasFilledAll: true });
+  return { ...statement, text: lost.copied.includes(table) ? withRebuildMark(text) : text };
 }

@@ -98,6 +98,8 @@ export const PipelineRequest = z.object({
   /** An extension for walraft's client: the idempotency key of the first transaction that this request begins. */
   transaction_key: z.string().regex(IDEMPOTENCY_KEY, "must be 1 to 255 printable ASCII characters")
     .optional(),
+  /** Set by walraft's client if a stream has no key. Release 0.7 and earlier ignore it. */
+  walraft_client: z.boolean().optional(),
   requests: z.array(StreamRequest).max(LIMITS.statementsPerBatchMax),
 });
 export type PipelineRequest = z.output<typeof PipelineRequest>;

@@ -269,12 +269,17 @@ export class HranaService {
   async #respond(message: HranaMessage, signal: CancelSignal): Promise<Json> {
     switch (message.kind) {
       case "pipeline": {
-        const { requests, baton, transaction_key: key } = message.request;
+        const { requests, baton, transaction_key: key, walraft_client: isOwn } = message.request;
         if (baton === undefined && requests.at(-1)?.type !== "close") {
           this.#streams.requireFreeSpace(ownerOf(message));
         }
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
           stream.transaction.useKey(key);
+          // Clients before 0.8 identify themselves only through these extensions.
+          const wantsLock = requests.some((each) =>
+            each.type === "get_autocommit" && each.want_lock === true
+          );
+          if (isOwn === true || key !== undefined || wantsLock) stream.markOwnClient();
           const results: (string | Uint8Array)[] = [];
           for (const request of requests) {
             if (results.length > 0) results.push(",");
@@ -400,6 +405,7 @@ export class HranaService {
         owner: () => switchOwnerOf({ database, principal }, native),
         isReplica: native !== undefined && native.driver === undefined,
         records: native === undefined && may(principal, "write", database),
+        isGo: native?.driver === "go",
       })
       : new Session(node, database, options);
     return new Stream(session, client, this.memory, async () => {

@@ -126,6 +126,11 @@ export class Stream {
     return !this.#session.timeout.isDefault;
   }
 
+  /** See `GuardedSession.isOwnClient`. */
+  markOwnClient(): void {
+    if (this.#session instanceof GuardedSession) this.#session.isOwnClient = true;
+  }
+
   /** See `ForeignKeySetting.takePragma`. */
   takeForeignKeys(): "on" | "off" | undefined {
     return this.#session.foreignKeys.takePragma();

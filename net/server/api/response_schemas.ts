@@ -71,6 +71,8 @@ const WRITE_FACTS = {
    * keys. Omitted if the engine cannot count them.
    */
   would_change: z.array(TableChanges).optional(),
+  /** Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys. */
+  warnings: z.array(z.string()).optional(),
 };
 
 export const ExecuteAnswer = StatementResult.extend(WRITE_FACTS);

@@ -65,6 +65,8 @@ export interface SessionOptions {
   readonly temporary?: TemporaryNames | undefined;
   /** Whether all of the client's later statements are certain to reach this session. */
   readonly isConnection?: boolean;
+  /** False for a dialect whose ALTER TABLE makes any change, so that a table with the same rows is no sign of a rebuild. */
+  readonly rebuildsTables?: boolean;
 }
 
 /** The options of one statement. */
@@ -112,7 +114,7 @@ export class Session {
   readonly timeout: TimeoutSetting;
   readonly #options: SessionOptions;
   readonly counters: SessionCounters = new SessionCounters();
-  readonly copies: SessionCopies = new SessionCopies();
+  readonly copies: SessionCopies;
   readonly temporary: TemporaryNames;
   readonly transaction: SessionTransaction;
   /**
@@ -132,6 +134,7 @@ export class Session {
     this.#options = options;
     this.timeout = options.timeout ?? new TimeoutSetting({ role: "client" });
     this.foreignKeys = new ForeignKeySetting(options.foreignKeys);
+    this.copies = new SessionCopies(options.rebuildsTables !== false);
     const { timeout } = this;
     this.transaction = new SessionTransaction({
       script,

@@ -1,10 +1,12 @@
 import { andThen, catching, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { copiedBy, CopiedTables } from "../../../core/sql_text/copied_tables.ts";
+import { FilledTables } from "../../../core/sql_text/rebuilds/filled_tables.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 
 /** Bounds the memory of a connection that only ever changes the schema. A rebuild takes four steps. */
 const STEPS_MAX = 1_000;
+const MAY_FILL = /^(?:INSERT|REPLACE|WITH|CREATE|DROP|ALTER)$/;
 
 /**
  * Tells the writer about a rebuild that a session runs outside a transaction, so that it fails instead of deleting
@@ -15,6 +17,12 @@ export class SessionCopies {
   #hasRequests = false;
   #copies: CopiedTables | undefined;
   #continuesScript = false;
+  /** Unlike a script, this lasts as long as the session. */
+  readonly filled: FilledTables | undefined;
+
+  constructor(reportsFilled: boolean) {
+    this.filled = reportsFilled ? new FilledTables() : undefined;
+  }
 
   beginRequest(): void {
     this.#hasRequests = true;
@@ -23,6 +31,20 @@ export class SessionCopies {
 
   /** Calls `run` with the statement to send. Queries need not pass through this method. */
   run<Result>(
+    statement: StatementText,
+    run: (marked: StatementText) => MaybePromise<Result>,
+  ): MaybePromise<Result> {
+    const { filled } = this;
+    const { keyword, text } = statement;
+    if (filled === undefined || !MAY_FILL.test(keyword)) return this.#runInScript(statement, run);
+    const marked = keyword === "DROP" ? { ...statement, text: filled.mark(text, keyword) } : statement;
+    return andThen(this.#runInScript(marked, run), (result) => {
+      filled.note(text, keyword);
+      return result;
+    });
+  }
+
+  #runInScript<Result>(
     statement: StatementText,
     run: (marked: StatementText) => MaybePromise<Result>,
   ): MaybePromise<Result> {

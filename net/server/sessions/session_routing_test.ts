@@ -1,5 +1,6 @@
 /** Tests which request a session sends for each statement. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { hasRebuildMark } from "../../../core/sql_text/copied_tables.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { listingOptimize } from "../../../core/sql_text/pragma.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
@@ -371,6 +372,6 @@ Deno.test("Session lets the writer recognize a table rebuild that spans the stat
       if (!isOneRequest) session.beginRequest();
       await run(sql);
     }
-    strictEqual(node.writes[1]?.statements[0]?.sql !== rebuild[1], isOneRequest);
+    strictEqual(hasRebuildMark(node.writes[1]!.statements[0]!.sql), isOneRequest);
   }
 });

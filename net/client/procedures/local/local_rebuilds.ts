@@ -7,8 +7,23 @@ import {
   referencesTo,
   type TextQuery,
 } from "../../../../core/sql_text/table_references.ts";
+import { CopyFinder } from "../../../../core/sql_text/rebuilds/copy_finder.ts";
+import {
+  type DroppedParent,
+  examineDrop,
+  outcomeOf,
+} from "../../../../core/sql_text/rebuilds/dropped_parent.ts";
+import { evidenceOf } from "../../../../core/sql_text/rebuilds/filled_tables.ts";
+import { Lineage } from "../../../../core/sql_text/rebuilds/lineage.ts";
+import {
+  type Explain,
+  keyOf,
+  TableCatalog,
+  type TableKey,
+} from "../../../../core/sql_text/rebuilds/table_catalog.ts";
 import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
+import { schemaStatementOf } from "../../../../core/sql_text/temporary_names.ts";
 
 const ARE_ENFORCED = "SELECT '' FROM pragma_foreign_keys WHERE foreign_keys";
 
@@ -18,32 +33,82 @@ const ARE_ENFORCED = "SELECT '' FROM pragma_foreign_keys WHERE foreign_keys";
  */
 export class LocalRebuilds {
   readonly #query: TextQuery;
+  readonly #catalog: TableCatalog;
   #copies: CopiedTables;
+  #lineage = Lineage.EMPTY;
+  readonly #written = new Set<TableKey>();
+  /** The drops whose actions have run, although a node would have waited for their outcome. */
+  #drops: { readonly drop: DroppedParent; readonly child: string }[] = [];
 
-  constructor(query: TextQuery) {
+  constructor(query: TextQuery, explain: Explain) {
     this.#query = query;
+    this.#catalog = new TableCatalog(query, explain);
     this.#copies = new CopiedTables(query);
   }
 
   /** Call this between transactions. */
   reset(): void {
     this.#copies = new CopiedTables(this.#query);
+    this.#lineage = Lineage.EMPTY;
+    this.#written.clear();
+    this.#drops = [];
   }
 
   noteFailure(): void {
     this.#copies.noteFailure();
   }
 
-  /** @throws NodeError if the statement is the DROP TABLE of a rebuild, and rows refer to the table */
-  run<Result>(sql: string, run: () => Result): Result {
-    const table = droppedTableOf(sql);
-    const isRebuild = table !== undefined && this.#copies.has(table) &&
-      this.#query(ARE_ENFORCED, []).length > 0;
-    const child = isRebuild ? findReferringTable(this.#query, table) : undefined;
-    if (child !== undefined) throw rejection(`rebuild the table ${table}`, child);
+  /** @throws NodeError if the statement is part of a rebuild, and rows refer to the table. The caller must roll back. */
+  run<Result extends { readonly changes: number }>(sql: string, run: () => Result): Result {
+    const changesSchema = schemaStatementOf(sql) !== undefined;
+    if (changesSchema) this.#beforeSchemaChange(sql);
+    const changed = changesSchema ? this.#lineage.afterSchemaChange(this.#catalog, sql) : undefined;
     const result = run();
     this.#copies.note(sql);
+    if (changed !== undefined) this.#lineage = changed;
+    else if (result.changes > 0) this.#noteWrite(sql, result.changes);
+    else return result;
+    for (const { drop, child } of this.#drops) {
+      const outcome = outcomeOf(drop, this.#catalog, this.#resolvedLineage());
+      if (outcome === "rebuilt" || outcome === "unclear") {
+        throw rejection(`rebuild the table ${drop.name}`, child);
+      }
+    }
     return result;
+  }
+
+  #beforeSchemaChange(sql: string): void {
+    const lineage = this.#resolvedLineage();
+    const name = droppedTableOf(sql);
+    if (name === undefined || this.#query(ARE_ENFORCED, []).length === 0) return;
+    const child = findReferringTable(this.#query, name);
+    if (child === undefined) return;
+    const looksRebuilt = this.#copies.has(name);
+    const catalog = this.#catalog;
+    const context = {
+      catalog,
+      finder: new CopyFinder(catalog),
+      lineage,
+      written: this.#written,
+      looksRebuilt,
+    };
+    const examined = looksRebuilt ? undefined : examineDrop(name, { ...context, script: evidenceOf(sql) });
+    if (looksRebuilt || examined?.drop.wasCopied) throw rejection(`rebuild the table ${name}`, child);
+    if (examined === undefined) return;
+    this.#lineage = examined.lineage;
+    this.#drops.push({ drop: examined.drop, child });
+  }
+
+  #noteWrite(sql: string, changes: number): void {
+    const { action, name = "" } = [...tableUsesOf(sql)].find(({ action }) => action !== "read") ?? {};
+    const table = keyOf("main", name);
+    this.#written.add(table);
+    this.#lineage = this.#lineage.afterWrite(sql, table, action === "insert" ? changes : 0);
+  }
+
+  #resolvedLineage(): Lineage {
+    this.#catalog.forget();
+    return this.#lineage = this.#lineage.resolved(this.#catalog);
   }
 
   /** @throws NodeError after the statement has run, if a foreign key action has removed references */

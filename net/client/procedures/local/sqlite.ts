@@ -3,7 +3,7 @@ import { COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
 import { nativeArguments } from "../../native/native_parameters.ts";
-import { rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
+import { explainIn, rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
 import { shiftTotalChanges, unshiftedName } from "../../scripts/last_write.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { requireOneStatement } from "./local_checks.ts";
@@ -62,7 +62,7 @@ export class LocalSqlite {
     this.#isDeleted = isDeleted;
     this.#current = this.#main = { db: main, additions: new NativeAdditions(main) };
     this.#reader = reader && { db: reader };
-    this.#rebuilds = new LocalRebuilds(textQueryOf(main));
+    this.#rebuilds = new LocalRebuilds(textQueryOf(main), explainIn(main));
   }
 
   get #db(): Sqlite {

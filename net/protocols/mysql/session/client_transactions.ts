@@ -486,6 +486,7 @@ export class ClientTransactions {
       activityId: this.activityId,
       timeout: this.#timeout,
       temporary: this.temporaryNames.get(database),
+      rebuildsTables: false,
     };
     return this.#withSettings(new Session(node, database, options));
   }

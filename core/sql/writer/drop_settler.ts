@@ -1,0 +1,170 @@
+import { NodeError } from "../../base/errors.ts";
+import { type DroppedParent, outcomeOf } from "../../sql_text/rebuilds/dropped_parent.ts";
+import type { Lineage } from "../../sql_text/rebuilds/lineage.ts";
+import { keyOf, nameOf, type TableCatalog, type TableKey } from "../../sql_text/rebuilds/table_catalog.ts";
+import { foldCase } from "../../sql_text/sql_tokens.ts";
+import { type Reference, referencesTo } from "../../sql_text/table_references.ts";
+import type { CompiledStatement } from "../compiled_statement.ts";
+import type { DropActions, RemovedRows } from "./drop_actions.ts";
+
+const FOREIGN_KEY_FAILED = 787;
+/** Stands for a table that the statement creates. */
+const NEW_TABLE: TableKey = "new";
+
+/** A DROP TABLE that ran without its foreign key actions. */
+export interface PostponedDrop extends DroppedParent {
+  /** Creates an empty table that foreign keys can refer to in place of the dropped one. */
+  readonly standInSql: string;
+  /** The referring tables, the tables that refer to those, and so on. */
+  readonly affected: ReadonlySet<string>;
+  /**
+   * - `open`: the outcome is not known yet.
+   * - `kept`: the table is back, so only the rows whose parent it lacks will get their action.
+   * - `acted`: a statement needed the actions to have run.
+   */
+  readonly phase: "open" | "kept" | "acted";
+  /** Whether a statement's result may depend on referring rows that the actions could still change. */
+  readonly isSeen: boolean;
+  readonly removed?: readonly RemovedRows[];
+}
+
+/** Settles the foreign key actions of postponed drops, as `sql_text/rebuilds/README.md` describes. */
+export class DropSettler {
+  readonly #catalog: TableCatalog;
+  readonly #actions: DropActions;
+
+  constructor(catalog: TableCatalog, actions: DropActions) {
+    this.#catalog = catalog;
+    this.#actions = actions;
+  }
+
+  /**
+   * Prepares the referring rows for a statement.
+   * @param isDroppedAgain whether the statement drops the table that has taken the name
+   * @returns the drop's state if the statement runs
+   * @throws NodeError, SqliteError
+   */
+  beforeStatement(
+    drop: PostponedDrop,
+    compiled: CompiledStatement,
+    lineage: () => Lineage,
+    isDroppedAgain: boolean,
+  ): PostponedDrop {
+    if (drop.phase === "acted") return drop;
+    const writes = compiled.facts.changesSchema ? [] : compiled.facts.writes;
+    const own = writes.filter(({ table }) => drop.affected.has(foldCase(table)));
+    const inserts = own.some(({ event }) => event === "INSERT");
+    if (drop.phase === "kept" && drop.isSeen && !inserts) return drop;
+    const { readsRows, leaksRows, readsCopy } = this.#useOf(drop, compiled, lineage);
+    if (readsCopy) drop = { ...drop, wasCopyRead: true };
+    if (own.length === 0 && !readsRows && !isDroppedAgain) return drop;
+    const outcome = drop.phase === "kept" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage());
+    if (outcome === "unclear") this.#requireNoHeirs(drop, lineage());
+    // A script that does not read like a rebuild probably expects the actions, above all if it inserts those rows.
+    const staysOpen = outcome === "rebuilt"
+      ? drop.looksRebuilt || !inserts
+      : drop.looksRebuilt && (outcome === "missing" || outcome === "empty");
+    if (!staysOpen && this.#actions.canRun) {
+      let removed: readonly RemovedRows[] = [];
+      this.#actions.atomically(() => removed = this.#act(drop, lineage()));
+      return { ...drop, phase: "acted", removed };
+    }
+    if (outcome === "rebuilt") return { ...drop, phase: "kept", isSeen: drop.isSeen || leaksRows };
+    return { ...drop, isSeen: drop.isSeen || leaksRows || own.some(({ event }) => event !== "DELETE") };
+  }
+
+  /**
+   * Runs the actions that the outcome calls for, except those for the parents that a rebuilt table lacks.
+   * @throws NodeError, SqliteError
+   */
+  settle(drop: PostponedDrop, lineage: Lineage): void {
+    const outcome = drop.phase === "kept" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage);
+    const wantsRows = outcome === "rebuilt" || (outcome === "missing" && drop.wasCopied);
+    if (drop.phase === "acted") {
+      const lost = drop.removed?.find((rows) => !this.#actions.areBack(rows, outcome === "missing"));
+      if (lost !== undefined && (wantsRows || outcome === "unclear")) {
+        throw failure(drop, `a statement needed the rows of ${lost.child} before its outcome was known`);
+      }
+      return;
+    }
+    // `RebuiltParents` applies the actions for the missing parents, or fails if the whole table is missing.
+    if (wantsRows) return;
+    if (outcome === "unclear") this.#requireNoHeirs(drop, lineage);
+    this.#act(drop, lineage);
+  }
+
+  #act(drop: PostponedDrop, lineage: Lineage): RemovedRows[] {
+    const removed = this.#actions.run(drop, this.#referencesOf(drop, lineage));
+    this.requireUnseen(drop, removed.length > 0);
+    return removed;
+  }
+
+  /** Whether later statements could still change what happens to the referring rows. */
+  isUndecided(drop: PostponedDrop, lineage: Lineage): boolean {
+    const outcome = outcomeOf(drop, this.#catalog, lineage);
+    if (outcome === "rebuilt" || outcome === "replaced" || (outcome === "unrelated" && !drop.wasCopied)) {
+      return false;
+    }
+    return (drop.removed?.length ?? 0) > 0 ||
+      this.#referencesOf(drop, lineage).some((reference) => this.#actions.countRows(drop, reference) > 0);
+  }
+
+  /** @throws NodeError if the actions changed rows that a statement has seen */
+  requireUnseen(drop: PostponedDrop, hasChanged: boolean): void {
+    if (!hasChanged || !drop.isSeen) return;
+    throw failure(
+      drop,
+      "a statement after the DROP TABLE used referring rows that its ON DELETE actions change",
+    );
+  }
+
+  #useOf(
+    drop: PostponedDrop,
+    compiled: CompiledStatement,
+    lineage: () => Lineage,
+  ): { readsRows: boolean; leaksRows: boolean; readsCopy: boolean } {
+    if (!compiled.mayReadTables) return { readsRows: false, leaksRows: false, readsCopy: false };
+    const flow = this.#catalog.flowOf(compiled.sql, NEW_TABLE);
+    const isAffected = (table: TableKey): boolean =>
+      table.startsWith("main.") && drop.affected.has(nameOf(table));
+    const reads = [...flow?.reads ?? []];
+    const readsRows = flow === undefined || reads.some(isAffected);
+    const isElsewhere = (table: TableKey): boolean =>
+      !isAffected(table) && table !== keyOf("main", drop.name);
+    return {
+      readsRows,
+      leaksRows: readsRows &&
+        (compiled.returnsRows || [...flow?.fills.keys() ?? [NEW_TABLE]].some(isElsewhere)),
+      readsCopy: compiled.returnsRows && reads.some((table) => lineage().sourcesOf(table).has(drop.id)),
+    };
+  }
+
+  /** A table that has replaced a referring table got its rows from elsewhere, and they belong to the new parent. */
+  #referencesOf({ name, children }: PostponedDrop, lineage: Lineage): Reference[] {
+    return referencesTo(this.#catalog.query, name).filter(({ child }) => {
+      const table = keyOf("main", child);
+      return nameOf(table) !== name && children.has(lineage.idOf(table)) && !lineage.isReplacement(table);
+    });
+  }
+
+  /** An unclear outcome matters only if old rows would get a new parent. */
+  #requireNoHeirs(drop: PostponedDrop, lineage: Lineage): void {
+    for (const reference of this.#referencesOf(drop, lineage)) {
+      const count = this.#actions.countRows(drop, reference, "with_parent");
+      if (count === 0) continue;
+      const rows = count === 1
+        ? `1 row of ${reference.child} refers`
+        : `${count} rows of ${reference.child} refer`;
+      throw failure(drop, `${rows} to keys that now have different values, which may be different rows`);
+    }
+  }
+}
+
+function failure({ name }: DroppedParent, reason: string): NodeError {
+  return new NodeError(
+    "constraint_failed",
+    `Cannot rebuild the table ${name}: ${reason}. To keep the referring rows, run PRAGMA foreign_keys = OFF first. ` +
+      `To run their ON DELETE actions, DELETE the rows of ${name} before you drop it`,
+    { sqlite_code: FOREIGN_KEY_FAILED },
+  );
+}

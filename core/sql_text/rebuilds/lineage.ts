@@ -1,0 +1,166 @@
+import { schemaStatementOf } from "../temporary_names.ts";
+import type { ProgramFlow } from "./program_flow.ts";
+import { keyOf, nameOf, type TableCatalog, type TableKey } from "./table_catalog.ts";
+
+/** Identifies a table across renames: its key when the transaction began, or its position among the created tables. */
+export type TableId = string | number;
+
+interface Origin {
+  readonly id: TableId;
+  readonly isRenamed?: true;
+  /** The tables that supplied values, directly or through other tables. */
+  readonly sources: ReadonlySet<TableId>;
+  /** The number of rows that were inserted with literal values only. */
+  readonly literalRows: number;
+  /** The statements that inserted rows from other tables. */
+  readonly inserts: readonly { readonly sources: ReadonlySet<TableId>; readonly rows: number }[];
+}
+
+/** A statement that may have copied values. */
+interface Write {
+  readonly target: TableKey;
+  readonly insertedRows: number;
+}
+
+/** The first few statements show where a table's rows come from. Compiling them all again would double their cost. */
+const UNREAD_PER_TABLE_MAX = 8;
+
+/**
+ * Records where the rows of each table came from during one transaction. It is immutable, so a savepoint only has to
+ * keep a reference. Writes are read just before the next schema change, which most transactions never make.
+ */
+export class Lineage {
+  static readonly EMPTY: Lineage = new Lineage(new Map(), new Map(), 0);
+
+  readonly #tables: ReadonlyMap<TableKey, Origin>;
+  /** By SQL, in order of first use. */
+  readonly #unread: ReadonlyMap<string, Write>;
+  readonly createdCount: number;
+
+  constructor(
+    tables: ReadonlyMap<TableKey, Origin>,
+    unread: ReadonlyMap<string, Write>,
+    created: number,
+  ) {
+    this.#tables = tables;
+    this.#unread = unread;
+    this.createdCount = created;
+  }
+
+  idOf(table: TableKey): TableId {
+    return this.#originOf(table).id;
+  }
+
+  sourcesOf(table: TableKey): ReadonlySet<TableId> {
+    return this.#originOf(table).sources;
+  }
+
+  /** Whether a new table has taken the name of another one without receiving its rows. */
+  isReplacement(table: TableKey): boolean {
+    const { id, isRenamed, sources } = this.#originOf(table);
+    return typeof id === "number" && isRenamed === true && !sources.has(table);
+  }
+
+  tablesDerivedFrom(id: TableId): TableKey[] {
+    return [...this.#tables].filter(([, { sources }]) => sources.has(id)).map(([table]) => table);
+  }
+
+  /** Counts the rows that were inserted without a value from any of these tables. */
+  rowsUnrelatedTo(table: TableKey, ids: ReadonlySet<TableId>): number {
+    const { literalRows, inserts } = this.#originOf(table);
+    const unrelated = inserts.filter(({ sources }) => ![...sources].some((id) => ids.has(id)));
+    return unrelated.reduce((sum, { rows }) => sum + rows, literalRows);
+  }
+
+  afterLiteralRows(table: TableKey, rows: number): Lineage {
+    const origin = this.#originOf(table);
+    return this.#with(table, { ...origin, literalRows: origin.literalRows + rows });
+  }
+
+  /** Records a statement that changed rows, and that may have read other tables. */
+  afterWrite(sql: string, target: TableKey, insertedRows: number): Lineage {
+    const known = this.#unread.get(sql);
+    const others = known === undefined
+      ? [...this.#unread.values()].filter((each) => each.target === target)
+      : [];
+    if (others.length >= UNREAD_PER_TABLE_MAX) return this;
+    const write = { target, insertedRows: insertedRows + (known?.insertedRows ?? 0) };
+    return new Lineage(this.#tables, new Map(this.#unread).set(sql, write), this.createdCount);
+  }
+
+  /** Records that a table's rows are known to be those of another table. */
+  withCopy(table: TableKey, of: TableId): Lineage {
+    const origin = this.#originOf(table);
+    return this.#with(table, {
+      ...origin,
+      sources: new Set([...origin.sources, of]),
+      literalRows: 0,
+      inserts: [],
+    });
+  }
+
+  /** Reads the recorded writes. The schema must not have changed since they ran. */
+  resolved(catalog: TableCatalog): Lineage {
+    let lineage = new Lineage(this.#tables, new Map(), this.createdCount);
+    for (const [sql, write] of this.#unread) lineage = lineage.#afterFlow(catalog.flowOf(sql), write);
+    return lineage;
+  }
+
+  /** Call this before the statement runs, on a resolved lineage, and use the result once it has succeeded. */
+  afterSchemaChange(catalog: TableCatalog, sql: string): Lineage {
+    const { verb, type, schema, name = "", other } = schemaStatementOf(sql) ?? {};
+    if (type !== "table") return this;
+    const existing = catalog.resolve(verb === "create" ? schema ?? "main" : schema, name);
+    if (verb === "create") {
+      return existing === undefined ? this.#afterCreate(catalog, sql, keyOf(schema ?? "main", name)) : this;
+    }
+    if (existing === undefined || (verb === "alter" && other === undefined)) return this;
+    const tables = new Map(this.#tables);
+    tables.delete(existing);
+    if (other !== undefined) {
+      tables.set(existing.slice(0, -nameOf(existing).length) + other.name, {
+        ...this.#originOf(existing),
+        isRenamed: true,
+      });
+    }
+    return new Lineage(tables, this.#unread, this.createdCount);
+  }
+
+  #afterCreate(catalog: TableCatalog, sql: string, table: TableKey): Lineage {
+    const id = this.createdCount + 1;
+    const created = new Lineage(new Map(this.#tables).set(table, newOrigin(id)), this.#unread, id);
+    if (!/\bSELECT\b/i.test(sql)) return created;
+    return created.#afterFlow(catalog.flowOf(sql, table), { target: table, insertedRows: 0 });
+  }
+
+  #afterFlow(flow: ProgramFlow | undefined, { target, insertedRows }: Write): Lineage {
+    let lineage = new Lineage(this.#tables, this.#unread, this.createdCount);
+    for (const [table, suppliers] of flow?.fills ?? []) {
+      const origin = lineage.#originOf(table);
+      const sources = new Set(
+        [...suppliers].flatMap((each) => [lineage.idOf(each), ...lineage.sourcesOf(each)]),
+      );
+      const inserts = table === target
+        ? [...origin.inserts, { sources, rows: insertedRows }]
+        : origin.inserts;
+      lineage = lineage.#with(table, {
+        ...origin,
+        sources: new Set([...origin.sources, ...sources]),
+        inserts,
+      });
+    }
+    return lineage;
+  }
+
+  #originOf(table: TableKey): Origin {
+    return this.#tables.get(table) ?? newOrigin(table);
+  }
+
+  #with(table: TableKey, origin: Origin): Lineage {
+    return new Lineage(new Map(this.#tables).set(table, origin), this.#unread, this.createdCount);
+  }
+}
+
+function newOrigin(id: TableId): Origin {
+  return { id, sources: new Set(), literalRows: 0, inserts: [] };
+}

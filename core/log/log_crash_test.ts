@@ -12,6 +12,7 @@ import { type Entry, EntryType } from "../raft/message.ts";
 import { Log } from "./log.ts";
 import { chainHash } from "./record.ts";
 import type { LogBase } from "./segment_header.ts";
+import { sized } from "../../tests/support/rotation.ts";
 
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 
@@ -299,7 +300,7 @@ async function runNamed(seed: number, crashAt: number | undefined, lives: number
 }
 
 Deno.test("Log keeps its guarantees through a power failure at every operation", async () => {
-  for (let seed = 1; seed <= 5; seed++) {
+  for (let seed = 1; seed <= sized(1, 5); seed++) {
     const operations = await runNamed(seed, undefined, 1);
     for (let crashAt = 1; crashAt <= operations; crashAt++) await runNamed(seed, crashAt, 1);
   }
@@ -326,5 +327,5 @@ Deno.test("Log passes its regression seeds", async () => {
 });
 
 Deno.test("Log keeps its guarantees through repeated power failures", async () => {
-  for (let seed = 1000; seed < 1080; seed++) await runNamed(seed, 40, 10);
+  for (let seed = 1000; seed < 1000 + sized(20, 80); seed++) await runNamed(seed, 40, 10);
 });

@@ -7,6 +7,7 @@ import { clusterIdBytes } from "./node_identity.ts";
 import { chainHash } from "./record.ts";
 import { LogRepair } from "./repair_log.ts";
 import { SEGMENT_HEADER_BYTES } from "./segment_header.ts";
+import { sized } from "../../tests/support/rotation.ts";
 
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 const BEGIN = { index: 0, term: 0, hash: 0 };
@@ -50,7 +51,7 @@ Deno.test("LogRepair repairs a flipped bit anywhere in a record (promise 6)", as
   const paths = disk.list("raft/log").map((name) => `raft/log/${name}`);
   ok(paths.length > 2);
   for (const path of paths) {
-    for (let offset = SEGMENT_HEADER_BYTES; offset < disk.contentOf(path).length; offset += 3) {
+    for (let offset = SEGMENT_HEADER_BYTES; offset < disk.contentOf(path).length; offset += sized(7, 3)) {
       const corrupt = disk.clone(2);
       corrupt.flipBit(path, offset, offset % 8);
       ok(await repair(corrupt, entries), `byte ${offset} of ${path}`);

@@ -1,43 +1,10 @@
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
+import { corruptLog, fill, newestSegment, usedBytes } from "../../tests/support/disk_faults.ts";
 import { addressOf, metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import type { SimDisk } from "../../tests/support/sim_disk.ts";
 import { NodeError } from "../base/errors.ts";
 import { writeCatalog } from "../pages/catalog.ts";
-
-const newestSegment = (disk: SimDisk): string => `raft/log/${disk.list("raft/log").at(-1)}`;
-
-/** Returns the number of used bytes in the newest log segment. */
-function usedBytes(disk: SimDisk): number {
-  return disk.contentOf(newestSegment(disk)).findLastIndex((byte) => byte !== 0);
-}
-
-/**
- * Flips one bit in the newest log segment.
- * @param part the position, as a fraction of the used bytes
- */
-function corruptLog(disk: SimDisk, part: number, used = usedBytes(disk)): void {
-  disk.flipBit(newestSegment(disk), Math.floor(used * part), 0);
-}
-
-Deno.test("a node with corruption in the middle of its log recovers the entries before it rejoins (promise 6)", async () => {
-  for (const id of [1, 2]) {
-    const cluster = await NodeCluster.start(3, { checkpointBytes: 50_000 });
-    await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));
-    for (let i = 0; i < 60; i++) {
-      await cluster.finish(cluster.write(2, "INSERT INTO t (bytes) VALUES (randomblob(3000))"));
-    }
-    cluster.crash(id);
-    corruptLog(cluster.member(id).disk, 0.5);
-    await cluster.boot(id);
-    ok(cluster.events.some(({ name }) => name === "log_repaired"), "the corruption was not detected");
-    await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
-    await cluster.finish(cluster.write(id, "INSERT INTO t (bytes) VALUES ('after')"));
-    deepStrictEqual(await cluster.rows(id, "SELECT count(*) FROM t"), [[61]]);
-    deepStrictEqual(await cluster.rows(id, "PRAGMA integrity_check"), [["ok"]]);
-    await cluster.close();
-  }
-});
 
 Deno.test("a node with a corrupt log also tries the --join addresses, because all nodes may have moved", async () => {
   const cluster = await NodeCluster.start(3, { checkpointBytes: 50_000 });
@@ -165,43 +132,7 @@ Deno.test("one of two voters rebuilds a log with a corrupt segment header from t
   await cluster.close();
 });
 
-/**
- * Writes 10 KB at a time until the disk is full.
- * @returns the number of rows written
- */
-async function fill(cluster: NodeCluster, table = "t", database = "main"): Promise<number> {
-  for (let count = 0;; count++) {
-    const write = cluster.write(1, `INSERT INTO ${table} (bytes) VALUES (randomblob(10000))`, { database });
-    const rejection = await cluster.finish(write).then(() => undefined, (error) => error);
-    if (rejection === undefined) continue;
-    ok(rejection instanceof NodeError && rejection.code === "disk_full", String(rejection));
-    return count;
-  }
-}
-
 const TABLE = "(id INTEGER PRIMARY KEY, bytes BLOB)";
-
-Deno.test("a full disk rejects writes but serves reads, and the node recovers without a restart when space is freed", async () => {
-  const cluster = await NodeCluster.start(1, { checkpointBytes: 1e9, logBytesMax: 4 * 1024 * 1024 });
-  await cluster.finish(cluster.write(1, `CREATE TABLE t ${TABLE}`));
-  const { disk, fatal } = cluster.member(1);
-  disk.capacityBytes = disk.usedBytes + 300_000;
-  const acknowledged = await fill(cluster);
-  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t"), [[acknowledged]]);
-  disk.capacityBytes = disk.usedBytes;
-  await rejects(
-    cluster.finish(cluster.node(1).checkpoint("main", "full", 3_000)),
-    /timed out at index .* before reaching .*: .* disk is full/,
-  );
-  disk.capacityBytes = Infinity;
-  await cluster.advance(5_000);
-  await cluster.finish(cluster.write(1, "INSERT INTO t (bytes) VALUES ('after')"));
-  await cluster.restart(1);
-  await cluster.until(() => cluster.node(1).isReady());
-  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t"), [[acknowledged + 1]]);
-  deepStrictEqual(fatal, []);
-  await cluster.close();
-});
 
 Deno.test("on a full disk the log shrinks until the databases fill the disk", async () => {
   const cluster = await NodeCluster.start(1, { checkpointBytes: 500_000, logBytesMax: 16 * 1024 * 1024 });

@@ -2,6 +2,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { NodeError } from "../base/errors.ts";
+import { rotating } from "../../tests/support/rotation.ts";
 
 const IDS = [1, 2, 3];
 const READ = "SELECT value FROM counter";
@@ -148,7 +149,7 @@ class History {
 
 Deno.test("acknowledged writes apply exactly once despite power failures, partitions and leadership transfers (promises 1, 4, 5)", async () => {
   const only = Deno.env.get("WALRAFT_TEST_SEED");
-  const seeds = only === undefined ? [1, 2, 3, 4, 5, 6] : [Number(only)];
+  const seeds = only === undefined ? rotating("node histories", [1, 2, 3, 4, 5, 6], 2) : [Number(only)];
   for (const seed of seeds) {
     try {
       const cluster = await NodeCluster.start(3, { checkpointBytes: 30_000 }, seed);

@@ -5,6 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { RaftCluster } from "../../tests/support/raft_cluster.ts";
+import { sized } from "../../tests/support/rotation.ts";
 
 const STEPS = 1_500;
 
@@ -32,7 +33,7 @@ const only = Deno.env.get("RAFT_SEED");
 Deno.test("Raft keeps its guarantees under random faults (promise 1, promise 4, promise 5)", () => {
   if (only !== undefined) return void runSeed(Number(only));
   const totals = { reads: 0, leaseReads: 0, leaders: 0, commits: 0, changes: 0, spares: 0 };
-  const count = Number(Deno.env.get("RAFT_SEEDS") ?? 600);
+  const count = Number(Deno.env.get("RAFT_SEEDS") ?? sized(200, 600));
   for (let seed = 1; seed <= count; seed++) {
     const { checker, counts } = runSeed(seed);
     totals.reads += checker.readsServed;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { TSC } from "../../net/cli/packaging/build_package.ts";
 import { connect } from "../../net/client/client.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { sharedCluster } from "../cluster/shared_cluster.ts";
 import { sharedPackage } from "./shared_builds.ts";
 
 const MIGRATIONS = {
@@ -111,7 +111,7 @@ Deno.test("walraft/drizzle and its migrator work with Drizzle 1", async () => {
   const options = "--ignoreConfig --strict --skipLibCheck --target es2022 --module nodenext --types node";
   await run(Deno.execPath(), ...TSC, ...options.split(" "), "program.ts");
 
-  await using cluster = await ProcessCluster.start(1);
+  await using cluster = await sharedCluster(1);
   const { url } = cluster.nodes[0]!;
   // Drizzle 0 applied the first migration to this database.
   await connect(url, { database: "upgraded" }).batch([

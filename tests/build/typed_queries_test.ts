@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { sharedCluster } from "../cluster/shared_cluster.ts";
 import { runCommand } from "../support/run_command.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -71,7 +71,7 @@ export function mistakes(row: typeof rows[0]): Insertable<DB["user"]> {
 }`;
 
 Deno.test("generated queries have checked types and work, with or without a server", async () => {
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  await using cluster = await sharedCluster(1);
   const { url } = cluster.nodes[0]!;
   using cleanup = new DisposableStack();
   const cwd = cleanup.adopt(Deno.makeTempDirSync(), (path) => Deno.removeSync(path, { recursive: true }));

@@ -6,7 +6,7 @@ import mysql2 from "mysql2";
 import { DataTypes, Sequelize } from "sequelize";
 import { DataSource, EntitySchema, type EntitySchemaOptions } from "typeorm";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { sharedCluster } from "../cluster/shared_cluster.ts";
 import { connectMysql } from "./connect_mysql.ts";
 
 const HOST = "127.0.0.1";
@@ -165,7 +165,7 @@ async function useSequelize(port: number): Promise<void> {
 }
 
 Deno.test("frameworks can migrate their schemas", async (test) => {
-  await using cluster = await ProcessCluster.serving("mysql", 1);
+  await using cluster = await sharedCluster(3);
   const [node] = cluster.nodes;
   const port = node!.protocolPort;
   const connection = await connectMysql(node!);

@@ -10,7 +10,8 @@ import { connect, type Database } from "../../net/client/mod.ts";
 import { drizzle } from "../../net/client/orm/drizzle.ts";
 import { migrate } from "../../net/client/orm/drizzle_migrator.ts";
 import { WalraftDialect } from "../../net/client/orm/kysely.ts";
-import { PRESENT_PROGRAM, ProcessCluster } from "../cluster/process_cluster.ts";
+import { PRESENT_PROGRAM } from "../cluster/process_cluster.ts";
+import { sharedCluster } from "../cluster/shared_cluster.ts";
 import { sharedDirectory } from "../support/shared_directory.ts";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
 import { createDrizzleProject, drizzleKit } from "./rebuilds/drizzle_kit.ts";
@@ -151,7 +152,7 @@ async function goCases(): Promise<Cases> {
 
 Deno.test("migration tools keep the rows that refer to a rebuilt table", async (test) => {
   const [project, alembic, go] = await Promise.all([createDrizzleProject(), alembicCases(), goCases()]);
-  await using cluster = await ProcessCluster.start(2);
+  await using cluster = await sharedCluster(3);
   const follower = (await cluster.followers())[0]!;
   let count = 0;
   const check = async (cases: Cases, create: (target: Target) => Promise<unknown>): Promise<void> => {

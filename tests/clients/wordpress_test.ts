@@ -3,7 +3,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { hasProgram } from "./foreign_programs.ts";
 import { startProxy } from "./haproxy.ts";
 import { writeWhileTheLeaderDies } from "./leader_loss.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { sharedCluster } from "../cluster/shared_cluster.ts";
 import { connectMysql } from "./connect_mysql.ts";
 import { ADMIN, installWordPress, WordPress } from "./wordpress.ts";
 
@@ -119,7 +119,7 @@ Deno.test({
   fn: async () => {
     ok(installed !== undefined, "WordPress could not be installed");
     try {
-      await using cluster = await ProcessCluster.serving("mysql");
+      await using cluster = await sharedCluster(3);
       await using proxy = await startProxy(cluster);
       const database = await connectMysql(cluster.nodes[0]!);
       await database.query("CREATE DATABASE wp");

@@ -128,7 +128,7 @@ Deno.test("large requests and unread responses stay within the memory budgets on
     return client;
   });
 
-  for (const [name, visit] of rotating("client memory", [...cases], Math.ceil(cases.size / 4))) {
+  for (const [name, visit] of rotating("client memory", [...cases], Math.ceil(cases.size / 8))) {
     await check(name, visit);
   }
 });

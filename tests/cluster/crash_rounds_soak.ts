@@ -3,7 +3,7 @@ import { isRotating, rotatingSeeds } from "../support/rotation.ts";
 import { defaultServingRounds, runCrashRounds } from "./crash_rounds.ts";
 
 /** Run `crash_rounds.ts` as a program for more rounds or other seeds. */
-const ROUNDS = isRotating ? 25 : 100;
+const ROUNDS = isRotating ? 12 : 100;
 const [SEED] = rotatingSeeds("crash rounds", [20_261_121], 1) as [number];
 
 Deno.test("random kill -9 under load loses no acknowledged write and duplicates none (promises 1, 3, 4, 5)", async () => {

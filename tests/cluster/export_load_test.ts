@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { connect, type Database, type SqlValue } from "../../net/client/mod.ts";
 import { runCommand } from "../support/run_command.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { sharedCluster } from "./shared_cluster.ts";
 
 const SEED = 20_261_226;
 /** Each run sends ten commands to a real node and takes about half a second. */
@@ -83,7 +83,7 @@ const rowsOf = async (database: Database) =>
   (await database.query("SELECT * FROM t", [], { rows: "arrays", integers: "bigint" })).rows;
 
 Deno.test("load reads back what export wrote", async (test) => {
-  await using cluster = await ProcessCluster.start(1);
+  await using cluster = await sharedCluster(1);
   const url = cluster.nodes[0]?.url ?? "";
   const database = connect(url, { database: "shop", discover: false });
 

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { runCommand } from "../support/run_command.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { sharedCluster } from "./shared_cluster.ts";
 
 Deno.test("walraft jobs lists, shows, retries and removes jobs", async () => {
-  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  await using cluster = await sharedCluster(1);
   const url = cluster.nodes[0]!.url;
   const db = connect(url).database("shop");
   const id = await db.jobs.add("mail.receipt", { to: "Ada" }, { retries: 0 });

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { tablePages } from "../../net/cli/tables/write_export.ts";
 import type { ExportOptions } from "../../net/cli/tables/export.ts";
 import { connect, type Database } from "../../net/client/mod.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { sharedCluster } from "./shared_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 interface Scene extends AsyncDisposable {
@@ -15,7 +15,7 @@ interface Scene extends AsyncDisposable {
 }
 
 async function openScene(): Promise<Scene> {
-  const cluster = await ProcessCluster.start(1);
+  const cluster = await sharedCluster(1);
   const url = cluster.nodes[0]?.url ?? "";
   return {
     url,

@@ -23,7 +23,7 @@ function scopeNamed(name: string): Scope {
   return scope;
 }
 
-for (const scope of SCOPES) {
+for (const scope of rotating("scopes", SCOPES, Math.ceil(SCOPES.length / 3))) {
   Deno.test(`explore ${scope.name} exhaustively (promise 1, promise 4): ${scope.story}`, async () => {
     const world = new World(await loadCore(), scope);
     const { complete, violation } = new Explorer(world, { depthMax: Infinity, statesMax: STATES_MAX }).run();
@@ -34,7 +34,7 @@ for (const scope of SCOPES) {
   });
 }
 
-for (const { name, scope, budget, lost, depthMax, edit, finds } of rotating("explorer", PLANTED_BUGS, 6)) {
+for (const { name, scope, budget, lost, depthMax, edit, finds } of rotating("explorer", PLANTED_BUGS, 3)) {
   Deno.test(`explore finds in ${scope}: ${name}`, async () => {
     const named = scopeNamed(scope);
     const planted = { ...named, budget: { ...named.budget, ...budget }, lost: lost ?? named.lost };

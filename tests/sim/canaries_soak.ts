@@ -6,7 +6,7 @@ import { replayCanary, searchCanary, SEEDS_MAX } from "./plant_canary.ts";
 
 const runs = canaryRuns();
 
-for (const canary of rotating("canaries", CANARIES, 5)) {
+for (const canary of rotating("canaries", CANARIES, 2)) {
   Deno.test(`The simulator detects a planted bug: ${canary.name}`, async () => {
     const run = runs.get(canary.name);
     if (run !== undefined) {

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { isRotating, rotatingSeeds } from "../support/rotation.ts";
 import { simulateClones } from "./clone_simulation.ts";
-import { simulateFleets } from "./fleet_simulation.ts";
+import { simulateFleet, simulateFleets } from "./fleet_simulation.ts";
 import { STORE_FAULTS } from "./sim_store.ts";
 import { simulate, simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS, SICKNESSES } from "./swarm.ts";
@@ -67,16 +67,16 @@ Deno.test("simulate(): a seed is reproducible", async () => {
 });
 
 Deno.test("simulate(): the seeds pass, and a full run reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
-  // `sim_test.ts` runs seeds 1 to 4.
+  // In a full run, `sim_test.ts` has seeds 1 to 4.
   const early = Array.from({ length: 12 }, (_, i) => 5 + i);
-  const counts = await simulateAll(rotatingSeeds("simulator", [...early, ...SEEDS], 60));
+  const counts = await simulateAll(rotatingSeeds("simulator", [...early, ...SEEDS], 20));
   if (isRotating) return;
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
 });
 
 Deno.test("simulate(): transactions equal a serial run, and a full run has many concurrent ones", async () => {
-  const counts = await simulateAll(rotatingSeeds("serial", SEEDS.slice(0, 100), 20), { isSerial: true });
+  const counts = await simulateAll(rotatingSeeds("serial", SEEDS.slice(0, 100), 8), { isSerial: true });
   if (isRotating) return;
   deepStrictEqual(
     Object.entries(SERIAL_COUNTS_MIN).filter(([name, min]) => (counts.get(name) ?? 0) < min),
@@ -85,7 +85,7 @@ Deno.test("simulate(): transactions equal a serial run, and a full run has many 
 });
 
 Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome", async () => {
-  const outcomes = await simulateClones(rotatingSeeds("clones", SEEDS.slice(0, 40), 10));
+  const outcomes = await simulateClones(rotatingSeeds("clones", SEEDS.slice(0, 40), 4));
   if (isRotating) return;
   deepStrictEqual([...outcomes].sort(), [
     "copy kept out",
@@ -97,8 +97,12 @@ Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome
   ]);
 });
 
+Deno.test("simulateFleet(): a seed is reproducible", async () => {
+  deepStrictEqual(await simulateFleet(1), await simulateFleet(1));
+});
+
 Deno.test("simulateFleet(): the seeds pass, and a full run has 1,000 moves and every outcome", async () => {
-  const counts = await simulateFleets(rotatingSeeds("fleets", SEEDS.slice(0, 70), 10));
+  const counts = await simulateFleets(rotatingSeeds("fleets", SEEDS.slice(0, 70), 5));
   if (isRotating) return;
   ok(counts.get("arrival")! >= 1_000, `${counts.get("arrival")} moves`);
   const outcomes = ["move aborted", "move abandoned", "old image ok", "old image data_damaged"];

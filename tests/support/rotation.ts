@@ -36,3 +36,8 @@ export function rotatingSeeds(
 function drawOf(rotation: string, name: string): number {
   return createHash("sha256").update(`${rotation} ${name}`).digest().readUInt32BE(0);
 }
+
+/** Returns the number of seeds or rounds for a test of the first tier. `.ci/run --full` sets `TEST_SIZES=full`. */
+export function sized(usual: number, full: number): number {
+  return Deno.env.get("TEST_SIZES") === "full" ? full : usual;
+}

@@ -1,11 +1,9 @@
 /** Selects test files, and divides them into jobs. Each job is one `deno test` process. */
-import { isTestFile, placementOf, SERVING_FILES, type Tier } from "./tiers.ts";
+import { rotating } from "../support/rotation.ts";
+import { isTestFile, type Placement, placementOf, SERVING_FILES, type Tier } from "./tiers.ts";
 
-/**
- * The maximum number of files in one isolate. Larger jobs load the source fewer times, but can leave a core
- * idle for longer at the end of a run.
- */
-const FILES_PER_JOB_MAX = 100;
+/** Each isolate loads and optimizes the source again, so fewer files are not worth a second one. */
+const FILES_PER_JOB_MIN = 30;
 
 export interface Job {
   readonly name: string;
@@ -49,23 +47,33 @@ export function selectFiles(
   return paths.length === 0 ? wanted : wanted.filter((file) => paths.some((path) => isIn(file, path)));
 }
 
-/** Returns the jobs in the order in which they should start. The shared isolates are short, so they are last. */
-export function jobsOf(files: readonly string[]): Job[] {
-  const jobs: Job[] = [];
-  const together: string[] = [];
-  for (const file of files) {
-    const runs = placementOf(file)?.runs;
-    const job = { name: file, files: [file], isBackground: runs === "background", environment: {} };
-    if (runs === "together") together.push(file);
-    else jobs.push(job);
-    if (SERVING_FILES.includes(file)) {
-      jobs.push({ ...job, name: `${file} with serving processes`, environment: { WALRAFT_PROCESSES: "2" } });
-    }
-  }
-  for (let at = 0; at < together.length; at += FILES_PER_JOB_MAX) {
-    const group = together.slice(at, at + FILES_PER_JOB_MAX);
-    const name = group.length === 1 ? `${group[0]}` : `${group[0]} and ${group.length - 1} more`;
-    jobs.push({ name, files: group, isBackground: false, environment: {} });
-  }
-  return jobs;
+/**
+ * Returns the jobs in the order in which they should start. Those with several files are long, so they are first.
+ * @param workers the number of jobs that run at the same time
+ */
+export function jobsOf(files: readonly string[], workers = 1, rotation?: string): Job[] {
+  const placed = (runs: Placement["runs"]): string[] =>
+    files.filter((file) => placementOf(file)?.runs === runs);
+  const together = placed("together");
+  const count = Math.min(workers, Math.ceil(together.length / FILES_PER_JOB_MIN));
+  // Neighboring files take similar times, so dealing them out in turn gives jobs of similar lengths.
+  const isolates = Array.from({ length: count }, (_, job) => together.filter((_, at) => at % count === job));
+  // The third-party clients have their own configuration, and therefore their own process.
+  const sharing = Map.groupBy(placed("sharing"), (file) => file.startsWith("tests/clients/")).values();
+  const serving =
+    (rotation === undefined ? SERVING_FILES : rotating("serving files", SERVING_FILES, 2, rotation)).filter((
+      file,
+    ) => files.includes(file));
+  return [
+    ...[...isolates, ...sharing, ...placed("alone").map((file) => [file])].map(jobOf),
+    ...serving.map((file) => (
+      { ...jobOf([file]), name: `${file} with serving processes`, environment: { WALRAFT_PROCESSES: "2" } }
+    )),
+    ...placed("background").map((file) => ({ ...jobOf([file]), isBackground: true })),
+  ];
+}
+
+function jobOf(files: readonly string[]): Job {
+  const name = files.length === 1 ? `${files[0]}` : `${files[0]} and ${files.length - 1} more`;
+  return { name, files, isBackground: false, environment: {} };
 }

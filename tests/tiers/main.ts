@@ -11,13 +11,13 @@ import { type JobResult, runJob, type RunOptions, stopJobs, takeChildSeconds } f
 import { type Tier, TIERS } from "./tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-/** Each job needs up to 1 GB of memory, and more jobs would not shorten the longest one. */
-const WORKERS_MAX = 8;
+/** Each job needs over 1 GB of memory, and more than eight would not shorten the longest one. */
+const WORKERS = Math.min(availableParallelism(), 8);
 const SLOWEST_SHOWN = 10;
 
 /**
- * Runs one job per core. One more worker runs the background jobs, which use the CPU time that the other jobs
- * leave idle while they wait for nodes.
+ * Runs one job per core. One more worker uses the CPU time that those leave idle while they wait for nodes. It runs
+ * the background jobs first.
  */
 async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobResult[]> {
   const foreground = jobs.filter((job) => !job.isBackground);
@@ -30,10 +30,9 @@ async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobRes
       printJob(result, `${results.length}/${jobs.length}`);
     }
   };
-  const length = Math.min(availableParallelism(), WORKERS_MAX);
   await Promise.all([
-    ...Array.from({ length }, () => work(() => foreground.shift() ?? background.shift())),
-    work(() => background.shift()),
+    ...Array.from({ length: WORKERS }, () => work(() => foreground.shift() ?? background.shift())),
+    work(() => background.shift() ?? foreground.shift()),
   ]);
   return results;
 }
@@ -122,6 +121,6 @@ Deno.addSignalListener("SIGTERM", () => Deno.exit(143));
 const isBundled = bundle ?? (tier === "ci" || tier === "full");
 const program = isBundled ? await bundledProgram(`${scratch}/program`) : undefined;
 const options = { scratch, rotation, filter, program };
-const results = await runAll(jobsOf(files), options);
+const results = await runAll(jobsOf(files, WORKERS, rotation), options);
 if (times || paths.length === 0) printCpuTimes(results, times ? Infinity : SLOWEST_SHOWN);
 Deno.exit(printSummary(results, options) ? 0 : 1);

@@ -13,6 +13,10 @@ const ROOT = new URL("../../", import.meta.url);
  */
 const JOB_MINUTES_MAX = { ordinary: 60, background: 170 };
 
+/** Nodes in one thread make much short-lived garbage. These flags save about a fifth of their CPU time. */
+const IN_PROCESS_V8_FLAGS =
+  "--v8-flags=--min-semi-space-size=32,--max-semi-space-size=64,--single-threaded-gc";
+
 export interface RunOptions {
   /** An empty directory that all jobs share. Tests find it in `TEST_SCRATCH`. */
   readonly scratch: string;
@@ -59,6 +63,7 @@ export async function runJob(job: Job, options: RunOptions): Promise<JobResult> 
     "--allow-all",
     "--no-check",
     "--frozen",
+    ...job.files.length > 1 ? [IN_PROCESS_V8_FLAGS] : [],
     `--config=${isClient ? "tests/clients/" : ""}deno.json`,
     `--junit-path=${report}`,
     ...filter === undefined ? [] : [`--filter=${filter}`],

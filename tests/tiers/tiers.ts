@@ -8,13 +8,15 @@ export interface Placement {
   /**
    * - `together`: loaded in one isolate with other files, which saves loading the source and SQLite again.
    * - `alone`: a process of its own, because the file is long, or starts nodes or other programs.
+   * - `sharing`: one process for the files that use `cluster/shared_cluster.ts`.
    * - `background`: the same at a low priority. The file must not depend on real time.
    */
-  readonly runs: "together" | "alone" | "background";
+  readonly runs: "together" | "alone" | "sharing" | "background";
 }
 
 const FIRST: Placement = { tier: "first", runs: "together" };
 const CI: Placement = { tier: "ci", runs: "alone" };
+const CI_SHARING: Placement = { tier: "ci", runs: "sharing" };
 const CI_TOGETHER: Placement = { tier: "ci", runs: "together" };
 
 /** The first pattern that matches a file's path applies. */
@@ -22,6 +24,9 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^(core|tests\/explore|tests\/sim)\/.*_soak\.ts$/, { tier: "ci", runs: "background" }],
   [/^(bench|tests\/(build|cluster|grpsqlite))\/.*_soak\.ts$/, CI],
   [/^tests\/cluster\/main_job_test\.ts$/, { tier: "first", runs: "alone" }],
+  [/^tests\/build\/(drizzle_1|typed_queries)_test\.ts$/, CI_SHARING],
+  [/^tests\/cluster\/(export_load|jobs_command|tables)_test\.ts$/, CI_SHARING],
+  [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],
   [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "full", runs: "alone" }],
   [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
   [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
@@ -30,13 +35,13 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(dump_database|program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
-  // The tests in these in-process files take seconds each.
+  // The tests in these in-process files take seconds each. Shrink a slow file with `sized()` instead of adding it here.
   [
     /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|inline_handover|rollbacks_random|spilled_readers)_test\.ts$/,
     CI_TOGETHER,
   ],
   [
-    /^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/(clone|fleet)))_test\.ts$/,
+    /^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/,
     CI_TOGETHER,
   ],
   [/^(tests\/(scripts\/commands|mysql\/scan)|core\/node\/overload)_test\.ts$/, CI_TOGETHER],
@@ -70,7 +75,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/(releases|scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
 ];
 
-/** These files run a second time, with two serving processes per node. */
+/** These files run a second time, with two serving processes per node. A rotating run selects two of them. */
 export const SERVING_FILES: readonly string[] = [
   "tests/cluster/access_test.ts",
   "tests/cluster/activity_test.ts",

@@ -10,7 +10,7 @@ const files = await repositoryFiles();
 const all = [...files.keys()];
 
 Deno.test("the first and the full tier together run every test file once", () => {
-  const jobs = (["first", "full"] as const).flatMap((tier) => jobsOf(selectFiles(all, [], tier)));
+  const jobs = (["first", "full"] as const).flatMap((tier) => jobsOf(selectFiles(all, [], tier), 3));
   deepStrictEqual(
     jobs.flatMap((job) => job.files).sort(),
     [...all.filter(isTestFile), ...SERVING_FILES].sort(),

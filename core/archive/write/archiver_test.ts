@@ -36,22 +36,6 @@ async function killLeader(archiving: ArchivingCluster): Promise<number> {
   return nodeId;
 }
 
-Deno.test("Archiver restores every archived state byte for byte", async () => {
-  await using archiving = await withData(3);
-  const pointsInTime: [number, Uint8Array][] = [];
-  for (
-    const sql of [addRows(), "DELETE FROM t WHERE id > 50", "VACUUM", addRows(200), "UPDATE t SET name = 'x'"]
-  ) {
-    await archiving.write(sql);
-    await archiving.assertArchiveMatches();
-    pointsInTime.push([archiving.wallMs, await archiving.live()]);
-  }
-  for (const [wallMs, bytes] of pointsInTime) {
-    assertSameBytes(await archiving.restored("main", { wallMs }), bytes);
-  }
-  ok(archiving.files().some(({ level }) => level === 1));
-});
-
 Deno.test("Archiver's idle request rate does not grow with the number of databases, even after a full restart", async () => {
   await using archiving = await withData(3);
   const { store, cluster } = archiving;

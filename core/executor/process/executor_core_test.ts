@@ -13,6 +13,7 @@ import type { MessageFromExecutor } from "../messages.ts";
 import { unpackResponses } from "../packed_results.ts";
 import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore } from "./executor_core.ts";
+import { sized } from "../../../tests/support/rotation.ts";
 
 const ALL = "SELECT id, v FROM t ORDER BY id";
 
@@ -210,7 +211,7 @@ class History {
 }
 
 Deno.test("random sequences of writes, views, checkpoints, truncations and restarts match native SQLite (promises 2, 3, 4)", async () => {
-  for (let seed = 1; seed <= 25; seed++) {
+  for (let seed = 1; seed <= sized(5, 25); seed++) {
     const bench = await openBench(seed);
     try {
       await new History(new SeededRandom(seed), bench).run(60);

@@ -10,8 +10,8 @@ import { Subscription } from "../../../tests/support/subscription.ts";
 import { ENGINE_NAMES } from "../engine.ts";
 
 for (const engine of ENGINE_NAMES) {
-  // Four consecutive seeds cover all page sizes.
-  for (const seed of rotatingSeeds(`recording on ${engine}`, [8, 9, 10, 11, 12, 13, 14, 15], 4)) {
+  // Four consecutive seeds cover all page sizes, so a rotating run covers half of them.
+  for (const seed of rotatingSeeds(`recording on ${engine}`, [8, 9, 10, 11, 12, 13, 14, 15], 2)) {
     Deno.test(`${engine}: recorded results equal ordinary results, seed ${seed}`, async () => {
       await compareWithReruns(engine, seed, 130);
     });
@@ -46,7 +46,7 @@ for (const seed of rotatingSeeds("recording on a follower", [1, 2], 1)) {
   });
 }
 
-for (const canary of rotating("recording canaries", RECORDING_CANARIES, 2)) {
+for (const canary of rotating("recording canaries", RECORDING_CANARIES, 1)) {
   Deno.test(`The recording tests detect a planted bug: ${canary.name}`, async () => {
     const args = ["test", "--allow-read", "--allow-env", "--no-check", "--fail-fast", "core/sql/recording"];
     const { stdout } = await runWithCanary(canary, args);

@@ -1,6 +1,7 @@
 import { equal, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { generalShapeOf, ISO_DATE, plainShapeOf, SQLITE_NUMBER } from "./cell_shape.ts";
+import { sized } from "../../../tests/support/rotation.ts";
 
 /** Returns whether the fast path accepts the text. */
 function check(text: string): boolean {
@@ -13,7 +14,10 @@ function check(text: string): boolean {
 
 Deno.test("plainShapeOf() agrees with the general rules for numbers", () => {
   const unit = fc.constantFrom(..."0001199.-,e ");
-  const texts = fc.sample(fc.string({ unit, maxLength: 18, size: "max" }), { seed: 1, numRuns: 20_000 });
+  const texts = fc.sample(fc.string({ unit, maxLength: 18, size: "max" }), {
+    seed: 1,
+    numRuns: sized(5_000, 20_000),
+  });
   ok(texts.filter(check).length > 1_000);
 });
 

@@ -1,6 +1,7 @@
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { RequestReader, RequestRejected, type RequestText } from "./request_reader.ts";
+import { sized } from "../../../tests/support/rotation.ts";
 
 const UTF8 = new TextEncoder();
 const BYTES_MAX = 1_000;
@@ -104,7 +105,7 @@ Deno.test("RequestReader gives the same result for arbitrary bytes regardless of
       const stream = (isOurs ? "Query: " : "") + parts.join("");
       deepStrictEqual(read(stream, sizes), read(stream));
     }),
-    { numRuns: 500 },
+    { numRuns: sized(100, 500) },
   );
 });
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import * as own from "./all.ts";
+import { sized } from "../../../../tests/support/rotation.ts";
 
 const BASE = "https://user:pass@Example.com:8080/a/b?q=1#h";
 const URLS: readonly (readonly [string, string?])[] = [
@@ -90,7 +91,7 @@ Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", () => {
     if (expected !== undefined) valid++;
     assert.equal(own.URL.parse(text)?.href, expected);
   });
-  fc.assert(property, { seed: 1, numRuns: 10_000 });
+  fc.assert(property, { seed: 1, numRuns: sized(2_500, 10_000) });
   assert.ok(valid > 2_000);
 });
 

@@ -10,6 +10,7 @@ import { partOf } from "./column_definition.ts";
 import { readStatement, type Token } from "./statement.ts";
 import { tableOf } from "./table_definition.ts";
 import { tablesOf } from "./tables.ts";
+import { sized } from "../../../../../tests/support/rotation.ts";
 
 const tokensOf = (text: string): readonly Token[] => readStatement(new MysqlTokens(text), true).tokens;
 const textOf = (tokens: readonly Token[] = []): string =>
@@ -207,5 +208,5 @@ Deno.test("translation neither drops nor duplicates any part of an expression", 
     strictEqual(values.split('"value"').length - 1, parameterCount);
     strictEqual(written.split("(").length, written.split(")").length, written);
   });
-  fc.assert(property, { numRuns: 1_000, seed: 1 });
+  fc.assert(property, { numRuns: sized(250, 1_000), seed: 1 });
 });

@@ -39,9 +39,11 @@ Deno.test("selectFiles() selects a directory's tests, and a soak only by its nam
 });
 
 Deno.test("the first tier needs no program that CI installs", () => {
-  const needy = selectFiles(all, [], "first").filter((file) =>
-    reachableFrom([file], files).has("tests/support/installed_program.ts")
-  );
+  const needsProgram = (tests: string[]) =>
+    reachableFrom(tests, files).has("tests/support/installed_program.ts");
+  const first = selectFiles(all, [], "first");
+  // Following each file's imports separately takes seconds, so it is done only to name the culprit.
+  const needy = needsProgram(first) ? first.filter((file) => needsProgram([file])) : [];
   ok(files.has("tests/support/installed_program.ts"));
   deepStrictEqual(needy, []);
 });

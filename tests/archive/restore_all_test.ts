@@ -141,6 +141,10 @@ Deno.test("restore from an archive directory", async (test) => {
 
     const tooEarly = await restore(copy, ["--all", url, "--as-of", "2020-01-01"]);
     match(tooEarly.err, /Nothing to restore: .* starts after/);
+    await rejects(
+      client.database("_walraft").query("SELECT * FROM unfinished_restores"),
+      "nothing was changed",
+    );
     const past = await restore(copy, ["--all", url, "--as-of", earlier]);
     match(
       past.out,

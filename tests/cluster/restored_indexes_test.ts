@@ -100,9 +100,9 @@ Deno.test("restore --all makes earlier positions cause a reset, however far the 
     match(await run(follower, "diff", `shop@${position}`), /\b33\b/);
   });
   for (const source of [backup, archive]) {
-    await test.step(`again from the ${source === backup ? "backup" : "archive"}, after a client's write`, async () => {
+    await test.step(`again from the ${source === backup ? "backup" : "archive"}, after a client created a database`, async () => {
       await using cluster = await ProcessCluster.start(1, OPTIONS);
-      await cluster.nodes[0]!.execute("CREATE TABLE early (a)");
+      await connect(cluster.nodes[0]!.url).createDatabase("shop");
       positions.push(await restore(cluster.nodes[0]!, source, positions));
     });
   }

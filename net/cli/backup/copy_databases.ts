@@ -14,9 +14,11 @@ import { inClusterOf, ownClusterOf, saveOtherSettings, settingsFileOf } from "./
 import { findReplaced, FleetRestore } from "./fleet_restore.ts";
 import { leaveUsedIndexes } from "./index_range.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
+import { once } from "./once.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
 import { replaceDatabase } from "./kept_copy.ts";
+import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes, visible } from "../../common/table_format.ts";
@@ -109,18 +111,28 @@ async function restoreDirectory(options: Connected<CopyOptions>, given: ClientCo
   // A cluster of a fleet has its revocations from the start, and a restore keeps them.
   const hadNoSettings = names.includes(SETTINGS_DATABASE) &&
     (fleet !== undefined || await lacksSettings(context));
-  await leaveUsedIndexes({ names, replace: options.replace, origin: origin?.clusterId }, context);
+  const begin = once(() =>
+    leaveUsedIndexes({ names, replace: options.replace, origin: origin?.clusterId }, context)
+  );
   await fleet?.copyRevocations();
   const restored: Copy[] = [];
+  let triedCount = 0;
   const code = await copyEach(copies, context, async (copy) => {
     const { name } = copy;
     const owner = await fleet?.otherOwner(name);
     if (owner !== undefined) return `in cluster ${owner}, skipped`;
+    if (name === SETTINGS_DATABASE && triedCount > 0 && restored.length === 0) {
+      throw new Error(
+        "Tokens and quotas were not restored, because no database was. To restore only them, run walraft restore " +
+          `${name} ${shellQuote(copy.file)}`,
+      );
+    }
+    triedCount++;
     await fleet?.requireCurrent(name, origin?.stateOf(name));
     // Restoring the other databases can make the nodes create the settings database.
     const replace = options.replace ||
       (name === SETTINGS_DATABASE && hadNoSettings && await lacksTokensAndQuotas(context));
-    const summary = await restoreFile(copy, { ...options, replace }, context);
+    const summary = await restoreFile(copy, { ...options, replace }, context, begin);
     restored.push(copy);
     return summary;
   }).finally(async () => {
@@ -143,25 +155,31 @@ async function withOwnSettings(
   return [...copies.filter(({ name }) => name !== SETTINGS_DATABASE), { name: SETTINGS_DATABASE, file }];
 }
 
-/** @returns a message that describes the outcome */
+/**
+ * @param begin called after the checks, and before the upload
+ * @returns a message that describes the outcome
+ */
 async function restoreFile(
   { name, file }: Copy,
   { database, replace, keepCopy, timeoutMs }: Connected<CopyOptions>,
   context: ClientContext,
+  begin?: () => Promise<void>,
 ): Promise<string> {
   const source = await openSource(file, context);
   await checkSource(source, context);
-  const { bytes: old, index } = await findReplaced(context.client, name, {
-    timeoutMs,
-    signal: context.signal,
-  });
-  if (old !== undefined && !replace) {
+  const check = async (): ReturnType<typeof findReplaced> => {
+    const found = await findReplaced(context.client, name, { timeoutMs, signal: context.signal });
+    if (found.bytes === undefined || replace) return found;
     throw new Error(
       `Cannot restore ${name}: it already exists (${
-        formatBytes(old)
+        formatBytes(found.bytes)
       }); use --replace to overwrite it with ${source.name}`,
     );
-  }
+  };
+  const first = await check();
+  await begin?.();
+  // The index is outdated if a new range has begun.
+  const { bytes: old, index } = begin !== undefined && first.index > 0 ? await check() : first;
   const ifUnchangedSince = replace ? undefined : index;
   const isUndone = database === undefined && await hasUndoneMarker(file);
   const send = (to: string, from: Source) =>

@@ -1,58 +1,94 @@
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+/** Restores another cluster's backup with `restore --all`. */
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { savedOrigin } from "./backup_origin.ts";
-import { leaveUsedIndexes } from "./index_range.ts";
+import { runRestore } from "./copy_databases.ts";
 
-Deno.test("leaveUsedIndexes() keeps the history of other databases, and warns instead", async () => {
-  const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
-  const { client, db } = new ClientCluster(cluster);
-  const { index } = await cluster.finish(db.execute("CREATE TABLE t (a)"));
-  await cluster.finish(db.execute("INSERT INTO t VALUES (1)"));
-  // The simulated clock is in the past, so this history counts as long.
-  for (const origin of [undefined, "another"]) {
-    const context = { ...capturedContext(), client };
-    await cluster.finish(leaveUsedIndexes({ names: ["shop"], replace: true, origin }, context));
-    match(context.output.err, /keeps its log indexes, because it has other databases, such as main/);
-    deepStrictEqual((await cluster.finish(db.query("SELECT * FROM t", [], { asOf: index }))).rows, []);
-  }
-  await cluster.finish(client.createDatabase("empty"));
-  const context = { ...capturedContext(), client };
-  await cluster.finish(leaveUsedIndexes({ names: ["main"], replace: true, origin: "another" }, context));
-  strictEqual(context.output.err, "");
-  ok((await cluster.finish(db.query("SELECT 1"))).index > 2 ** 40);
-  await cluster.close();
+interface Scene extends Pick<ClientCluster, "client" | "db"> {
+  readonly directory: string;
+  /** Restores a backup that has these databases, and returns standard error. */
+  restore(names: readonly string[], replace: boolean): Promise<string>;
+  hasNewRange(): Promise<boolean>;
+}
+
+function scene(name: string, retainMs: number, body: (scene: Scene) => Promise<void>): void {
+  Deno.test(`restore --all ${name}`, async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const directory = cleanup.adopt(
+      await Deno.makeTempDir(),
+      (path) => Deno.remove(path, { recursive: true }),
+    );
+    Deno.writeTextFileSync(`${directory}/_walraft.origin`, '{"version":1,"clusterId":"another"}');
+    const cluster = await NodeCluster.start(1, { retainMs });
+    const { client, db } = new ClientCluster(cluster);
+    const restore: Scene["restore"] = async (names, replace) => {
+      for (const each of names) {
+        using file = new DatabaseSync(`${directory}/${each}.db`);
+        file.exec("PRAGMA synchronous = OFF; CREATE TABLE IF NOT EXISTS restored (a)");
+      }
+      const context = { ...capturedContext(), client };
+      await runRestore({ database: undefined, path: directory, replace, timeoutMs: 600_000 }, context);
+      return context.output.err;
+    };
+    const hasNewRange = async (): Promise<boolean> => (await client.cluster()).commitIndex > 2 ** 40;
+    await cluster.finish(body({ client, db, directory, restore, hasNewRange }));
+    await cluster.close();
+  });
+}
+
+const HOUR_MS = 3_600_000;
+const KEEPS_MAIN = /keeps its log indexes, because new ones would discard the history of main/;
+
+scene("changes nothing if it rejects every database", 0, async ({ client, db, directory, restore }) => {
+  const unchanged = async (work: () => Promise<unknown>): Promise<void> => {
+    const { commitIndex } = await client.cluster();
+    await rejects(work());
+    strictEqual((await client.cluster()).commitIndex, commitIndex);
+  };
+  Deno.writeTextFileSync(`${directory}/invalid.db`, "not a database");
+  await unchanged(() => restore([], true));
+  await db.execute("CREATE TABLE t (a)");
+  await unchanged(() => restore(["main", "_walraft"], false));
 });
 
-Deno.test("leaveUsedIndexes() keeps the history of replaced databases if the files may be the cluster's own", async () => {
-  const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
-  const { client, db } = new ClientCluster(cluster);
-  const { index } = await cluster.finish(db.execute("CREATE TABLE t (a)"));
-  await cluster.finish(db.execute("INSERT INTO t VALUES (1)"));
-  const context = { ...capturedContext(), client };
-  await cluster.finish(leaveUsedIndexes({ names: ["main"], replace: true, origin: undefined }, context));
-  deepStrictEqual((await cluster.finish(db.query("SELECT * FROM t", [], { asOf: index }))).rows, []);
-  match(context.output.err, /keeps its log indexes, because main has more than an hour of history/);
-  await cluster.close();
+scene("can be undone within --retain", HOUR_MS, async ({ db, restore }) => {
+  const { index } = await db.execute("CREATE TABLE t AS SELECT 1 AS a");
+  match(await restore(["main"], true), KEEPS_MAIN);
+  await db.rollback({ asOf: index });
+  deepStrictEqual((await db.query("SELECT a FROM t")).rows, [{ a: 1 }]);
 });
 
-Deno.test("leaveUsedIndexes() keeps the unread changes of a consumer, however short the history is", async () => {
-  const cluster = await NodeCluster.start(1);
-  const { client, db } = new ClientCluster(cluster);
-  const { index } = await cluster.finish(db.execute("CREATE TABLE t (a)"));
-  await cluster.finish(db.consumers.create("search"));
-  await cluster.finish(db.execute("INSERT INTO t VALUES (1)"));
-  const databases = await cluster.finish(client.databases());
-  const { now } = Date;
-  Date.now = () => databases.find(({ name }) => name === "main")!.historyTime!.getTime();
-  const context = { ...capturedContext(), client };
-  await cluster.finish(leaveUsedIndexes({ names: ["shop"], replace: false, origin: "another" }, context))
-    .finally(() => Date.now = now);
-  deepStrictEqual((await cluster.finish(db.query("SELECT * FROM t", [], { asOf: index }))).rows, []);
-  match(context.output.err, /keeps its log indexes, because it has other databases, such as main/);
-  await cluster.close();
+scene("keeps the history of a database whose tables were dropped", HOUR_MS, async ({ db, restore }) => {
+  const { index } = await db.execute("CREATE TABLE t AS SELECT 1 AS a");
+  await db.execute("DROP TABLE t");
+  match(await restore(["shop"], false), KEEPS_MAIN);
+  deepStrictEqual((await db.query("SELECT a FROM t", [], { asOf: index })).rows, [{ a: 1 }]);
 });
+
+scene("starts a new range only if it replaces every database, without consumers", 0, async (scene) => {
+  const { client, db, restore, hasNewRange } = scene;
+  await db.execute("CREATE TABLE t (a)");
+  match(await restore(["shop"], true), KEEPS_MAIN);
+  await db.consumers.create("search");
+  match(await restore(["main"], true), KEEPS_MAIN);
+  ok(!await hasNewRange());
+  await client.database("main").consumers.delete("search");
+  strictEqual(await restore([], true), "");
+  ok(await hasNewRange());
+});
+
+scene(
+  "starts a new range if no database has had tables",
+  HOUR_MS,
+  async ({ client, restore, hasNewRange }) => {
+    await client.createDatabase("shop");
+    strictEqual(await restore(["shop"], false), "");
+    ok(await hasNewRange());
+  },
+);
 
 Deno.test("version 1 of a backup's origin file stays readable", async () => {
   const directory = await Deno.makeTempDir();

@@ -1,5 +1,6 @@
 /** Changes which clusters belong to a fleet. Every command can be interrupted and run again. */
 import { isSince05, isSuccessor } from "../../../core/base/history/cluster_lineage.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { toNodeUrl } from "../../client/calls/topology.ts";
 import { writeSettings } from "../../client/cluster/settings_rows.ts";
@@ -84,6 +85,7 @@ export async function leaveFleet(name: string, context: FleetContext): Promise<v
     // A cluster that never finished joining may be gone.
     await (others.find((peer) => peer.name === fleet.cluster) ?? leaving).step("leave", { cluster: name });
   } else if (leaving !== undefined) {
+    await requireNoDatabases(leaving);
     // An interrupted revocation may have reached only this cluster.
     await onEach(others, "update", (other) => copyRevocations(leaving, other));
     const [failure] = (await releaseCopies([leaving], peers, () => true, context)).failures;
@@ -96,6 +98,16 @@ export async function leaveFleet(name: string, context: FleetContext): Promise<v
   context.output.stdout(
     `Cluster ${name} has left the fleet. Stop its nodes once no client is configured with its URLs\n`,
   );
+}
+
+/** The cluster checks this too, but only after its old copies have been dropped. */
+async function requireNoDatabases({ name: cluster, client, call }: Peer): Promise<void> {
+  for (const { name } of await client.databases(call)) {
+    if (name === SETTINGS_DATABASE || (await client.locate(name, call)).state !== "here") continue;
+    throw new Error(
+      `Cannot remove cluster ${cluster} from the fleet: it has databases, such as ${name}; move or drop every database first`,
+    );
+  }
 }
 
 export async function advertiseUrls(

@@ -21,6 +21,7 @@ import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from ".
 import { beginRestore, endRestore, isUnfinished } from "./unfinished_restore.ts";
 import { BeforeArrival, type FleetRestore } from "../fleet_restore.ts";
 import { leaveUsedIndexes } from "../index_range.ts";
+import { once } from "../once.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
 interface RestoreAllOptions extends RestoreOptions {
@@ -31,6 +32,11 @@ interface RestoreAllOptions extends RestoreOptions {
   readonly concurrency: number;
   /** Set if the cluster belongs to a fleet. */
   readonly fleet?: FleetRestore | undefined;
+}
+
+interface RunOptions extends RestoreAllOptions {
+  /** Called before each upload. */
+  readonly begin: () => Promise<unknown>;
 }
 
 /**
@@ -67,19 +73,24 @@ export async function runRestoreAll(
   // ones.
   using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
   const time = asOf === undefined ? "" : timeText(asOf.wallMs);
-  if (!await isUnfinished(store.name, context)) {
+  const isResumed = await isUnfinished(store.name, context);
+  // Nothing changes until a database has been fetched and has passed its checks.
+  const begin = once(async (): Promise<number> => {
     const names = source.directories.filter((name) => !skip.includes(name));
-    await leaveUsedIndexes({ names, replace, origin }, context);
-  }
-  const sinceIndex = await beginRestore(store.name, time, context);
+    if (!isResumed) await leaveUsedIndexes({ names, replace, origin }, context);
+    const index = await beginRestore(store.name, time, context);
+    if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);
+    return index;
+  });
   if (time !== "") output.stdout(`If the restore is interrupted, run it again with --as-of ${time}\n`);
-  if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);
 
   const keepsPresent = isOwn && asOf === undefined && !replace;
+  const resumedIndex = isResumed ? await begin() : Infinity;
   const done = (await client.databases({ signal }))
-    .filter(({ uploadedIndex = 0 }) => keepsPresent || uploadedIndex > sinceIndex);
-  const run = new DatabasesRun(source, options, context);
+    .filter(({ uploadedIndex = 0 }) => keepsPresent || uploadedIndex > resumedIndex);
+  const run = new DatabasesRun(source, { ...options, begin }, context);
   await run.restore(new Set(done.map(({ name }) => name)));
+  const sinceIndex = await begin();
 
   await fleet?.copyRevocations();
   if (settings !== undefined) {
@@ -174,13 +185,13 @@ class DatabasesRun {
     outdated: 0,
   };
   readonly #source: ArchiveSource;
-  readonly #options: RestoreAllOptions;
+  readonly #options: RunOptions;
   readonly #context: ClientContext;
   readonly #bar: ProgressBar;
   #bytes = 0;
   #failuresInARow = 0;
 
-  constructor(source: ArchiveSource, options: RestoreAllOptions, context: ClientContext) {
+  constructor(source: ArchiveSource, options: RunOptions, context: ClientContext) {
     this.#source = source;
     this.#options = options;
     this.#context = context;
@@ -248,14 +259,17 @@ class DatabasesRun {
   async #restore(name: string): Promise<string> {
     if (!DATABASE_NAME_PATTERN.test(name)) return await this.#skipNonDatabase(name);
     const onBytes = (count: number) => this.#bar.update(this.#bytes += count);
-    const { fleet } = this.#options;
+    const { fleet, begin } = this.#options;
     const owner = await fleet?.otherOwner(name);
     if (owner !== undefined) {
       this.#counts["in other clusters"]++;
       return `in cluster ${owner}, skipped`;
     }
     try {
-      const prepare = (file: FetchedDatabase) => fleet?.requireCurrent(name, file);
+      const prepare = async (file: FetchedDatabase): Promise<void> => {
+        await fleet?.requireCurrent(name, file);
+        await begin();
+      };
       const database = { directory: name, name, onBytes, prepare };
       const { summary, loss } = await restoreOne(this.#source, database, this.#options, this.#context);
       this.#counts.restored++;

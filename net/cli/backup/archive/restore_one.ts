@@ -61,16 +61,22 @@ export async function restoreOne(
   context: ClientContext,
 ): Promise<RestoredState> {
   const { client, signal } = context;
-  const { bytes: old, index } = await findReplaced(client, name, { timeoutMs, signal });
-  if (old !== undefined && !replace) {
+  const check = async (): ReturnType<typeof findReplaced> => {
+    const found = await findReplaced(client, name, { timeoutMs, signal });
+    if (found.bytes === undefined || replace) return found;
     // If the archive shows that the database was dropped, report that error rather than the name conflict.
     await source.checkHasState(directory, asOf);
     throw new DatabaseExists(
-      `Cannot restore ${name}: it already exists (${formatBytes(old)}); use --replace to overwrite it`,
+      `Cannot restore ${name}: it already exists (${
+        formatBytes(found.bytes)
+      }); use --replace to overwrite it`,
     );
-  }
+  };
+  const first = await check();
   using file = await source.fetch(directory, asOf, onBytes);
   await prepare?.(file);
+  // The index is outdated if a new range has begun.
+  const { bytes: old, index } = first.index > 0 ? await check() : first;
   const open = () => {
     let before = 0;
     return openStream(file.path, (sent) => {

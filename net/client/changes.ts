@@ -17,6 +17,8 @@ export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<Qu
    * Default: the current index.
    */
   readonly after?: string | number | undefined;
+  /** The `history` that came with `after`. If the database is now in another cluster, the feed starts with a reset. */
+  readonly history?: string | undefined;
   /**
    * Reads as a named consumer, whose position the cluster stores. A batch is acknowledged when you ask for the
    * next one, so every change is delivered at least once. The stored position applies unless `after` is newer.
@@ -32,7 +34,12 @@ export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<Qu
   readonly limit?: number | undefined;
 }
 
-interface ChangeOf<Op, Table, Old, New> {
+interface InHistory {
+  /** Identifies the Raft log that the position refers to. Store both. Nodes before version 0.8 omit it. */
+  readonly history?: string | undefined;
+}
+
+interface ChangeOf<Op, Table, Old, New> extends InHistory {
   readonly op: Op;
   readonly table: Table;
   /** The row's primary key, or its `rowid` if it has none. An update never changes the key. */
@@ -51,7 +58,7 @@ export type RowChange<Tables = AnyTables> = {
 }[keyof Tables & string];
 
 /** The feed has a gap. Replace your data with the state at `index`; the later changes follow. */
-export interface ChangeReset {
+export interface ChangeReset extends InHistory {
   readonly op: "reset";
   /**
    * `schema`: a table was created, dropped or altered. `replaced`: the database was restored, rolled back or
@@ -64,7 +71,7 @@ export interface ChangeReset {
 
 export type Change<Tables = AnyTables> = RowChange<Tables> | ChangeReset;
 
-export interface ChangeBatch<Tables = AnyTables> {
+export interface ChangeBatch<Tables = AnyTables> extends InHistory {
   /** May be empty. A reset is always alone in its batch. */
   readonly changes: readonly Change<Tables>[];
   /**
@@ -81,6 +88,7 @@ export interface ChangeBatch<Tables = AnyTables> {
 
 const OPTIONS = [
   "after",
+  "history",
   "consumer",
   "until",
   "follow",
@@ -132,13 +140,14 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     // The first request does not wait, so that the starting position is known before a node can fail. Only that
     // request reports an unreachable cluster.
     for (let isFirst = true; !signal.aborted; isFirst = false) {
-      const batch = await this.#next(position, follow && !isFirst);
+      const batch = await this.#next(position, isFirst, follow && !isFirst);
       if (batch === undefined) continue;
       // A partial position continues an earlier difference. A consumer may first repeat two: one up to its stored
       // position, and an unacknowledged one. Only other responses show the current index.
       const isCurrent = /^\d*$/.test(position ?? "") && repeatsLeft <= 0;
       if (!follow && isCurrent) lastIndex ??= batch.index;
-      if (batch.position !== position) yield batch;
+      // A reset into another history can have the same position.
+      if (batch.position !== position || batch.changes.length > 0) yield batch;
       position = batch.position;
       if (batch.more) continue;
       repeatsLeft--;
@@ -153,10 +162,15 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
   }
 
   /** Returns undefined if the request was aborted or should be repeated. */
-  async #next(after: string | undefined, isFollowing: boolean): Promise<ChangeBatch<Tables> | undefined> {
+  async #next(
+    after: string | undefined,
+    isFirst: boolean,
+    isFollowing: boolean,
+  ): Promise<ChangeBatch<Tables> | undefined> {
     const { signal = new AbortController().signal } = this.#options;
     try {
-      return await this.#request(after, isFollowing);
+      // Later positions need no history ID, because a client stays with one cluster or fleet.
+      return await this.#request(after, isFirst ? this.#options.history : undefined, isFollowing);
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!isFollowing || !isWalraftError(error) || error.retry === "never") throw error;
@@ -167,6 +181,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
 
   async #request(
     after: string | undefined,
+    history: string | undefined,
     waits: boolean,
   ): Promise<ChangeBatch<Tables>> {
     const { runner, path, defaults } = this.#target;
@@ -174,6 +189,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     const waitMs = waits ? WAIT_MS : 0;
     const given = {
       after,
+      history,
       until,
       limit,
       wait_ms: waitMs,
@@ -202,16 +218,29 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
 
 function toBatch(response: Json, asBigint: boolean): ChangeBatch {
   const { start, position, index, more } = response as unknown as ChangeBatch;
+  const history = typeof response.history === "string" && { history: response.history };
   const reason = response.reset as ChangeReset["reason"] | undefined;
   if (reason !== undefined) {
-    return { changes: [{ op: "reset", reason, index, position }], position, index, more };
+    return {
+      changes: [{ op: "reset", reason, index, position, ...history }],
+      position,
+      ...history,
+      index,
+      more,
+    };
   }
   const toRow = (row: unknown) =>
     row === null
       ? null
       : toRowObjects(decodeRowArrays([Object.values(row!)], asBigint), Object.keys(row!))[0];
   const changes = (response.changes as Json[]).map((change) =>
-    ({ ...change, key: toRow(change.key), old: toRow(change.old), new: toRow(change.new) }) as RowChange
+    ({
+      ...change,
+      key: toRow(change.key),
+      old: toRow(change.old),
+      new: toRow(change.new),
+      ...history,
+    }) as RowChange
   );
-  return { changes, start, position, index, more };
+  return { changes, start, position, ...history, index, more };
 }

@@ -21,6 +21,12 @@ export const CHANGES = clientCommand({
     },
     {
       kind: "text",
+      name: "history",
+      value: "ID",
+      help: "history ID that was printed with the position; one from another cluster causes a reset",
+    },
+    {
+      kind: "text",
       name: "consumer",
       value: "NAME",
       help: "start at this named consumer's position, and acknowledge the printed changes",
@@ -37,7 +43,7 @@ export const CHANGES = clientCommand({
   notes:
     `Inserted rows are marked +, deleted rows -, and updated rows ~. The output is the net difference, so a row
 that was written several times may appear only once. After a reset, a copy of the data must be read again at
-the given index. The position for the next run is printed to standard error.`,
+the given index. The position and history ID for the next run are printed to standard error.`,
   read({ until, ...given }) {
     if (given.after === undefined && given.consumer === undefined && !given.follow) {
       throw new UsageError("Specify --after POSITION for earlier changes, or --follow for new ones");
@@ -49,10 +55,11 @@ the given index. The position for the next run is printed to standard error.`,
   },
   endsBySignal: true,
   endsWithReader: true,
-  async run({ database, after, consumer, until, table, follow, json }, { client, output, signal }) {
+  async run({ database, after, history, consumer, until, table, follow, json }, { client, output, signal }) {
     const tables = table.length === 0 ? undefined : table;
     const feed = client.database(database).changes({
       after,
+      history,
       consumer,
       until,
       tables,
@@ -60,12 +67,15 @@ the given index. The position for the next run is printed to standard error.`,
       integers: "bigint",
       signal,
     });
-    let position = after;
+    let [position, lastHistory] = [after, history];
     for await (const batch of feed.batches()) {
       output.stdout(batch.changes.map(json ? toJson : toText).join(""));
-      position = batch.position;
+      [position, lastHistory] = [batch.position, batch.history];
     }
     if (position !== undefined && consumer === undefined) {
+      if (lastHistory !== undefined) {
+        output.stderr(`To detect a restore into another cluster, add --history ${lastHistory}\n`);
+      }
       output.stderr(`To continue, pass --after ${position}\n`);
     }
     return signal.aborted && !follow ? EXIT.interrupted : EXIT.ok;

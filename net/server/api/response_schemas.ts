@@ -213,6 +213,8 @@ export const Changes = z.strictObject({
   start: z.string().optional(),
   /** The value of `after` for the next request. */
   position: z.string(),
+  /** Identifies the Raft log that the positions refer to. Nodes before version 0.8 omit it. */
+  history: z.string().optional(),
   index: Index,
   /** Whether more changes up to `index` may follow. */
   more: z.boolean(),

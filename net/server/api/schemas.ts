@@ -426,6 +426,9 @@ export const ChangesQuery = TimeoutQuery.extend({
   after: z.string().optional().describe(
     "A log index, or a position from an earlier response. 0 returns every row as an insert. Default: the current index.",
   ),
+  history: z.string().optional().describe(
+    "The history ID that came with the position in after. If it is from another cluster, the response is a reset.",
+  ),
   until: z.int().min(1).optional().describe("The log index of the newer state. Default: the current index."),
   table: z.string().optional().describe("Selects a table, and may be repeated. Default: all tables."),
   limit: z.int().min(1).max(LIMITS.changesMax).default(LIMITS.changesDefault),

@@ -33,21 +33,36 @@ export async function changes(exchange: Exchange): Promise<HttpResponse> {
     signal,
   };
   const read: ReadAfter = (after, waitMs) => deps.changeWaits.read(node, { ...request, after }, waitMs);
+  const history = node.clusterId;
+  const readFirst: ReadAfter = async (after, waitMs) => {
+    // Position 0 is the empty database in every history.
+    if (after === undefined || /^0+$/.test(after) || (options.history ?? history) === history) {
+      return await read(after, waitMs);
+    }
+    // A foreign position must not acknowledge a consumer's changes.
+    const current = await node.readChanges({ ...request, consumer: undefined, until: undefined });
+    return { ...current, reset: "replaced" };
+  };
   if (isStream) {
     if (options.consumer !== undefined) throw streamHasNoConsumer();
-    const first = await read(headers.get("last-event-id") || options.after, 0);
-    return deps.streams.respond(exchange, following(first, read, options.until));
+    const first = await readFirst(headers.get("last-event-id") || options.after, 0);
+    return deps.streams.respond(exchange, following(first, read, options.until, history));
   }
-  const response = await read(options.after, options.wait_ms);
+  const response = await readFirst(options.after, options.wait_ms);
   // The token or its signing key may have been removed during the wait.
   if (options.wait_ms > 0) await deps.access.admit(bearerToken(exchange.request));
   const rejection = deps.metrics.responses.queryRejection(response.fields.bytes.length);
   if (rejection !== undefined) throw rejection;
-  return exchange.spliced(response.fields, factsOf(response), response.index);
+  return exchange.spliced(response.fields, factsOf(response, history), response.index);
 }
 
 /** Produces one event for each response that a polling client would receive. */
-function following(first: ChangesResponse, read: ReadAfter, until: number | undefined): EventProducer {
+function following(
+  first: ChangesResponse,
+  read: ReadAfter,
+  until: number | undefined,
+  history: string,
+): EventProducer {
   let last: Pick<ChangesResponse, "position" | "index" | "hasMore"> | undefined;
   return {
     async next() {
@@ -55,15 +70,18 @@ function following(first: ChangesResponse, read: ReadAfter, until: number | unde
       const response = last === undefined ? first : await read(last.position, LIMITS.changeWaitMsMax);
       const { position, index, hasMore } = response;
       last = { position, index, hasMore };
-      return [{ id: position, data: spliceFields(response.fields, factsOf(response)) }];
+      return [{ id: position, data: spliceFields(response.fields, factsOf(response, history)) }];
     },
     // The request's signal ends a pending wait.
     close() {},
   };
 }
 
-function factsOf({ start, position, index, hasMore, reset }: ChangesResponse): ResponseFacts {
-  return { start, position, index, more: hasMore, reset };
+function factsOf(
+  { start, position, index, hasMore, reset }: ChangesResponse,
+  history: string,
+): ResponseFacts {
+  return { start, position, history, index, more: hasMore, reset };
 }
 
 function streamHasNoConsumer(): NodeError {

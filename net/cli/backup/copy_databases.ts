@@ -191,7 +191,7 @@ async function restoreFile(
     );
   const hasTables = old !== undefined;
   const { summary } = await replaceDatabase(
-    { database: name, hasTables, keepCopy, source, timeoutMs, send },
+    { database: name, hasTables, keepCopy, keepsHistory: !isUndone, source, timeoutMs, send },
     context,
   );
   return `restored from ${source.name}, ${summary}${

@@ -13,7 +13,7 @@ export const KEEP_COPY = {
   kind: "boolean",
   name: "keep-copy",
   default: true,
-  help: "keep a copy of a database that is replaced by a source without tables",
+  help: "keep a copy of a replaced database if the source has no tables",
 } as const satisfies OptionSpec;
 
 /** Selects which state of a database is read. */

@@ -1,9 +1,11 @@
 /**
- * Keeps a copy of a database before a source without tables replaces it. Such a source is usually a mistake, such as
- * the dump of a misspelled path.
+ * Keeps a copy of a database before it is replaced, in two cases. A source without tables is usually a mistake, such as
+ * the dump of a misspelled path. And a restore must be reversible under `--retain`, which does not cover a replaced
+ * database.
  */
 import { tmpdir } from "node:os";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { undoneName } from "../../../core/service/undone_name.ts";
 import { Client, isWalraftError } from "../../client/mod.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
@@ -22,28 +24,33 @@ interface Replacement<Result> {
   readonly hasTables: boolean;
   /** Default: true. */
   readonly keepCopy?: boolean | undefined;
+  /** Whether the replacement must be reversible if the cluster has `--retain`. */
+  readonly keepsHistory?: boolean;
   readonly source: Source;
   readonly timeoutMs: number;
   /** Uploads the source under the given name. */
   readonly send: (name: string, source: Source) => Promise<Result>;
 }
 
-/** Replaces a database with a SQLite file. If only the database has tables, keeps a copy and prints a warning. */
+/** Replaces a database with a SQLite file. If it keeps a copy, it prints a warning. */
 export async function replaceDatabase<Result>(
   replacement: Replacement<Result>,
   context: ClientContext,
 ): Promise<Result> {
   const { database, hasTables, keepCopy = true, timeoutMs, send } = replacement;
-  if (!hasTables || !keepCopy || !lacksTables(replacement.source.header)) {
+  if (!hasTables || !keepCopy) return await send(database, replacement.source);
+  const isEmpty = lacksTables(replacement.source.header);
+  if (!isEmpty && !await wouldLoseHistory(replacement, context)) {
     return await send(database, replacement.source);
   }
   const { client, output } = context;
   // An upload never follows a move, so this fails before a copy is left in the wrong cluster.
   const { routes } = Client.depsOf(client).runner.router;
   if (routes.of(database) !== routes.home) return await send(database, replacement.source);
+  const reason = isEmpty ? "the source has no tables" : "the cluster has --retain but no archive";
   const warn = (where: string, undo: string): void =>
     output.stderr(
-      `Warning: the source has no tables, so the previous contents of ${database} were kept ${where}. ` +
+      `Warning: ${reason}, so the previous contents of ${database} were kept ${where}. ` +
         "Pass --keep-copy=false to keep nothing. " +
         `To undo the replacement, run walraft ${undo}\n`,
     );
@@ -55,17 +62,34 @@ export async function replaceDatabase<Result>(
   } catch (error) {
     if (!isWalraftError(error) || !NO_ROLLBACK.includes(error.code)) throw error;
   }
-  const saved = await saveCopy(database, timeoutMs, context);
+  const saved = isEmpty
+    ? await saveCopy(database, timeoutMs, context)
+    : { problem: "the token or the cluster permits no rollback" };
   const result = await send(database, source);
   if ("file" in saved) {
     warn(`in the file ${saved.file}`, `restore ${database} ${shellQuote(saved.file)} --replace`);
   } else {
     output.stderr(
-      `Warning: the source has no tables, and no copy of the previous contents of ${database} could be kept: ` +
+      `Warning: ${reason}, and no copy of the previous contents of ${database} could be kept: ` +
         `${saved.problem}\n`,
     );
   }
   return result;
+}
+
+/** An archive keeps a replaced database. The Raft log keeps only one that a rollback has renamed. */
+async function wouldLoseHistory(
+  { database, keepsHistory }: Replacement<unknown>,
+  { client, signal }: ClientContext,
+): Promise<boolean> {
+  if (keepsHistory !== true || database === SETTINGS_DATABASE) return false;
+  try {
+    const { retainMs = 0, archive } = await client.cluster({ signal });
+    return retainMs > 0 && archive === undefined;
+  } catch (error) {
+    if (isWalraftError(error, "forbidden")) return false;
+    throw error;
+  }
 }
 
 /** Saves the database in the current directory, or else in the temporary one. Throws if the cluster fails. */

@@ -100,7 +100,15 @@ export async function restoreOne(
     });
   const fetched = await openSource(file.path, context);
   await replaceDatabase(
-    { database: name, hasTables: old !== undefined, keepCopy, source: fetched, timeoutMs, send },
+    {
+      database: name,
+      hasTables: old !== undefined,
+      keepCopy,
+      keepsHistory: !isUndone,
+      source: fetched,
+      timeoutMs,
+      send,
+    },
     context,
   );
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;

@@ -55,3 +55,14 @@ Deno.test("walraft changes --json keeps the types of values", async () => {
 Deno.test("walraft changes needs --after or --follow", async () => {
   assert.equal((await run()).code, 2);
 });
+
+Deno.test("walraft changes sends and prints the history ID", async () => {
+  await using node = new SqliteNode();
+  const { script } = node;
+  const reset = { changes: [], position: "7", history: "new", index: 7, more: false, reset: "replaced" };
+  node.script = (request, self) =>
+    request.path.includes("history=old") ? answer(reset) : script(request, self);
+  const { out, err } = await runCommand("changes", node.url, "shop", "--after", "7", "--history", "old");
+  assert.match(out, /^reset at index 7/);
+  assert.match(err, /add --history new\nTo continue, pass --after 7\n$/);
+});

@@ -5,7 +5,7 @@ import { SimDisk } from "../../tests/support/sim_disk.ts";
 import { HardStateFile } from "../log/hard_state.ts";
 import { Log } from "../log/log.ts";
 import { chainHash } from "../log/record.ts";
-import { encodeCreate } from "../pages/entry_body.ts";
+import { encodeCreate, encodePages } from "../pages/entry_body.ts";
 import { PageStore } from "../pages/page_store.ts";
 import { encodeMembership, type Membership } from "../raft/membership.ts";
 import { type Entry, EntryType, type Message } from "../raft/message.ts";
@@ -86,7 +86,7 @@ class Bench {
         onCommitNotice: () => {},
         onRole: (role, term) => this.reported.push(`${role} in term ${term}`),
         onMembership: () => {},
-        onFork: () => {},
+        onFork: () => void this.driver.stop(),
         onSnapshot: () => {},
         onFatal: (error) => this.fatal.push(error),
       },
@@ -134,14 +134,17 @@ async function turn(): Promise<void> {
 
 function entry(name: string, before: { index: number; hash: number }, term: number): Entry {
   const data = encodeCreate({ name, staged: false, pageSize: 512, wallMs: 0 });
+  return entryOf(EntryType.data, data, before, term);
+}
+
+function entryOf(
+  type: EntryType,
+  data: Uint8Array,
+  before: Pick<Entry, "index" | "hash">,
+  term: number,
+): Entry {
   const index = before.index + 1;
-  return {
-    index,
-    term,
-    type: EntryType.data,
-    data,
-    hash: chainHash(before.hash, term, index, EntryType.data, data),
-  };
+  return { index, term, type, data, hash: chainHash(before.hash, term, index, type, data) };
 }
 
 function append(entries: readonly Entry[], commitIndex: number, term: number): Message {
@@ -286,6 +289,47 @@ Deno.test("Driver reports roles and commits in order when a listener re-enters i
   );
   deepStrictEqual(published, published.map((_, i) => i + 1));
   ok(bench.reported.indexOf("leader in term 1") < bench.reported.indexOf("published 1"));
+});
+
+Deno.test("Driver neither acknowledges nor publishes an entry that was replaced during its sync", async () => {
+  const bench = await Bench.open();
+  await bench.step(append([entry("lost", { index: 0, hash: 0 }, 1)], 0, 1));
+  await bench.step(append([entry("kept", { index: 0, hash: 0 }, 2)], 1, 2));
+  await bench.syncAll();
+  deepStrictEqual(bench.sent.map(({ kind, term }) => [kind, term]), [["append_reply", 2]]);
+  deepStrictEqual(bench.store.list().map(({ name }) => name), ["kept"]);
+  deepStrictEqual([bench.store.findAtTip("lost"), bench.fatal], [undefined, []]);
+});
+
+Deno.test("Driver voids an unfinished transaction when a new term begins, so it no longer pins the log", async () => {
+  const bench = await Bench.open();
+  const frames = [1, 2].map((pageNumber) => ({ pageNumber, bytes: new Uint8Array(512) }));
+  const [data] = encodePages(frames, {
+    databaseId: 1,
+    pageSize: 512,
+    pageCount: 2,
+    entryBytesMax: 1,
+    wallMs: 0,
+  });
+  const created = entry("a", { index: 0, hash: 0 }, 1);
+  const firstPart = entryOf(EntryType.data, data!, created, 1);
+  await bench.step(append([created, firstPart], 2, 1));
+  await bench.syncAll();
+  ok(bench.store.neededPosition < Infinity);
+  await bench.step(
+    append([created, firstPart, entryOf(EntryType.empty, new Uint8Array(0), firstPart, 2)], 3, 2),
+  );
+  await bench.syncAll();
+  deepStrictEqual([bench.store.publishedIndex, bench.store.neededPosition], [3, Infinity]);
+});
+
+Deno.test("Driver writes and sends no part of an output whose fork stops the node (promise 4)", async () => {
+  const bench = await Bench.open();
+  const first = entry("a", { index: 0, hash: 0 }, 1);
+  bench.driver.step(append([first], 1, 1));
+  await bench.step(append([{ ...first, hash: first.hash + 1 }], 1, 1));
+  await bench.syncAll();
+  deepStrictEqual([bench.sentKinds(), bench.log.lastIndex(), bench.fatal], [[], 0, []]);
 });
 
 Deno.test("Driver.suspend() holds back pending output until resume()", async () => {

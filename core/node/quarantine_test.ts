@@ -111,3 +111,35 @@ Deno.test("a node that was down learns which statements are quarantined", async 
   deepStrictEqual(rejectedAt(cluster), [1, 1, 1]);
   await cluster.close();
 });
+
+for (const [kind, sql] of [["reads", "SELECT v FROM t WHERE rowid = ?"], ["writes", INSERT]] as const) {
+  Deno.test(`quarantined ${kind} do not run inline until they have succeeded in an executor`, async () => {
+    const cluster = await NodeCluster.start(1);
+    await cluster.execute("CREATE TABLE t (v)");
+    const run = () => kind === "reads" ? cluster.rows(1, sql, { parameters: [1] }) : insert(cluster, 1, 1);
+    await cluster.untilInline(1, kind, run);
+    const { quarantine } = cluster.node(1).member;
+    quarantine.lost([{ database: "main", statements: [{ sql, parameters: [1] }] }]);
+    const inlineCount = metric(cluster.node(1), `short_${kind}_total`);
+    await run();
+    strictEqual(metric(cluster.node(1), `short_${kind}_total`), inlineCount);
+    strictEqual(quarantine.isEmpty, true);
+    await cluster.close();
+  });
+}
+
+Deno.test("a quarantined statement is released when it succeeds in a transaction", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (v)");
+  const node = cluster.node(1);
+  const statement: Statement = { sql: INSERT, parameters: [1] };
+  node.member.quarantine.lost([{ database: "main", statements: [statement] }]);
+  const transaction = await cluster.finish(
+    node.beginTransaction("main", { access: "write", timeoutMs: 5_000 }),
+  );
+  strictEqual(node.member.quarantine.isEmpty, false);
+  await cluster.finish(transaction.run(statement, { format: "json", rowShape: "arrays", timeoutMs: 5_000 }));
+  strictEqual(node.member.quarantine.isEmpty, true);
+  await cluster.finish(transaction.commit(5_000));
+  await cluster.close();
+});

@@ -150,3 +150,11 @@ Deno.test("Database: truncation restores a transaction that the lost entries com
     database.publish(6);
   }
 });
+
+Deno.test("Database rejects views older than an interrupted checkpoint, whose pages may be in the file", () => {
+  const database = new Database(1, "main", PAGE, true, { index: 2, pageCount: 1, copiedThrough: 4 });
+  for (const index of [3, 4, 5]) append(database, index);
+  database.publish(5);
+  for (const index of [2, 3]) throws(() => database.openView(index), { code: "view_expired" });
+  strictEqual(database.openView(4).index, 4);
+});

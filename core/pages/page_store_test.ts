@@ -248,3 +248,13 @@ Deno.test("PageStore: the log may begin inside a transaction of a dropped databa
   other.append(last);
   throws(() => other.append(last), /whose beginning is missing/);
 });
+
+Deno.test("PageStore: an upload whose activation was truncated is staged again, and never becomes visible", () => {
+  const bench = new Bench();
+  const id = bench.create("a", true);
+  bench.store.publish(bench.pages(id, [1], 1));
+  bench.dropFrom(bench.append(encodeActivate({ databaseId: id, wallMs: 0 })));
+  bench.store.publish(bench.create("b"));
+  strictEqual(bench.store.find("a"), undefined);
+  deepStrictEqual(bench.store.staged().map((database) => database.id), [id]);
+});

@@ -416,6 +416,20 @@ Deno.test("SqlPool recalls the writes behind a slow one, and ignores their first
   deepStrictEqual(bench.finished, [[12, 2], [11, 1], [13, 2]]);
 });
 
+Deno.test("SqlPool reruns a recalled write in a new session, even on the executor that already ran it", async () => {
+  const bench = withGroup(2);
+  const first = bench.reader(0);
+  await settle();
+  bench.reader(1).answer({ kind: "ready" });
+  bench.clock.advance(10);
+  const sentCount = first.writes.length;
+  for (const databaseId of [11, 12, 13]) first.finishWrite({ runMs: 1 }, databaseId);
+  deepStrictEqual(first.writes.slice(sentCount).map(({ databaseId, isNew }) => [databaseId, isNew]), [[
+    13,
+    true,
+  ]]);
+});
+
 Deno.test("SqlPool reopens a writer session that the executor closed, unless the pool closed it too", () => {
   const bench = withGroup(1);
   const executor = bench.reader(0);

@@ -20,3 +20,16 @@ Deno.test("a released leader's closed upload is detected by its message", () => 
     false,
   ]);
 });
+
+Deno.test("a new leader drops an upload that its predecessor left unfinished", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { catalog } = cluster.node(1).member.group.writes;
+  const id = await cluster.finish(catalog.beginImport("shop", 4_096, cluster.network.clock.nowMs() + 1_000));
+  const staged = () => cluster.node(1).member.group.options.store.staged().map((database) => database.id);
+  deepStrictEqual(staged(), [id]);
+  cluster.crash(1);
+  await cluster.boot(1);
+  await cluster.until(() => cluster.node(1).isReady());
+  deepStrictEqual(staged(), []);
+  await cluster.close();
+});

@@ -11,8 +11,8 @@ import {
   type ListenerOptions,
   type Opening,
 } from "./handshake.ts";
-import { HELLO_FRAME_BYTES_MAX } from "./hello.ts";
-import { SPOKEN_VERSIONS } from "./version.ts";
+import { decodeChallenge, encodeAccept, encodeChallenge, HELLO_FRAME_BYTES_MAX } from "./hello.ts";
+import { SEALED_SINCE, SPOKEN_VERSIONS } from "./version.ts";
 
 const dialler: DiallerOptions = {
   identity: { clusterId: "blue", nodeId: 1 },
@@ -221,6 +221,29 @@ Deno.test("DiallerHandshake rejects a reflection of its own proof", () => {
   const head = [0x93, 0xa4, ...new TextEncoder().encode("blue"), 2];
   const forged = encodeFrame(FrameKind.accept, new Uint8Array([...head, ...proof.control.subarray(1)]));
   throws(() => one.onFrame(receive(forged)), /Cannot verify the proof/);
+});
+
+Deno.test("DiallerHandshake with a secret rejects a challenge for a version without encryption", () => {
+  const one = new DiallerHandshake({ ...dialler, secret: "s" });
+  const { send } = new ListenerHandshake(withSecret).onFrame(receive(assertSent(one.start().send)));
+  const older = encodeChallenge({ ...decodeChallenge(receive(assertSent(send))), version: SEALED_SINCE - 1 });
+  throws(() => one.onFrame(receive(older)), { code: "version" });
+});
+
+Deno.test("DiallerHandshake rejects an accept from another cluster or member", () => {
+  for (const [clusterId, nodeId, code] of [["red", 2, "cluster"], ["blue", 3, "target"]] as const) {
+    const one = new DiallerHandshake(dialler);
+    const { send } = new ListenerHandshake(listener).onFrame(receive(assertSent(one.start().send)));
+    one.onFrame(receive(assertSent(send)));
+    const accept = encodeAccept({ clusterId, nodeId, proof: new Uint8Array(0) });
+    throws(() => one.onFrame(receive(accept)), { code });
+  }
+});
+
+Deno.test("DiallerHandshake sends no hello to a listener that has another member's certificate", () => {
+  const certificate = { problem: (peer?: number) => peer === 2 ? "it belongs to member 3" : undefined };
+  const one = new DiallerHandshake({ ...dialler, certificate });
+  throws(() => one.start(), { code: "secret", message: /it belongs to member 3/ });
 });
 
 Deno.test("ListenerHandshake rejects a replayed proof", () => {

@@ -89,6 +89,12 @@ Deno.test("SealedReader rejects bytes that were not sealed", () => {
   );
 });
 
+Deno.test("SealedReader names the kind of an unencrypted frame", () => {
+  throws(() => open(frameOf(100, 1)), {
+    message: new RegExp(`unencrypted frame of kind ${FrameKind.append}:`),
+  });
+});
+
 Deno.test("SealedReader allocates at most one chunk for unauthenticated data", () => {
   const long = new DataView(new ArrayBuffer(8));
   long.setUint32(0, SEALED_CHUNK_BYTES_MAX + 1_000, true);

@@ -43,6 +43,16 @@ export interface ReadJobFields {
   /** The time that SQL date functions return. Defaults to the current time. */
   readonly wallMs?: Milliseconds | undefined;
   readonly rehearsal?: Rehearsal | undefined;
+  /** If set, a query sends its rows in `ResultPart` messages before its result. */
+  readonly parts?: PartTiming | undefined;
+}
+
+/** The time limit of a query that sends its rows in parts. It applies in addition to `runMsMax`. */
+export interface PartTiming {
+  /** Maximum time until the next part. */
+  readonly stallMs: Milliseconds;
+  /** Parts beyond this total size no longer restart the time limit. */
+  readonly renewingBytes: number;
 }
 
 /** What a read job does. Only a query runs the job's `sql`; for the other kinds, `sql` is a description. */
@@ -260,6 +270,15 @@ export interface ReadResults {
   readonly inlineSql?: readonly InlineSql[];
 }
 
+/** Some rows of the running query. */
+export interface ResultPart {
+  readonly kind: "result_part";
+  readonly jobId: number;
+  /** Counts from 0 in each run of the query. */
+  readonly part: number;
+  readonly bytes: Uint8Array;
+}
+
 /** Queries that never started because they were waiting behind a slow query. Another executor may run them. */
 interface ReadsReturned {
   readonly kind: "reads_returned";
@@ -428,6 +447,7 @@ export type MessageFromExecutor =
   & Accumulated
   & (
     | ReadResults
+    | ResultPart
     | ReadsReturned
     | CopyUsed
     | WriterClosed

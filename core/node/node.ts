@@ -2,6 +2,7 @@ import { trustedStatement, trustedTransaction, trustedWrite } from "./default_ca
 import { callText } from "../sql_text/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
 import { inRange, type NameRange } from "../base/names/name_range.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { requireValidName } from "../group/database_name.ts";
@@ -12,7 +13,7 @@ import type { WriteMethod } from "../group/group_calls.ts";
 import { requireOwnPoint } from "../group/reads/arrival.ts";
 import { watchStopped } from "../group/reads/database_watches.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
-import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
+import { describeDatabase, describeWithHistory, FORWARDING_FAILURES } from "../group/reads/read_path.ts";
 import { schemaIndexOf } from "../pages/file_shape.ts";
 import type { MemberPreferences } from "../raft/membership.ts";
 import { API_FORMATS, ResultWriters } from "../sql/results/result_formats.ts";
@@ -82,6 +83,7 @@ import type {
   WriteRequest,
   WriteResponse,
 } from "../service/sql.ts";
+import type { SpooledResult } from "../sql/values.ts";
 import type { Period } from "../sql/statistics/rolling_tally.ts";
 import type { KeptText, StatisticsReport } from "../service/statistics.ts";
 
@@ -200,7 +202,24 @@ export class Node implements NodeService {
   #query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
     if (!this.#group.forwardsReads) return this.#group.reads.query(request);
     const { signal: _signal, ...forwarded } = request;
-    return this.#atLeader("query", forwarded, request.timeoutMs);
+    return this.#atLeader("query", forwarded, request.spooling?.totalMs ?? request.timeoutMs);
+  }
+
+  async readSpooled({ holder, id }: SpooledResult, part: number): Promise<Uint8Array> {
+    try {
+      return await this.member.calls.to(holder, "read_spooled", { id, part }, LIMITS.requestMsDefault);
+    } catch (cause) {
+      if (!(cause instanceof NodeError) || !FORWARDING_FAILURES.has(cause.code)) throw cause;
+      const message =
+        `Cannot return the rest of the result: node ${holder}, which holds it, is not responding; ` +
+        "run the query again";
+      throw new NodeError("timeout", message, {}, { cause });
+    }
+  }
+
+  closeSpooled({ holder, id }: SpooledResult): void {
+    // If the call is lost, the result expires.
+    this.member.calls.to(holder, "close_spooled", { id }).catch(() => {});
   }
 
   live(request: LiveRequest, listener: LiveListener): () => void {

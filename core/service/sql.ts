@@ -14,6 +14,8 @@ import type {
   EncodedFields,
   ResultFormat,
   RowShape,
+  SpooledResult,
+  Spooling,
   SqlParameters,
   Statement,
 } from "../sql/values.ts";
@@ -30,6 +32,13 @@ export interface Sql {
    * the read level.
    */
   query(request: QueryRequest): QueryResponse | Promise<QueryResponse>;
+  /**
+   * Returns one part of a spooled result, from whichever node holds it. Each part can be read once, in order. The
+   * layout of a part depends on the result's format.
+   */
+  readSpooled(result: SpooledResult, part: number): Promise<Uint8Array>;
+  /** Releases a spooled result, unless it is already gone. */
+  closeSpooled(result: SpooledResult): void;
   write(request: WriteRequest): Promise<WriteResponse>;
   /** Returns the outcome of the write with an idempotency key. It works on any node. */
   writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome>;
@@ -115,6 +124,7 @@ export interface QueryRequest {
    * The statement may be a write.
    */
   readonly isDescribed?: boolean | undefined;
+  readonly spooling?: Spooling | undefined;
 }
 
 export interface QueryResponse {
@@ -271,6 +281,7 @@ export interface TransactionRunOptions {
   readonly client?: ClientState | undefined;
   /** See `QueryRequest.isDescribed`. */
   readonly isDescribed?: boolean | undefined;
+  readonly spooling?: Spooling | undefined;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
   readonly timeoutMs: Milliseconds;
@@ -301,6 +312,8 @@ export interface Transaction {
    * first write.
    */
   readonly shownIndex?: LogIndex | undefined;
+  /** When a part of a spooled result of this transaction was last written or read, on the clock of the node that runs it. */
+  readonly spooledMs?: Milliseconds | undefined;
   /**
    * Whether the access mode is `read`, either because the client requested it or because the client has no
    * write permission.

@@ -1,5 +1,6 @@
 /** SQLite's five storage classes as JavaScript values. */
 import type { Caller } from "../base/caller.ts";
+import type { Milliseconds, NodeId } from "../base/ids.ts";
 import type { Recorded } from "./journal/recorded.ts";
 
 /** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
@@ -78,6 +79,27 @@ export interface EncodedFields {
   readonly bytes: Uint8Array;
   /** Absent in responses relayed from older nodes. */
   readonly outcome?: StatementOutcome;
+  /** Set if the rows are on disk. `bytes` then holds the result without its rows. */
+  readonly spooled?: SpooledResult;
+}
+
+/**
+ * Asks for a query's rows to be written to disk, so that the result limits apply only to single rows. These time limits
+ * replace the request's timeout. The request is ignored by an older node, by a transaction that has written or holds
+ * the write lock, and for a format without `ResultWriter.takeRows`.
+ */
+export interface Spooling {
+  /** Maximum time to produce one part of the result. */
+  readonly stallMs: Milliseconds;
+  readonly totalMs: Milliseconds;
+}
+
+/** Identifies rows on a node's disk. Read them with `Sql.readSpooled`, and release them with `Sql.closeSpooled`. */
+export interface SpooledResult {
+  readonly holder: NodeId;
+  readonly id: number;
+  /** At least 1. */
+  readonly partCount: number;
 }
 
 /** The outcome of the last statement, for callers that do not decode the response bytes. */

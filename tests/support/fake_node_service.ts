@@ -305,6 +305,12 @@ export class FakeNodeService implements NodeService {
 
   keepMysqlText(): undefined {}
 
+  readSpooled(): Promise<Uint8Array> {
+    return Promise.resolve(new Uint8Array());
+  }
+
+  closeSpooled(): void {}
+
   clusterStatistics(): Promise<StatisticsReport> {
     const tally = { ...newTally(" SELECT ?", 1, 2), database: "main" };
     const slow = [{ ...tally, node: 1, wallMs: 0, ms: 2 }];

@@ -14,7 +14,7 @@ import type {
 } from "../../core/executor/messages.ts";
 import { packResponses } from "../../core/executor/packed_results.ts";
 import { SqlPool } from "../../core/executor/pool/pool.ts";
-import type { ExecutorLost, Running, WriteWork } from "../../core/executor/pool/job.ts";
+import type { ExecutorLost, PoolQuery, Running, WriteWork } from "../../core/executor/pool/job.ts";
 import { SlowStatements } from "../../core/executor/monitoring/slow_statements.ts";
 import { Quarantine } from "../../core/executor/scheduling/quarantine.ts";
 import type { MemoryShares } from "../../core/base/resources/memory_budget.ts";
@@ -268,7 +268,9 @@ export class PoolFixture {
 
   async read(
     sql: string,
-    { database, ...options }: { signal?: AbortSignal; deadlineMs?: number; database?: string } = {},
+    { database, ...options }:
+      & { signal?: AbortSignal; deadlineMs?: number; database?: string }
+      & Pick<PoolQuery, "parts" | "onPart"> = {},
   ): Promise<string> {
     const query = { sql, parameters: [], format: "json", rowShape: "arrays", deadlineMs: 60_000 } as const;
     const fields = await this.pool.read(this.view(database), { ...query, ...options });

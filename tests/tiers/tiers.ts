@@ -66,7 +66,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^core\/(archive\/.*\/(archiver|daily_check)|host\/executor\/executor_process)_test\.ts$/, CI_TOGETHER],
   [/^net\/client\/(jobs\/pattern_source|procedures\/procedure_types)_test\.ts$/, CI_TOGETHER],
   [/^net\/(cli\/(cluster\/cluster|process)|protocols\/hrana\/native_clients)_test\.ts$/, CI_TOGETHER],
-  [/^tests\/mysql\/(locking|settings|side_effects|wait)_test\.ts$/, CI_TOGETHER],
+  [/^tests\/mysql\/(large_result|locking|settings|side_effects|wait)_test\.ts$/, CI_TOGETHER],
   [/^tests\/(contracts\/database_contract|scripts\/differential)_test\.ts$/, CI_TOGETHER],
   [/^core\/node\/(rollbacks|changes\/(feed_consumers|held_feed))_test\.ts$/, CI_TOGETHER],
   [/^core\/group\/(branches\/(branch_maker|templates)|fleet\/roll_call)_test\.ts$/, CI_TOGETHER],

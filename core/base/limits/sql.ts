@@ -18,10 +18,28 @@ export const SQL_LIMITS = {
   statementsPerBatchMax: 100_000,
   /** Maximum number of parameters in a statement, as in SQLite's default. */
   parametersPerStatementMax: 32_766,
-  /** Maximum number of rows in a result, which is buffered in memory. To read more, use several queries. */
+  /** Maximum number of rows in a result that is buffered in memory. To read more, use several queries or the MySQL protocol. */
   resultRowsMax: 1_000_000,
-  /** Maximum encoded size of a result, which is buffered in memory. To read more, use several queries or `backup`. */
+  /**
+   * Maximum encoded size of a result that is buffered in memory, and of one row of a spooled result. To read more, use
+   * several queries, `backup` or the MySQL protocol.
+   */
   resultBytesMax: 64 * MIB,
+  /** Maximum number of results that a node spools to disk at a time. Each uses an open file, and memory for one part. */
+  spooledResultsMax: 32,
+  /** Size at which a part of a spooled result ends. A client that stops reading holds one part in memory. */
+  spoolPartBytes: 256 * KIB,
+  /** Number of values at which a part of a spooled result ends. The main thread converts this many in a few milliseconds. */
+  spoolPartValues: 16_384,
+  /**
+   * Each part restarts the default timeout of a spooled query, until the result is this many times as large as its
+   * database. A runaway join therefore still times out.
+   */
+  spoolRenewalFactor: 8,
+  /** Maximum total time of a spooled query with the default timeout, because it occupies an executor. */
+  spoolMsMax: 3_600_000,
+  /** Time after which a node deletes a spooled result that is not being read, for example because the client's node failed. */
+  spoolIdleMsMax: 120_000,
   /** Default time limit for a statement, so that a runaway statement cannot occupy an executor indefinitely. */
   statementMsMax: 30_000,
   /**
@@ -59,7 +77,10 @@ export const SQL_LIMITS = {
   transactionMsMax: 60_000,
   /** Maximum number of transactions that the leader holds for clients of other nodes. One that has not written uses a few KiB. */
   remoteTransactionsMax: 4_096,
-  /** Maximum duration of a transaction that is read-only or blocks no writer. An open transaction prevents Raft log compaction. */
+  /**
+   * Maximum duration of a transaction that is read-only or blocks no writer. Reading a spooled result restarts it. An
+   * open transaction prevents Raft log compaction.
+   */
   transactionAloneMsMax: 600_000,
   /**
    * Maximum size of the queries that a transaction records for conflict detection before its first write. All

@@ -40,7 +40,12 @@ export function sessionKindOf({ rehearsal }: Pick<InlineQuery, "rehearsal">): Se
 /** A query or other read job that any executor can run. */
 export type PoolQuery = PoolQueryFields & ReadTask;
 
-interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller"> {
+/** Receives a `ResultPart`. If it returns a promise, the executor is paused until the promise resolves. */
+export type PartReceiver = (part: number, bytes: Uint8Array) => Promise<void> | undefined;
+
+interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller" | "parts"> {
+  /** Required with `parts`. */
+  readonly onPart?: PartReceiver | undefined;
   /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
   /** The deadline on the node's clock. It covers both waiting and running. */
@@ -132,6 +137,7 @@ export interface QueryJob extends Spilling {
   readonly timeoutMs: Milliseconds;
   readonly view: View;
   readonly otherViews: readonly View[] | undefined;
+  readonly onPart?: PartReceiver | undefined;
   /** The number of executors that were killed while they had this query. */
   readonly killCount?: number;
   /** Set while the executor stops the query to make way for another database. The query then starts over. */
@@ -183,6 +189,10 @@ export type Job = QueryJob | WriterJob | FileJob;
 export function databaseOf(job: Job | undefined): Database | undefined {
   if (job?.kind === "writer") return job.database;
   return job?.kind === "query" && job.job.kind !== "pages" ? job.view.database : undefined;
+}
+
+export function isSpooled(job: Job): boolean {
+  return job.kind === "query" && job.onPart !== undefined;
 }
 
 /** Returns the parts of a job that could have crashed its executor. Page reads and shared live jobs have no statements. */

@@ -372,6 +372,8 @@ export class SqlPool {
         this.#local?.adoptReaders(slot, message.inlineSql);
         this.#readers.onResults(slot, message);
         return this.#dispatch();
+      case "result_part":
+        return this.#readers.onPart(slot, message);
       case "reads_returned":
         this.#readers.onReturned(slot, message.jobIds);
         return this.#dispatch();

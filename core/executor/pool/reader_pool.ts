@@ -6,8 +6,8 @@ import type { Database, View } from "../../pages/database.ts";
 import { type ActiveStatement, cancelledByOthers } from "../monitoring/active_statement.ts";
 import type { QueryCosts, ReadLane } from "../scheduling/costs.ts";
 import type { Claim, Isolation } from "../scheduling/isolation.ts";
-import { type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX, workOf } from "./job.ts";
-import type { ReadJob, ReadResults } from "../messages.ts";
+import { isSpooled, type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX, workOf } from "./job.ts";
+import type { ReadJob, ReadResults, ResultPart } from "../messages.ts";
 import { unpackResponses } from "../packed_results.ts";
 import type { SlowStatements } from "../monitoring/slow_statements.ts";
 import { statementSize } from "../../sql/statement_size.ts";
@@ -83,7 +83,7 @@ export class ReaderPool {
   read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
     if (length >= LIMITS.readQueueLengthMax && !this.#displaceFor(view.database)) throw queueFull();
-    const { signal, deadlineMs, timeoutMs, tokenId, otherViews, ...rest } = query;
+    const { signal, deadlineMs, timeoutMs, tokenId, otherViews, onPart, ...rest } = query;
     if (signal?.aborted) throw cancelled();
     const jobId = this.#deps.newJobId();
     const job = { jobId, databaseId: view.database.id, viewIndex: view.index, ...rest };
@@ -96,7 +96,7 @@ export class ReaderPool {
       };
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
-      const isAlone = isOnProbation || query.kind === "diff";
+      const isAlone = isOnProbation || query.kind === "diff" || onPart !== undefined;
       const lane = isAlone ? "long" : query.kind === "live" ? query.live.lane : this.#costs.laneOf(query.sql);
       const isEstimated = lane === "long" && !isAlone && query.kind !== "pages";
       const queuedMs = this.#deps.clock.nowMs();
@@ -111,6 +111,7 @@ export class ReaderPool {
         timeoutMs: timeoutMs ?? deadlineMs - queuedMs,
         view,
         otherViews,
+        onPart,
         settle,
       });
       this.#dispatchSoon();
@@ -146,10 +147,19 @@ export class ReaderPool {
     });
   }
 
+  onPart(slot: ExecutorSlot, { jobId, part, bytes }: ResultPart): void {
+    const read = slot.job(jobId);
+    if (read?.kind !== "query") return;
+    if (!slot.isCancelled(jobId)) slot.restartWatch();
+    const stored = read.onPart?.(part, bytes);
+    if (stored !== undefined) slot.executor.pause?.(stored);
+  }
+
   #ended({ job, view, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
     // A cold run overstates the cost, so it may lower the estimate but not raise it.
     const isCold = slot.isNew || (slot.isCold && !slot.isWarmFor(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
-    if (!isCold || cpuMs < (expectedMs ?? 0)) this.#costs.record(job.sql, cpuMs);
+    // An ordinary run of a spooled query stops at the result limit, and so costs much less.
+    if (job.parts === undefined && (!isCold || cpuMs < (expectedMs ?? 0))) this.#costs.record(job.sql, cpuMs);
     if (expectedMs !== undefined) slot.countRun(job.sql);
     if (job.kind === "pages") return;
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
@@ -375,10 +385,10 @@ export class ReaderPool {
     const started = reads.map((job) => ({
       job,
       jobId: job.job.jobId,
-      runMsMax: job.deadlineMs - nowMs,
+      runMsMax: Math.min(job.deadlineMs - nowMs, job.job.parts?.stallMs ?? Infinity),
       timeoutMs: job.timeoutMs,
     }));
-    const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
+    const jobs = reads.map(({ job, deadlineMs }): ReadJob => ({ ...job, runMsMax: deadlineMs - nowMs }));
     const databases = new Set(reads.map(({ view }) => view.database));
     if (lane === "short") { for (const database of databases) this.#homes.set(database, slot); }
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
@@ -433,13 +443,13 @@ function asLong(read: QueryJob): QueryJob {
   return { ...read, lane: "long", expectedMs: undefined, isPreempted: false };
 }
 
-function claimOf({ view: { database }, lane }: QueryJob): Claim {
-  return { kind: "query", database, lane };
+function claimOf(read: QueryJob): Claim {
+  return { kind: "query", database: read.view.database, lane: read.lane, isSpooled: isSpooled(read) };
 }
 
 /** Whether two queries of one lane may use the same executors. */
 function isAlike(a: QueryJob, b: QueryJob): boolean {
-  return a.view.database === b.view.database &&
+  return a.view.database === b.view.database && isSpooled(a) === isSpooled(b) &&
     (a.job.kind === "pages") === (b.job.kind === "pages");
 }
 

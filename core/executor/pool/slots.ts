@@ -22,6 +22,8 @@ export interface Executor {
   post(message: MessageToExecutor): void;
   /** Stops the job, whether it is running now or starts later. Pass 0 to withdraw the stop request. */
   stopJob(jobId: number): void;
+  /** Stops receiving messages until the promise resolves. The executor blocks once its pipe is full. */
+  pause?(until: Promise<void>): void;
   /** Lowers the process's scheduling priority. This cannot be undone. */
   lowerPriority(): void;
   /**
@@ -359,6 +361,11 @@ export class ExecutorSlot {
       this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + LIMITS.statementMsMax + HUNG_GRACE_MS);
     }
     return nowMs > this.#deadlineMs;
+  }
+
+  /** Gives the running job its whole time limit again, because it has reported progress. */
+  restartWatch(): void {
+    this.#watched = 0;
   }
 
   /** See `ExecutorSupervisor.postponeKills`. */

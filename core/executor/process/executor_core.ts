@@ -47,6 +47,7 @@ import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { AddedFunctions, EngineFor } from "../../sql/engine.ts";
 import { OpenWriters } from "./open_writers.ts";
+import { sendingParts } from "../spool/part_sender.ts";
 import { SeenSql } from "./seen_sql.ts";
 import { type CpuCounters, StatementCpu } from "./statement_cpu.ts";
 import { failedStep, type StepResults } from "./transaction_step.ts";
@@ -372,7 +373,8 @@ export class ExecutorCore {
         const bytes = await this.#live.run(job.live, context, tallies);
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
-      const query = () => session.query({ ...job, deadlineMs }).fields;
+      const sending = job.parts && sendingParts(job.jobId, job.parts, deadlineMs, this.#options);
+      const query = () => session.query({ ...job, deadlineMs, ...sending }).fields;
       try {
         return { ok: true, value: query() };
       } catch (error) {

@@ -2,7 +2,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Database } from "../../pages/database.ts";
 import type { ReadLane } from "./costs.ts";
-import { databaseOf } from "../pool/job.ts";
+import { databaseOf, isSpooled } from "../pool/job.ts";
 import type { ExecutorSlot, ExecutorSlots } from "../pool/slots.ts";
 
 /** Once an executor has spent this long on one message, other databases stop waiting for it. */
@@ -22,6 +22,7 @@ export interface Claim {
   readonly database: Database;
   readonly lane: ReadLane;
   readonly beginsTransaction?: boolean;
+  readonly isSpooled?: boolean;
   /** See `TransactionWork`. */
   readonly mayBeLong?: boolean | undefined;
 }
@@ -61,7 +62,10 @@ export class Isolation {
     const slots = this.#slots;
     const { all, idle } = slots;
     const own = this.#slotsOf(database);
-    const isRunning = own.some(({ jobs }) => jobs[0]?.kind === kind);
+    // A spooled query can outlast the timeout of the database's other queries, so it counts separately.
+    const isRunning = own.some(({ jobs: [job] }) =>
+      job?.kind === kind && (claim.isSpooled || !isSpooled(job))
+    );
     const isRestricted = this.#clock.nowMs() < (this.#restrictedUntilMs.get(database) ?? -Infinity);
     const taken = all.filter((slot) => (slot.isBusy && slot.lane !== "short") || this.#isOccupied(slot));
     const needsSurplus = taken.length >= slots.countMax;

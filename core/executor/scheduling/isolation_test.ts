@@ -219,3 +219,31 @@ Deno.test("databases take turns, and their new queries never share a message", (
     deepStrictEqual(executor!.reads.at(-1)!.jobs.map(({ sql }) => sql), [expected]);
   }
 });
+
+function spool(bench: Tenants, sql: string): Promise<unknown> {
+  const parts = { stallMs: 10_000, renewingBytes: 0 };
+  return bench.read(sql, { deadlineMs: Infinity, parts, onPart: () => undefined }).catch(() => {});
+}
+
+Deno.test("a database's slow queries run during its spooled query, but a second spooled query waits", () => {
+  const bench = new Tenants();
+  void spool(bench, "first");
+  void spool(bench, "second");
+  bench.pass(1_000);
+  bench.send("long");
+  deepStrictEqual(["first", "second", "long"].map((sql) => bench.running(sql).length), [1, 0, 1]);
+});
+
+Deno.test("the executor of a spooled query counts as hung only if it stops sending parts", () => {
+  const bench = new Tenants();
+  void spool(bench, "dump");
+  const executor = bench.running("dump")[0]!;
+  const { jobId } = executor.reads.at(-1)!.jobs[0]!;
+  for (const part of [0, 1]) {
+    bench.pass(8_000);
+    executor.answer({ kind: "result_part", jobId, part, bytes: new Uint8Array() });
+  }
+  ok(!executor.isTerminated);
+  bench.pass(12_000);
+  ok(executor.isTerminated);
+});

@@ -28,10 +28,9 @@ export function onSpilled(slot: ExecutorSlot, { jobId, bytes }: Spilled, deps: S
   if (bytes <= EXEMPT_BYTES) return;
   const database = databaseOf(job)!;
   const total = jobsOf(database, deps.slots).reduce((sum, { spilledBytes = 0 }) => sum + spilledBytes, 0);
-  const size = database.pageCount * database.pageSize;
-  const limit = Math.max(EXEMPT_BYTES, QUOTA_FACTOR * Math.max(deps.sizeQuota?.(database) ?? Infinity, size));
-  if (total <= limit) return;
-  const fail = (): void => job.settle(overQuota(database, total, limit));
+  const error = spillQuotaError(database, total, deps.sizeQuota);
+  if (error === undefined) return;
+  const fail = (): void => job.settle(error);
   if (job.kind === "query") {
     // The view must stay open until the executor has stopped reading it.
     slot.replaceJob(jobId, { ...job, settle: fail });
@@ -41,6 +40,17 @@ export function onSpilled(slot: ExecutorSlot, { jobId, bytes }: Spilled, deps: S
     deps.closeWriter(database);
     fail();
   }
+}
+
+/** Returns an error if the database's size quota does not allow this many bytes of temporary files. */
+export function spillQuotaError(
+  database: Database,
+  bytes: number,
+  sizeQuota: PoolOptions["sizeQuota"],
+): NodeError | undefined {
+  const size = database.pageCount * database.pageSize;
+  const limit = Math.max(EXEMPT_BYTES, QUOTA_FACTOR * Math.max(sizeQuota?.(database) ?? Infinity, size));
+  return bytes <= limit ? undefined : overQuota(database, bytes, limit);
 }
 
 /** Returns the database's jobs that are in an executor. */

@@ -1,14 +1,16 @@
 import { type ErrorCode, NodeError } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds } from "../../base/ids.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import type { Clock, Disk } from "../../base/ports.ts";
 import { AS_ROWS, toRows } from "../../base/settings.ts";
 import type { Log } from "../../log/log.ts";
 import { Database, notCopied, type View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
+import { SpooledResults } from "../../executor/spool/spooled_results.ts";
 import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
+import type { Quotas } from "../quotas/quotas.ts";
 import { indexAt } from "./index_at.ts";
 import type { SnapshotInstall } from "../storage/snapshot_install.ts";
 import { requireOwnPoint, requireOwnState } from "./arrival.ts";
@@ -23,6 +25,11 @@ import type { AsOf, QueryRequest, QueryResponse, ReadLevel } from "../../service
 interface ReadPathDeps {
   readonly store: PageStore;
   readonly pool: SqlPool;
+  readonly disk: Disk;
+  readonly nodeId: NodeId;
+  /** See `GroupOptions`. */
+  readonly firstNumber: number;
+  readonly quotas: Pick<Quotas, "of">;
   readonly gate: ReadGate;
   readonly driver: Pick<Driver, "leader">;
   readonly calls: GroupCalls;
@@ -34,7 +41,7 @@ interface ReadPathDeps {
 }
 
 /** The errors of a forwarded query that concern the leader or the connection, not the query. */
-const FORWARDING_FAILURES: ReadonlySet<ErrorCode> = new Set([
+export const FORWARDING_FAILURES: ReadonlySet<ErrorCode> = new Set([
   "not_leader",
   "no_leader",
   "stopping",
@@ -58,6 +65,7 @@ export class ReadPath {
   readonly #maybeDeleted: WeakSet<Database>;
   /** The age of this node's published data. */
   readonly age: DataAge;
+  readonly spools: SpooledResults;
 
   constructor(deps: ReadPathDeps) {
     this.#deps = deps;
@@ -66,6 +74,12 @@ export class ReadPath {
         droppedAt !== undefined && checkpoint.index === 0 && id < deps.log.firstIndex()
       ),
     );
+    this.spools = new SpooledResults({
+      ...deps,
+      firstId: deps.firstNumber,
+      sizeQuota: ({ name }) => deps.quotas.of(name).sizeBytes,
+      read: (view, query) => deps.pool.read(view, query),
+    });
     this.age = new DataAge(deps.clock, (deadlineMs) => this.#probe(deadlineMs));
   }
 
@@ -89,7 +103,7 @@ export class ReadPath {
 
   async #queryLater(request: QueryRequest): Promise<QueryResponse> {
     const { level, index, maxAgeMs, asOf = { index: 0 } } = request;
-    const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs;
+    const deadlineMs = this.#deps.clock.nowMs() + (request.spooling?.stallMs ?? request.timeoutMs);
     if (level === "as_of") {
       return await this.#queryExecutor(
         request,
@@ -113,7 +127,8 @@ export class ReadPath {
   #queryLeader({ signal, ...request }: QueryRequest, deadlineMs: Milliseconds): Promise<QueryResponse> {
     const { calls, driver, clock } = this.#deps;
     if (signal?.aborted) throw new NodeError("cancelled", "The query was cancelled");
-    return calls.to(driver.leader, "query", request, Math.max(1, deadlineMs - clock.nowMs()));
+    const timeoutMs = request.spooling?.totalMs ?? Math.max(1, deadlineMs - clock.nowMs());
+    return calls.to(driver.leader, "query", request, timeoutMs);
   }
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
@@ -159,7 +174,8 @@ export class ReadPath {
       isDescribed,
     };
     try {
-      const fields = await pool.read(view, query);
+      const fields =
+        await (request.spooling ? this.spools.run(view, query, request.spooling) : pool.read(view, query));
       return { fields, index, ageMs };
     } catch (error) {
       throw explainingMissingData(error, view, database);
@@ -315,10 +331,12 @@ export class ReadPath {
   tick(isLeftBehind: boolean): void {
     this.#waiters.expire(this.#deps.clock.nowMs());
     if (isLeftBehind) this.#waiters.move();
+    this.spools.tick();
   }
 
   stop(): void {
     this.#waiters.stop();
+    this.spools.stop();
   }
 
   /**

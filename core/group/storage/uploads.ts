@@ -41,8 +41,8 @@ export type Storing<Result> = (store: (commit: Commit) => Promise<RestoredFile>)
 /** Maximum concurrent entries per upload. Pipelining hides latency, and the limit bounds memory. */
 const IMPORTS_IN_FLIGHT_MAX = 4;
 const UPLOAD_DIRECTORY = "tmp";
-/** The names of uploads, archive checks, their downloaded archive files, and executors' spill files. */
-const TEMPORARY_NAME = /^(?:(?:upload|check)-\d+\.db(?:\.\d+\.ltx)?|spill-\d+)$/;
+/** The names of uploads, archive checks, their downloaded archive files, executors' spill files and spooled results. */
+const TEMPORARY_NAME = /^(?:(?:upload|check)-\d+\.db(?:\.\d+\.ltx)?|(?:spill|result)-\d+)$/;
 
 /** Imports whole databases from files. */
 export class Uploads {

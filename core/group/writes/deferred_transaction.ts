@@ -83,6 +83,7 @@ export class DeferredTransaction implements Transaction, Participant {
   /** Whether the next statement is a locking read. */
   #wantsTurn = false;
   #isBusy = false;
+  spooledMs: Milliseconds | undefined;
   /** The latest rehearsed statement, and the times that `active` reports. */
   #latest: Pick<ActiveStatement, "sql" | "sinceMs" | "stateSinceMs"> | undefined;
 
@@ -234,13 +235,20 @@ export class DeferredTransaction implements Transaction, Participant {
   /** @param deadlineMs set if the statement has already used some of its time */
   #read(
     { sql, parameters, caller }: Statement,
-    { timeoutMs, signal, format, rowShape, isDescribed }: TransactionRunOptions,
+    { timeoutMs, signal, format, rowShape, isDescribed, spooling }: TransactionRunOptions,
     { wallMs }: PointInTime,
     deadlineMs?: Milliseconds,
   ): MaybePromise<EncodedFields> {
     const { pool, clock } = this.#deps;
     const view = this.#requireView();
     const query = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
+    if (spooling !== undefined) {
+      // The result is too large to revalidate, so a later write conflicts unless the database is unchanged.
+      this.#journal.close();
+      const onProgress = (): void => void (this.spooledMs = clock.nowMs());
+      const own = { ...query, tokenId: this.#options.tokenId, signal };
+      return this.#deps.reads.spools.run(view, own, spooling, onProgress);
+    }
     const record = (outcome: EncodedFields | NodeError): EncodedFields => {
       // A read-only transaction never revalidates its queries.
       if (isDescribed !== true && !this.isReadOnly) this.#journal.addQuery(query, query, outcome);
@@ -275,11 +283,19 @@ export class DeferredTransaction implements Transaction, Participant {
       undefined,
       this.#options.mayBeMissing,
     );
-    this.#cancelLimit = clock.after(LIMITS.transactionAloneMsMax, () => {
+    this.#limitView(LIMITS.transactionAloneMsMax);
+    return this.#pointInTime = { database, index, wallMs: clock.wallMs() };
+  }
+
+  /** A spooled result restarts the limit, so that a dump can continue with its next table. */
+  #limitView(delayMs: Milliseconds): void {
+    const { clock } = this.#deps;
+    this.#cancelLimit = clock.after(delayMs, () => {
+      const leftMs = (this.spooledMs ?? -Infinity) + LIMITS.transactionAloneMsMax - clock.nowMs();
       if (this.isConcurrent) this.#end(expired());
+      else if (leftMs > 0) this.#limitView(leftMs);
       else this.#letViewGo();
     });
-    return this.#pointInTime = { database, index, wallMs: clock.wallMs() };
   }
 
   /** Tries to reserve the write lock, and waits until the previous holder's changes are visible to views. */

@@ -154,6 +154,10 @@ function connect(
   return {
     post: (message: MessageToExecutor) => pipe.send(message),
     stopJob: (jobId) => file.setWord(record, jobId),
+    pause: (until) => {
+      child.stdout.pause();
+      void until.then(() => child.stdout.resume());
+    },
     lowerPriority: () => lowerPriority(child.pid),
     terminate: (isHung) => {
       if (!isHung) return void child.kill("SIGKILL");

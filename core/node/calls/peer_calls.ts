@@ -51,6 +51,9 @@ export interface PeerMethods extends GroupMethods {
   statistics: { request: StatisticsScope; response: (OwnStatistics & StatisticsTraits) | null };
   /** Looks up original MySQL statements by `statementId`. It is sent only to nodes that reported `hasMysqlTexts`. */
   mysql_texts: { request: { readonly ids: readonly string[] }; response: [id: string, text: string][] };
+  /** Reads a part of a spooled result. Like `close_spooled`, it is sent only to the node that returned the result. */
+  read_spooled: { request: { id: number; part: number }; response: Uint8Array };
+  close_spooled: { request: { id: number }; response: null };
   /** Returns the called node's load. */
   traffic: { request: Record<string, never>; response: OwnTraffic };
   /** Reports that a client's statement crashed an executor on the calling node. */

@@ -62,6 +62,11 @@ export function peerHandlers(
         ),
     statistics: (scope) => Promise.try(() => reports.here(scope)),
     mysql_texts: ({ ids }) => Promise.try(() => reports.mysqlTexts.find(ids)),
+    read_spooled: ({ id, part }) => group.reads.spools.read(id, part),
+    close_spooled: ({ id }) => {
+      group.reads.spools.close(id);
+      return Promise.resolve(null);
+    },
     traffic: () => traffic.here(),
     executor_ended: (ended) => {
       quarantine.learn(ended);

@@ -97,6 +97,7 @@ export class HeldTransactions {
     const { transaction, stop } = held;
     switch (call.step) {
       case "run":
+        timeoutMs = call.options.spooling?.stallMs ?? timeoutMs;
         return {
           fields: await transaction.run(call.statement, { ...call.options, timeoutMs, signal: stop.signal }),
         };
@@ -169,7 +170,7 @@ export class HeldTransactions {
   async #dropForgotten(): Promise<void> {
     const sinceMs = this.#clock.nowMs() - LIMITS.transactionAloneMsMax;
     for (const [id, { transaction, usedMs }] of this.#held) {
-      if (usedMs === Infinity) continue;
+      if (usedMs === Infinity || (transaction.spooledMs ?? -Infinity) > sinceMs) continue;
       if (usedMs > sinceMs) return;
       this.#held.delete(id);
       await transaction.rollback();
@@ -250,6 +251,7 @@ export class RemoteTransaction implements Transaction {
     { timeoutMs, signal, ...options }: TransactionRunOptions,
   ): Promise<EncodedFields> {
     const sent = { statement, options };
+    timeoutMs = options.spooling?.totalMs ?? timeoutMs;
     return await this.#stoppedBy(signal, async () => {
       try {
         const first = this.#last === undefined ? await this.#begin(sent, timeoutMs) : undefined;

@@ -17,6 +17,8 @@ export interface ResponseTarget {
   readonly writer: ResultWriter;
   readonly format: ResultFormat;
   readonly limits: ResultLimits;
+  /** If set, it receives a query's rows in parts. The writer must have `takeRows`. */
+  readonly onPart?: (bytes: Uint8Array) => void;
 }
 
 /**
@@ -49,7 +51,7 @@ export function writeRows(
   return rows;
 }
 
-function writeColumn(writer: ResultWriter, statement: EngineStatement, column: number): void {
+export function writeColumn(writer: ResultWriter, statement: EngineStatement, column: number): void {
   switch (statement.columnType(column)) {
     case StorageClass.integer:
       return writer.integer(statement.columnInteger(column));

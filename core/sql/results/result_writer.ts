@@ -46,6 +46,11 @@ export interface ResultWriter extends ValueSink {
   beginRows(columns: readonly ResultColumn[]): void;
   /** Starts a row, which is followed by one value per column. */
   startRow(): void;
+  /**
+   * Removes and returns the rows written so far, as one part of a spooled result. The bytes are valid until the next
+   * call on the writer. Parts travel between nodes, so a format must never change their layout.
+   */
+  takeRows?(): Uint8Array;
   endRows(): void;
   outcome(changes: number | bigint, lastInsertRowid: number | bigint): void;
   /** Returns a copy of the output and empties the writer. */

@@ -19,6 +19,7 @@ import { PayloadReader } from "./packets/payload_reader.ts";
 import { PreparedStatements, writePrepared } from "./session/prepared_statements.ts";
 import { Capability, Command, Status } from "./packets/protocol.ts";
 import type { Reply } from "./packets/reply.ts";
+import { sendSpooledRows } from "./session/spooled_rows.ts";
 import { Script } from "./sql/script.ts";
 import { PreparedStatement } from "./sql/prepared_statement.ts";
 
@@ -171,7 +172,7 @@ export class Commands {
     const { statement: prepared, values } = this.#prepared.execution(reader);
     const translated = session.knownTables.withTables(() => prepared.translate(values));
     const response = andThen(translated, (each) => this.#run(each, values, "mysql_prepared", signal));
-    return andThen(response, (result) => this.#send(result, reply, true));
+    return andThen(response, (result) => this.#send(result, reply, signal, true, true));
   }
 
   #query(text: string, reply: Reply, signal: CancelSignal): MaybePromise<void> {
@@ -182,7 +183,7 @@ export class Commands {
     return andThen(translated, (reused) => {
       if (reused === undefined) return this.#queryScript(text, reply, signal);
       const response = this.#run(reused.statement, reused.values, "mysql", signal);
-      return andThen(response, (result) => this.#send(result, reply, true));
+      return andThen(response, (result) => this.#send(result, reply, signal, true));
     });
   }
 
@@ -225,7 +226,7 @@ export class Commands {
       if (mayShareTables && endsScope) await scope.end();
       const isPending = session.transactions.session.transaction.isBegun || scope.isHeld;
       session.transactions.hasCommitted ||= !isPending && isWrite(translated, result);
-      await this.#send(result, reply, isLast);
+      await this.#send(result, reply, signal, isLast);
     }
   }
 
@@ -237,16 +238,29 @@ export class Commands {
   ): MaybePromise<Result> {
     return andThen(this.#session.run(statement, values, format, signal), (result) => {
       // A write has already taken effect, so it must not fail here.
-      if ("bytes" in result && (statement.kind === "read" || statement.command === "EXECUTE")) {
+      const isQuery = statement.kind === "read" || statement.command === "EXECUTE";
+      if ("bytes" in result && isQuery && result.spooled === undefined) {
         requireSameEncoding(this.#session, () => hasOnlyAscii(result.bytes, format === "mysql_prepared"));
       }
       return result;
     });
   }
 
-  #send(result: Result, reply: Reply, isLast: boolean): Promise<void> {
+  #send(
+    result: Result,
+    reply: Reply,
+    signal: CancelSignal,
+    isLast: boolean,
+    isPrepared = false,
+  ): Promise<void> {
     const status = this.#status | (isLast ? 0 : Status.moreResults);
     if (!("bytes" in result)) return reply.done(status, result);
+    if (result.spooled !== undefined) {
+      const { node, memory: { responses } } = this.#deps;
+      const requireEncoding = (isAscii: () => boolean): void => requireSameEncoding(this.#session, isAscii);
+      const deps = { node, responses, signal, reply, status, isPrepared, requireEncoding };
+      return sendSpooledRows(result, result.spooled, deps);
+    }
     if (result.isOfCall !== true || !this.#may(Capability.multiResults)) return reply.rows(result, status);
     return reply.rows(result, status | Status.moreResults).then(() => reply.done(status));
   }

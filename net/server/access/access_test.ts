@@ -242,6 +242,8 @@ const CALLS: {
   changeIndex: ["nothing", (node) => node.changeIndex("shop")],
   schemaIndex: ["nothing", (node) => node.schemaIndex("shop")],
   keepMysqlText: ["nothing", (node) => node.keepMysqlText("shop", "SELECT 1", () => "SELECT ?")],
+  readSpooled: ["nothing", (node) => node.readSpooled({ holder: 1, id: 1, partCount: 1 }, 0)],
+  closeSpooled: ["nothing", (node) => node.closeSpooled({ holder: 1, id: 1, partCount: 1 })],
   watch: ["nothing", (node) => node.watch("shop", () => {})()],
   live: ["read", (node) =>
     new Promise((resolve, reject) => {

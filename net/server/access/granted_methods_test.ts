@@ -92,7 +92,7 @@ async function allowed(action: (fixture: ReturnType<typeof open>) => unknown): P
 
 const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[], given: unknown[]])[] = [
   [ALL, ["fleetView"], []],
-  [PROGRAMS, ["cluster", "traffic", "listDatabases", "listMoved", "clusterStatistics"], []],
+  [PROGRAMS, ["cluster", "traffic", "listDatabases", "listMoved", "clusterStatistics", "readSpooled"], []],
   [`${WATCHERS} call user`, ["locate"], ["shop"]],
   [`${WATCHERS} call`, ["describeDatabase"], ["shop"]],
   [WATCHERS, ["activity", "statistics"], ["shop"]],

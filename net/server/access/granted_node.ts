@@ -85,6 +85,9 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   statistics: "state",
   clusterStatistics: "token",
   query: "statement",
+  // Only an authorized query returns a result's id, and protocols never accept one from a client.
+  readSpooled: "token",
+  closeSpooled: "nothing",
   write: "statement",
   beginTransaction: "statement",
   backup: "read",

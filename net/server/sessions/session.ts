@@ -11,7 +11,13 @@ import { andThen, catching, type MaybePromise } from "../../../core/base/async/m
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { QueryRequest, QueryResponse, Sql, TransactionAccess } from "../../../core/service/sql.ts";
-import type { ClientState, EncodedFields, ResultFormat, SqlParameters } from "../../../core/sql/values.ts";
+import type {
+  ClientState,
+  EncodedFields,
+  ResultFormat,
+  Spooling,
+  SqlParameters,
+} from "../../../core/sql/values.ts";
 import type { CompatibilitySettings } from "./compatibility.ts";
 import type { ClientRetries } from "./expected_retries.ts";
 import { ForeignKeySetting } from "./foreign_key_setting.ts";
@@ -75,6 +81,11 @@ export interface RunOptions {
   readonly format?: ResultFormat | undefined;
   /** The time limit if the statement only reads. Defaults to `Session.timeout`. */
   readonly queryTimeoutMs?: Milliseconds | undefined;
+  /**
+   * Asks for a query's rows to be spooled to disk. Set it only to retry a query for which `maySpool` is true, and
+   * read the rows with `spooledParts`.
+   */
+  readonly isSpooled?: boolean | undefined;
   /** For BEGIN, the isolation of this transaction and of later ones that specify none. */
   readonly isolation?: Isolation | undefined;
 }
@@ -158,6 +169,21 @@ export class Session {
 
   get #format(): ResultFormat {
     return this.#running.format ?? this.#options.format;
+  }
+
+  /** A timeout that the client has chosen limits the whole query. The default limits only the time for each part. */
+  get #spooling(): Spooling | undefined {
+    const { isSpooled, queryTimeoutMs } = this.#running;
+    if (isSpooled !== true) return undefined;
+    const stallMs = queryTimeoutMs ?? this.timeout.ms;
+    const isChosen = queryTimeoutMs !== undefined || !this.timeout.isDefault;
+    return { stallMs, totalMs: isChosen ? stallMs : LIMITS.spoolMsMax };
+  }
+
+  /** Whether a query that just failed with this error may succeed with `RunOptions.isSpooled`. */
+  maySpool(error: unknown): boolean {
+    if (!(error instanceof NodeError) || error.code !== "result_too_large") return false;
+    return !this.holdsLock && (this.transaction.isOpen || !this.transaction.isBegun);
   }
 
   /** The isolation of the latest transaction. */
@@ -330,6 +356,7 @@ export class Session {
     { kind, keyword, text }: StatementText,
     signal?: CancelSignal,
   ): Promise<StatementDescription> {
+    this.#running = NO_OPTIONS;
     // The session handles these statements itself, and the executors' connections reject them.
     if (
       !/^(?:read|call|write)$/.test(kind) || (foreignKeysSwitch(text) ?? timeoutPragma(text)) !== undefined ||
@@ -565,7 +592,20 @@ export class Session {
     const index = this.#observedIndex;
     this.#observeIndex(0);
     const level = index === undefined || index === 0 ? "linearizable" : "index";
-    return { database, format, mayBeMissing, sql, parameters, level, index, timeoutMs, rowShape, signal };
+    const request = {
+      database,
+      format,
+      mayBeMissing,
+      sql,
+      parameters,
+      level,
+      index,
+      timeoutMs,
+      rowShape,
+      signal,
+    } as const;
+    const spooling = this.#spooling;
+    return spooling === undefined ? request : { ...request, spooling };
   }
 
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
@@ -605,7 +645,9 @@ export class Session {
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
     const mayRehearse = needsWriter && (kind === "savepoint" || REHEARSED.test(keyword));
     const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;
-    const options = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.#format, needsWriter, signal };
+    const plain = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.#format, needsWriter, signal };
+    const spooling = this.#spooling;
+    const options = spooling === undefined ? plain : { ...plain, spooling };
     const { recordTotal, rethrowWithTotal } = this.counters;
     const run = (): MaybePromise<EncodedFields> =>
       this.transaction.run(text, parameters, mayRehearse ? { ...options, mayRehearse } : options);

@@ -78,9 +78,18 @@ export class UncheckedTransaction implements Transaction {
       if (options.isDescribed !== true && readsTables(statement.sql)) await this.#begin(false, options);
     }
     if (this.#current !== undefined) return await this.#current.run(statement, options);
-    const { format, rowShape, timeoutMs, signal, isDescribed } = options;
+    const { format, rowShape, timeoutMs, signal, isDescribed, spooling } = options;
     const place = { database: this.#database, mayBeMissing: this.#options.mayBeMissing };
-    const request = { ...statement, ...place, format, rowShape, timeoutMs, signal, isDescribed };
+    const request = {
+      ...statement,
+      ...place,
+      format,
+      rowShape,
+      timeoutMs,
+      signal,
+      isDescribed,
+      ...spooling && { spooling },
+    };
     return (await this.#node.query({ ...request, level: "linearizable" })).fields;
   }
 

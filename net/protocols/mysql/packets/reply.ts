@@ -5,6 +5,8 @@ import { pooledBytes } from "../../../../core/base/collections/byte_pool.ts";
 import { Status } from "./protocol.ts";
 import type { QueryTables } from "../sql/query_tables.ts";
 import type { Warning } from "../values/assignment.ts";
+import type { SpooledResult } from "../../../../core/sql/values.ts";
+import { EOF_BYTES, type Packets } from "./row_parts.ts";
 import { withTableNames } from "./table_names.ts";
 
 /** The outcome of a statement that returns no rows. */
@@ -26,6 +28,8 @@ export interface Rows {
   /** Whether the rows came from a write with RETURNING. */
   readonly isOfWrite?: boolean;
   readonly warningCount?: number;
+  /** Set if the rows are on disk, and so are missing from `bytes`. */
+  readonly spooled?: SpooledResult;
 }
 
 /** Up to this size, it is cheaper to copy the rows than to send them in a separate write. */
@@ -78,6 +82,32 @@ export class Reply {
     if (needsRenumbering) this.#number = renumber(own, this.#number, status);
     if (warningCount > 0) own[own.length - WARNINGS_FROM_END] = Math.min(warningCount, 0xff);
     return this.#send(own);
+  }
+
+  /** Sends the columns of a spooled result. */
+  beginRows({ bytes, database, tables }: Rows, status: number): Promise<void> {
+    const { head, end } = withTableNames(bytes, database, tables);
+    const own = new Uint8Array(head.length + EOF_BYTES);
+    own.set(head);
+    own.set(bytes.subarray(end, end + EOF_BYTES), head.length);
+    this.#number = renumber(own, this.#number, status);
+    return this.#send(own);
+  }
+
+  /** @param encode returns packets that start at sequence number `number` */
+  encoded(encode: (number: number) => Packets): Promise<void> {
+    const { bytes, next } = encode(this.#number);
+    this.#number = next & 0xff;
+    return this.#send(bytes);
+  }
+
+  /** Reports that a spooled result is complete. */
+  endRows({ warningCount = 0 }: Rows, status: number): Promise<void> {
+    return this.packet((writer) => {
+      writer.byte(0xfe);
+      writer.u16(Math.min(warningCount, 0xffff));
+      writer.u16(status);
+    });
   }
 
   packet(write: (writer: PacketWriter) => void): Promise<void> {

@@ -93,7 +93,7 @@ export class MysqlResultWriter implements ResultWriter {
     this.#declared = declaredTypes(columns);
     this.#seen = columns.map(() => 0);
     this.#hasNull = [];
-    this.#prefixBytes = this.#isPrepared ? 1 + ((columns.length + 9) >> 3) : 0;
+    this.#prefixBytes = this.#isPrepared ? binaryPrefixBytes(columns.length) : 0;
     this.#starts = [];
   }
 
@@ -101,6 +101,21 @@ export class MysqlResultWriter implements ResultWriter {
     this.#starts.push(this.#rows.begin());
     for (let left = this.#prefixBytes; left > 0; left -= 1) this.#rows.byte(0);
     this.#column = 0;
+  }
+
+  /**
+   * Returns each row as its length (u32), the space for its prefix, and its values as length-encoded strings. The
+   * column types are not final yet, so `RowParts` makes the packets later.
+   */
+  takeRows(): Uint8Array {
+    const { bytes, length } = this.#rows;
+    const lengths = new DataView(bytes.buffer);
+    this.#starts.forEach((start, row) => {
+      lengths.setUint32(start, (this.#starts[row + 1] ?? length) - start - HEAD_BYTES, true);
+    });
+    this.#rows.length = 0;
+    this.#starts = [];
+    return bytes.subarray(0, length);
   }
 
   endRows(): void {
@@ -221,6 +236,11 @@ export class MysqlResultWriter implements ResultWriter {
   }
 }
 
+/** Returns the size of the marker and NULL bitmap that start a binary row. */
+export function binaryPrefixBytes(columnCount: number): number {
+  return 1 + ((columnCount + 9) >> 3);
+}
+
 /**
  * Whether to report a column's source table. SQLite's internal tables, which underlie `information_schema`,
  * are not reported.
@@ -273,12 +293,16 @@ export function writeEof(writer: PacketWriter, number: number, status: number): 
 }
 
 /** Whether the type's text format differs from the plain number that `MysqlResultWriter` collects. */
-function hasOwnFormat({ type, decimals }: TypeOfColumn): boolean {
+export function hasOwnFormat({ type, decimals }: TypeOfColumn): boolean {
   return type === ColumnType.bit || type === ColumnType.year || type === ColumnType.float ||
     (type === ColumnType.double && decimals !== ANY_DECIMALS);
 }
 
-function writeTextRow(writer: PacketWriter, reader: PayloadReader, types: readonly TypeOfColumn[]): void {
+export function writeTextRow(
+  writer: PacketWriter,
+  reader: PayloadReader,
+  types: readonly TypeOfColumn[],
+): void {
   types.forEach((column) => {
     if (reader.u8() === NULL_VALUE) return writer.byte(NULL_VALUE);
     reader.back(1);
@@ -303,7 +327,7 @@ function writeBits(writer: PacketWriter, digits: string, bits: number): void {
  * Converts a row from the text format to the binary format of prepared statements.
  * @param reader positioned at the row's values, which are length-encoded strings
  */
-function writeBinaryRow(
+export function writeBinaryRow(
   writer: PacketWriter,
   reader: PayloadReader,
   types: readonly TypeOfColumn[],

@@ -3,7 +3,7 @@ import { andThen, catching, type MaybePromise } from "../../../../core/base/asyn
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
-import type { Session } from "../../../server/sessions/session.ts";
+import type { RunOptions, Session } from "../../../server/sessions/session.ts";
 import type { Accounts } from "../accounts.ts";
 import { alterTables } from "../tables/alter_tables.ts";
 import {
@@ -534,21 +534,35 @@ export class ClientSession implements ServerFacts {
     if (kind === "write" || kind === "call") return this.#write(statement, bind, format, signal, session);
     const options = { format, queryTimeoutMs: this.#queryTimeoutMs };
     statement.ownText?.report(this.#deps.node, database, statement.text);
-    const run = (session: Session) =>
-      session.run(toSqlite(statement, withTypes(statement)), bind(statement.sources), signal, options);
+    const values = bind(statement.sources);
+    const run = (session: Session, own: RunOptions = options) =>
+      session.run(toSqlite(statement, withTypes(statement)), values, signal, own);
+    const rethrow = (error: unknown): never => {
+      const hasOwnLimit = kind === "read" && options.queryTimeoutMs !== undefined;
+      throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
+    };
+    const spool = (session: Session, error: unknown): MaybePromise<EncodedFields | undefined> =>
+      kind === "read" && session.maySpool(error)
+        ? catching(() => run(session, { ...options, isSpooled: true }), rethrow)
+        : rethrow(error);
     const response = catching(
       () => run(session),
       (error) => {
-        if (needsNoDatabase(statement, session, error)) return run(this.transactions.sessionFor(NO_DATABASE));
+        if (needsNoDatabase(statement, session, error)) {
+          const other = this.transactions.sessionFor(NO_DATABASE);
+          return catching(() => run(other), (error) => spool(other, error));
+        }
         if (kind === "begin_immediate" && error instanceof NodeError && error.code === "cancelled") {
           const { number, state, message } = failureOf(error);
           throw new CanceledBegin(number, state, message);
         }
-        const hasOwnLimit = kind === "read" && options.queryTimeoutMs !== undefined;
-        throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
+        return spool(session, error);
       },
     );
-    return andThen(response, (fields) => this.#counted(this.#found(fields), database, statement));
+    return andThen(response, (fields) => {
+      const result = this.#counted(this.#found(fields), database, statement);
+      return fields?.spooled === undefined ? result : { ...result, spooled: fields.spooled };
+    });
   }
 
   async #write(

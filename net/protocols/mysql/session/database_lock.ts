@@ -75,12 +75,13 @@ export class DatabaseLock implements SessionNode {
   }
 
   async query(request: QueryRequest): Promise<QueryResponse> {
-    const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed } = request;
+    const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed, spooling } = request;
     // These statements may turn out to write. The node then rejects them, and the session calls `write`.
     if (this.isExclusive && (isCall(sql) || keywordOf(sql) === "PRAGMA")) {
       return await this.#node.query(request);
     }
-    const fields = await this.#run({ sql, parameters }, { format, rowShape, timeoutMs, signal, isDescribed });
+    const options = { format, rowShape, timeoutMs, signal, isDescribed, spooling };
+    const fields = await this.#run({ sql, parameters }, options);
     return { fields, index: 0, ageMs: 0 };
   }
 

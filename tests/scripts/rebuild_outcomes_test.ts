@@ -147,7 +147,7 @@ Deno.test("an OFF that its stream has used does not reach other clients", async 
     const create = "CREATE TABLE n (id INTEGER PRIMARY KEY, name)";
     const streams = [
       [[OFF, create, "INSERT INTO n SELECT id, hex(name) FROM author"]],
-      [[OFF, create], ["INSERT INTO n VALUES (1, 'Ann'), (2, 'Bob')"]],
+      [[OFF, create, "DELETE FROM n"], ["INSERT INTO n VALUES (1, 'Ann'), (2, 'Bob')"]],
     ];
     for (const scripts of streams.toReversed()) {
       await shop.reset();

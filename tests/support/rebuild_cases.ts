@@ -138,6 +138,16 @@ const REBUILDS: Readonly<Record<string, RebuildCase>> = {
     ...drops([...swap("n", same("n")), NEW_BOOK], "1:1:a1 2:1:a2 3:2:b1 4:1:c1 / 1"),
     fails: true,
   },
+  new_keys: drops([
+    ...swap("author_new", "INSERT INTO author_new VALUES (11, 'Ann', ''), (12, 'Bob', '')"),
+    "UPDATE book SET author = author + 10",
+    "UPDATE note SET author = author + 10",
+  ], "1:11:a1 2:11:a2 3:12:b1 / 11"),
+  filtered_replace_back: drops(
+    [BACKUP, DROP, create("author"), "REPLACE INTO author SELECT * FROM b WHERE id = 1"],
+    "1:1:a1 2:1:a2 / 1",
+  ),
+  copied_then_updated: keeps(swap("n", copy("n"), "UPDATE n SET name = hex(name), email = hex(email)")),
   restored_children: keeps([
     "CREATE TABLE books AS SELECT * FROM book",
     ...swap("n", copy("n")),
@@ -167,6 +177,21 @@ const REPLACEMENTS: Readonly<Record<string, RebuildCase>> = {
       swap("n", `${copy("n")} WHERE id = 2`, "INSERT INTO n VALUES (1, 'Cy', 'c@x')"),
       "3:2:b1 / null",
     ),
+    fails: true,
+  },
+  staging_copied_back: {
+    ...drops([
+      `${BACKUP} WHERE 0`,
+      others("b"),
+      DROP,
+      create("author"),
+      "INSERT INTO author SELECT * FROM b",
+    ]),
+    fails: true,
+  },
+  import_into_empty_copy: {
+    ...drops(swap("n", `${copy("n")} WHERE 0`, "INSERT INTO n SELECT * FROM import")),
+    before: IMPORT,
     fails: true,
   },
   history_reset: drops(["INSERT INTO log SELECT 'removed ' || name FROM author", ...RESET]),

@@ -92,6 +92,7 @@ export class DropActions {
       const rows = this.#rowsOf(reference.child, whereOf(reference), oldKeys, REMEMBERED_ROWS_MAX + 1);
       return { child: reference.child, rows: rows.length > REMEMBERED_ROWS_MAX ? undefined : rows };
     });
+    for (const reference of acting) this.#parents.beforeCascade(reference);
     const missing = acting.length === 0
       ? []
       : this.#runner.drops().filter(({ name }) => !this.#catalog.isTable(keyOf("main", name)));

@@ -5,6 +5,7 @@ import { keyOf, nameOf, type TableCatalog, type TableKey } from "../../sql_text/
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { type Reference, referencesTo } from "../../sql_text/table_references.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
+import type { RowAccess } from "../policy/statement_policy.ts";
 import type { DropActions, RemovedRows } from "./drop_actions.ts";
 
 const FOREIGN_KEY_FAILED = 787;
@@ -20,13 +21,25 @@ export interface PostponedDrop extends DroppedParent {
   /**
    * - `open`: the outcome is not known yet.
    * - `kept`: the table is back, so only the rows whose parent it lacks will get their action.
+   * - `superseded`: it was back, and has been dropped again.
    * - `acted`: a statement needed the actions to have run.
    */
-  readonly phase: "open" | "kept" | "acted";
+  readonly phase: "open" | "kept" | "superseded" | "acted";
   /** Whether a statement's result may depend on referring rows that the actions could still change. */
   readonly isSeen: boolean;
+  /** Whether referring rows were inserted or changed while the outcome was open. */
+  readonly isWritten?: boolean;
   readonly removed?: readonly RemovedRows[];
 }
+
+interface Use {
+  readonly readsRows: boolean;
+  /** Whether it passes what it has read to the client or to an unrelated table. */
+  readonly leaksRows: boolean;
+  readonly readsCopy: boolean;
+}
+
+const NO_USE: Use = { readsRows: false, leaksRows: false, readsCopy: false };
 
 /** Settles the foreign key actions of postponed drops, as `sql_text/rebuilds/README.md` describes. */
 export class DropSettler {
@@ -40,7 +53,7 @@ export class DropSettler {
 
   /**
    * Prepares the referring rows for a statement.
-   * @param isDroppedAgain whether the statement drops the table that has taken the name
+   * @param dropped if the statement drops a table: the one that has taken the name, or another parent of those rows
    * @returns the drop's state if the statement runs
    * @throws NodeError, SqliteError
    */
@@ -48,29 +61,36 @@ export class DropSettler {
     drop: PostponedDrop,
     compiled: CompiledStatement,
     lineage: () => Lineage,
-    isDroppedAgain: boolean,
+    dropped?: "successor" | "other_parent",
   ): PostponedDrop {
-    if (drop.phase === "acted") return drop;
-    const writes = compiled.facts.changesSchema ? [] : compiled.facts.writes;
-    const own = writes.filter(({ table }) => drop.affected.has(foldCase(table)));
+    if (drop.phase === "acted" || drop.phase === "superseded") return drop;
+    const own = writesTo(drop, compiled);
     const inserts = own.some(({ event }) => event === "INSERT");
-    if (drop.phase === "kept" && drop.isSeen && !inserts) return drop;
-    const { readsRows, leaksRows, readsCopy } = this.#useOf(drop, compiled, lineage);
+    const { readsRows, leaksRows, readsCopy } = drop.phase === "kept" && drop.isSeen
+      ? NO_USE
+      : this.#useOf(drop, compiled, lineage);
     if (readsCopy) drop = { ...drop, wasCopyRead: true };
-    if (own.length === 0 && !readsRows && !isDroppedAgain) return drop;
+    if (own.length === 0 && !readsRows && dropped === undefined) return drop;
     const outcome = drop.phase === "kept" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage());
     if (outcome === "unclear") this.#requireNoHeirs(drop, lineage());
     // A script that does not read like a rebuild probably expects the actions, above all if it inserts those rows.
     const staysOpen = outcome === "rebuilt"
       ? drop.looksRebuilt || !inserts
-      : drop.looksRebuilt && (outcome === "missing" || outcome === "empty");
+      : drop.looksRebuilt && outcome !== "replaced";
     if (!staysOpen && this.#actions.canRun) {
       let removed: readonly RemovedRows[] = [];
       this.#actions.atomically(() => removed = this.#act(drop, lineage()));
       return { ...drop, phase: "acted", removed };
     }
-    if (outcome === "rebuilt") return { ...drop, phase: "kept", isSeen: drop.isSeen || leaksRows };
-    return { ...drop, isSeen: drop.isSeen || leaksRows || own.some(({ event }) => event !== "DELETE") };
+    const isSeen = drop.isSeen || leaksRows;
+    if (outcome === "rebuilt") {
+      return { ...drop, phase: dropped === "successor" ? "superseded" : "kept", isSeen };
+    }
+    return {
+      ...drop,
+      isSeen,
+      isWritten: drop.isWritten === true || own.some(({ event }) => event !== "DELETE"),
+    };
   }
 
   /**
@@ -78,7 +98,7 @@ export class DropSettler {
    * @throws NodeError, SqliteError
    */
   settle(drop: PostponedDrop, lineage: Lineage): void {
-    const outcome = drop.phase === "kept" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage);
+    const outcome = drop.phase === "superseded" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage);
     const wantsRows = outcome === "rebuilt" || (outcome === "missing" && drop.wasCopied);
     if (drop.phase === "acted") {
       const lost = drop.removed?.find((rows) => !this.#actions.areBack(rows, outcome === "missing"));
@@ -87,15 +107,16 @@ export class DropSettler {
       }
       return;
     }
-    // `RebuiltParents` applies the actions for the missing parents, or fails if the whole table is missing.
-    if (wantsRows) return;
-    if (outcome === "unclear") this.#requireNoHeirs(drop, lineage);
+    // `RebuiltParents` applies the actions for the missing parents, or fails if the whole table is missing. With
+    // new keys, every row lacks its parent unless the script has changed its reference.
+    if (wantsRows || (outcome === "unrelated" && drop.looksRebuilt)) return;
+    if (outcome === "unclear" || drop.phase === "kept") this.#requireNoHeirs(drop, lineage);
     this.#act(drop, lineage);
   }
 
   #act(drop: PostponedDrop, lineage: Lineage): RemovedRows[] {
     const removed = this.#actions.run(drop, this.#referencesOf(drop, lineage));
-    this.requireUnseen(drop, removed.length > 0);
+    this.requireUnseen({ ...drop, isSeen: drop.isSeen || drop.isWritten === true }, removed.length > 0);
     return removed;
   }
 
@@ -122,8 +143,10 @@ export class DropSettler {
     drop: PostponedDrop,
     compiled: CompiledStatement,
     lineage: () => Lineage,
-  ): { readsRows: boolean; leaksRows: boolean; readsCopy: boolean } {
-    if (!compiled.mayReadTables) return { readsRows: false, leaksRows: false, readsCopy: false };
+  ): Use {
+    // A DELETE reads the tables that refer to its own.
+    const deletes = !compiled.facts.changesSchema && compiled.facts.writes[0]?.event === "DELETE";
+    if (!compiled.mayReadTables && !deletes) return NO_USE;
     const flow = this.#catalog.flowOf(compiled.sql, NEW_TABLE);
     const isAffected = (table: TableKey): boolean =>
       table.startsWith("main.") && drop.affected.has(nameOf(table));
@@ -158,6 +181,17 @@ export class DropSettler {
       throw failure(drop, `${rows} to keys that now have different values, which may be different rows`);
     }
   }
+}
+
+/** Returns the statement's changes to referring rows, except the actions that refilling the table could cause. */
+function writesTo({ name, affected }: PostponedDrop, { facts }: CompiledStatement): RowAccess[] {
+  const [first] = facts.writes;
+  const refills = first?.event === "INSERT" && foldCase(first.table) === name;
+  return facts.changesSchema
+    ? []
+    : facts.writes.filter(({ table, trigger }) =>
+      affected.has(foldCase(table)) && !(refills && trigger === "")
+    );
 }
 
 function failure({ name }: DroppedParent, reason: string): NodeError {

@@ -179,3 +179,61 @@ Deno.test("a DROP TABLE reports the rows that it changed in other tables", async
     );
   }
 });
+
+Deno.test("scripts whose new rows are only partly the old ones fail", async () => {
+  const [create, rename] = [CREATE.replace("author", "n"), "ALTER TABLE n RENAME TO author"];
+  const scripts = [
+    [create, "INSERT INTO n VALUES (1, 'Anne', ''), (2, 'Bob', ''), (3, 'Ed', '')", DROP, rename],
+    [
+      create,
+      "INSERT INTO n SELECT id, name, (SELECT email FROM author WHERE name = i.name) FROM i",
+      DROP,
+      rename,
+    ],
+    [
+      BACKUP,
+      DROP,
+      CREATE,
+      "INSERT INTO author VALUES (1, 'Ann', 'A@x')",
+      "INSERT INTO book (author, title) VALUES (1, 'x')",
+      "INSERT INTO author VALUES (2, 'Di', 'd')",
+    ],
+  ];
+  using shop = await open([
+    "INSERT INTO author VALUES (3, 'Ed', 'E@x')",
+    "CREATE TABLE i AS SELECT 1 id, 'Cy' name",
+  ]);
+  for (const script of scripts) {
+    match(errorOf(() => shop.database.batch(script)).message, /may be different rows/, String(script));
+  }
+});
+
+Deno.test("a late cascade fails if a row without an action refers to a row that it deletes", async () => {
+  for (
+    const script of [
+      [DROP],
+      REBUILD_CASES.filtered!.script.map((sql) => sql.replace("id = 1", "id = 2")),
+    ]
+  ) {
+    using shop = await open([
+      BACKUP,
+      "CREATE TABLE review (book REFERENCES book)",
+      "INSERT INTO review VALUES (1)",
+    ]);
+    match(errorOf(() => shop.database.batch(script)).message, /FOREIGN KEY constraint failed/);
+  }
+});
+
+Deno.test("an old backup does not keep a script from dropping both parents of a table", async () => {
+  for (const action of ["", "ON DELETE SET NULL"]) {
+    using shop = await open([
+      "CREATE TABLE publisher AS SELECT 1 AS id",
+      "CREATE UNIQUE INDEX ids ON publisher (id)",
+      `ALTER TABLE book ADD publisher REFERENCES publisher (id) ${action}`,
+      "UPDATE book SET publisher = 1",
+      BACKUP,
+    ]);
+    shop.database.batch([DROP, "DROP TABLE publisher"]);
+    equal(await shop.value(), " / null");
+  }
+});

@@ -9,7 +9,12 @@ import { keyOf, TableCatalog, type TableKey } from "../../sql_text/rebuilds/tabl
 import { SavepointStack } from "../../sql_text/savepoint_stack.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { keywordOf } from "../../sql_text/statements.ts";
-import { descendantsOf, findReferringTable, type TextQuery } from "../../sql_text/table_references.ts";
+import {
+  descendantsOf,
+  findReferringTable,
+  referencesTo,
+  type TextQuery,
+} from "../../sql_text/table_references.ts";
 import { schemaStatementOf } from "../../sql_text/temporary_names.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { bindParameters } from "../parameters.ts";
@@ -127,24 +132,36 @@ export class Rebuilds {
     const name = droppedTableOf(sql);
     const isDrop = name !== undefined && facts.changedTables.some((each) => foldCase(each) === name);
     this.#resolvedLineage();
-    if (isDrop && expectation !== "off") return this.#beforeDrop(sql, name, expectation === "guarded");
+    if (isDrop && expectation !== "off") return this.#beforeDrop(compiled, name, expectation === "guarded");
     this.#expectChange(sql, this.state);
     return false;
   }
 
   #prepareRows(compiled: CompiledStatement): void {
     if (compiled.sql === REQUIRE_SETTLED) return this.#requireSettled();
-    const lineage = (): Lineage => this.#resolvedLineage();
-    const { verb, name } = compiled.facts.changesSchema && schemaStatementOf(compiled.sql) || {};
+    const { changesSchema, changedTables } = compiled.facts;
+    const name = changesSchema && changedTables.length > 0 ? droppedTableOf(compiled.sql) : undefined;
+    this.#settleFor(compiled, (drop) => drop.name === name ? "successor" : undefined);
+  }
+
+  #settleFor(
+    compiled: CompiledStatement,
+    droppedOf: (drop: PostponedDrop) => "successor" | "other_parent" | undefined,
+  ): void {
     for (const [at, drop] of this.state.drops.entries()) {
-      const isDroppedAgain = verb === "drop" && name === drop.name && compiled.facts.changedTables.length > 0;
-      const next = this.#settler.beforeStatement(drop, compiled, lineage, isDroppedAgain);
+      const next = this.#settler.beforeStatement(
+        drop,
+        compiled,
+        () => this.#resolvedLineage(),
+        droppedOf(drop),
+      );
       if (next !== drop) this.state = { ...this.state, drops: this.state.drops.with(at, next) };
       if (next.phase === "acted") this.repeatedRows.forget(drop.name);
     }
   }
 
-  #beforeDrop(sql: string, name: string, isGuarded: boolean): boolean {
+  #beforeDrop(compiled: CompiledStatement, name: string, isGuarded: boolean): boolean {
+    const { sql } = compiled;
     const isReferenced = findReferringTable(this.#query, name) !== undefined;
     const looksRebuilt = this.#copies.has(name) || (hasRebuildMark(sql) && !isGuarded);
     if (isGuarded) {
@@ -159,6 +176,10 @@ export class Rebuilds {
       : undefined;
     // If the references are broken, there is no key to compare by, and only the check at the commit remains.
     if (examined === undefined && !(isReferenced && looksRebuilt)) {
+      const references = this.state.drops.length > 0 ? referencesTo(this.#query, name) : [];
+      const sharesChild = ({ affected }: PostponedDrop): boolean =>
+        !affected.has(name) && references.some(({ child }) => affected.has(foldCase(child)));
+      this.#settleFor(compiled, (drop) => sharesChild(drop) ? "other_parent" : undefined);
       this.#expectChange(sql, this.state, isReferenced ? name : undefined);
       return false;
     }

@@ -1,9 +1,11 @@
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { foldCase } from "../../sql_text/sql_tokens.ts";
 import {
   actionOf,
   childOf,
   columnsOf,
+  descendantsOf,
   findReferringTable,
   isOrphan,
   isResolved,
@@ -62,6 +64,18 @@ export class RebuiltParents {
     return true;
   }
 
+  /**
+   * Call this before a late cascade. SQLite counts the deletion of a row without a parent as a resolved violation, which
+   * can cancel a real one. `finish` therefore checks the tables whose rows could have prevented the cascade.
+   */
+  beforeCascade({ child, onDelete }: Reference): void {
+    if (onDelete !== "CASCADE") return;
+    for (const table of [foldCase(child), ...descendantsOf(this.#query, foldCase(child))]) {
+      const references = referencesTo(this.#query, table);
+      if (references.some((reference) => actionOf(this.#query, reference) === undefined)) this.add(table);
+    }
+  }
+
   /** Returns a JSON array of the `keyText` of the rows that already lacked a parent when the table was added. */
   oldKeysOf(table: string): string {
     return this.#oldKeys.get(table) ?? "[]";
@@ -88,11 +102,12 @@ export class RebuiltParents {
     const unresolved = losses.find(({ reference }) => !isResolved(reference));
     if (unresolved !== undefined) throw this.#missingParent(unresolved);
     for (const loss of this.#allowsActions ? losses : []) {
+      this.beforeCascade(loss.reference);
       const action = actionOf(this.#query, loss.reference);
       if (action !== undefined) run(`${action} WHERE ${loss.where}`, [loss.oldKeys], loss.reference.parent);
     }
     // An action may have removed the rows of another foreign key, so errors come last.
-    const remaining = losses.find((loss) => this.#count(loss) > 0);
+    const [remaining] = losses.length > 0 ? this.#losses() : [];
     if (remaining !== undefined) {
       const { parent } = remaining.reference;
       throw this.#failure(

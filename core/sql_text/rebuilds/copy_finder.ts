@@ -2,7 +2,7 @@ import { comparable, comparedColumns, literalOf, type RowSample } from "./row_sa
 import { quotedTable, type TableCatalog, type TableKey } from "./table_catalog.ts";
 
 /** A copy may begin with a few rows of its own. */
-const HEAD_ROWS = 4;
+const HEAD_ROWS = 16;
 
 /** The first rows of a table. */
 interface Head {
@@ -14,7 +14,7 @@ export interface FoundCopy {
   readonly table: TableKey;
   /** Whether the table has at least half of the sampled rows. */
   readonly hasMostRows: boolean;
-  /** False if the rows are only similar, and too few to tell. */
+  /** False if the rows are only similar. */
   readonly isCertain: boolean;
 }
 
@@ -59,7 +59,7 @@ export class CopyFinder {
     const columns = comparedColumns(this.#catalog.columnsOf(table));
     const names = columns.map(({ name }) => name);
     const sql = `SELECT ${[...names.map(literalOf), ...names.map(comparable)]} FROM ${quotedTable(table)}`;
-    const rows = this.#catalog.query(`${sql} LIMIT ${HEAD_ROWS}`, [])
+    const rows = this.#catalog.rowsOf(`${sql} LIMIT ${HEAD_ROWS}`)
       .map((row) => ({ literals: row.slice(0, names.length), values: row.slice(names.length) }));
     this.#heads.set(table, { columns, rows });
     return { columns, rows };

@@ -72,7 +72,7 @@ export function examineDrop(
   const own = copies.filter((copy) => copy.hasMostRows && isOutside(copy.table) && isOwn(copy.table));
   // The writer has not seen the script's earlier transactions, so it relies on what the script reports.
   const earlier = others.filter((other) =>
-    script.copies.includes(nameOf(other)) && !written.has(other) && isOutside(other) &&
+    script.copies.includes(nameOf(other)) && typeof before.idOf(other) === "string" && isOutside(other) &&
     catalog.countOf(other, 1) > 0
   );
   const derived = before.tablesDerivedFrom(id).filter(isOutside);

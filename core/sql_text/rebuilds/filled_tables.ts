@@ -19,7 +19,8 @@ export interface ScriptEvidence {
 
 interface Filled {
   readonly sources: Set<string>;
-  hasOwnRows: boolean;
+  /** The tables that were a source of every statement that inserted rows. Undefined before the first one. */
+  common?: readonly string[];
 }
 
 /** These limits bound a connection's memory and the length of the comment. The oldest table is forgotten first. */
@@ -78,7 +79,7 @@ export class FilledTables {
       if (sql === this.#latestSql) return;
       this.#latestSql = sql.length <= NAME_LENGTH_MAX ? sql : "";
       const sources = copiedBy(sql, keyword);
-      return this.#fill(insertedTableOf(sql), sources, sources.length === 0);
+      return this.#fill(insertedTableOf(sql), sources, true);
     }
     if (keyword !== "CREATE" && keyword !== "DROP" && keyword !== "ALTER") return;
     const { type, name = "", other } = schemaStatementOf(sql) ?? {};
@@ -102,21 +103,27 @@ export class FilledTables {
     const namesWith = (test: (filled: Filled) => boolean): string[] =>
       others.filter(([, filled]) => test(filled)).map(([name]) => name);
     return withEvidence(sql, {
-      filled: namesWith(({ sources, hasOwnRows }) => hasOwnRows || !sources.has(dropped)),
+      filled: namesWith(({ common }) => common?.includes(dropped) !== true),
       copies: namesWith(({ sources }) => sources.has(dropped)),
     });
   }
 
-  #fill(name: string | undefined, sources: readonly string[], hasOwnRows: boolean): void {
+  #fill(name: string | undefined, direct: readonly string[], isInsert: boolean): void {
     if (name === undefined || name.length > NAME_LENGTH_MAX) return;
     const known = this.#tables.get(name);
-    const filled = known ?? { sources: new Set(), hasOwnRows };
-    filled.hasOwnRows ||= hasOwnRows;
+    const filled: Filled = known ?? { sources: new Set() };
+    // A substring would keep the whole request in memory.
+    const sources = direct.filter(({ length }) => length <= NAME_LENGTH_MAX).slice(0, TABLES_MAX)
+      .map((source) => structuredClone(source));
     for (const source of sources.flatMap((each) => [each, ...this.#tables.get(each)?.sources ?? []])) {
-      // A substring would keep the whole request in memory.
-      if (filled.sources.size < TABLES_MAX && source.length <= NAME_LENGTH_MAX) {
-        filled.sources.add(structuredClone(source));
-      }
+      if (filled.sources.size < TABLES_MAX) filled.sources.add(source);
+    }
+    if (isInsert || sources.length > 0) {
+      const pure = sources.flatMap((each) => [each, ...this.#tables.get(each)?.common ?? []]).slice(
+        0,
+        TABLES_MAX,
+      );
+      filled.common = filled.common?.filter((table) => pure.includes(table)) ?? pure;
     }
     if (known !== undefined) return;
     this.#tables.set(structuredClone(name), filled);

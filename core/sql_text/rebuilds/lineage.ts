@@ -10,10 +10,14 @@ interface Origin {
   readonly isRenamed?: true;
   /** The tables that supplied values, directly or through other tables. */
   readonly sources: ReadonlySet<TableId>;
-  /** The number of rows that were inserted with literal values only. */
-  readonly literalRows: number;
-  /** The statements that inserted rows from other tables. */
-  readonly inserts: readonly { readonly sources: ReadonlySet<TableId>; readonly rows: number }[];
+  /** The rows that it has received, also through other tables, grouped by where they came from. */
+  readonly inserts: ReadonlyMap<string, Insert>;
+}
+
+interface Insert {
+  /** Each supplying table, with its own sources. Literal rows have none. */
+  readonly suppliers: readonly (readonly TableId[])[];
+  readonly rows: number;
 }
 
 /** A statement that may have copied values. */
@@ -65,16 +69,19 @@ export class Lineage {
     return [...this.#tables].filter(([, { sources }]) => sources.has(id)).map(([table]) => table);
   }
 
-  /** Counts the rows that were inserted without a value from any of these tables. */
+  /** Counts the inserted rows that did not come entirely from these tables or their copies. */
   rowsUnrelatedTo(table: TableKey, ids: ReadonlySet<TableId>): number {
-    const { literalRows, inserts } = this.#originOf(table);
-    const unrelated = inserts.filter(({ sources }) => ![...sources].some((id) => ids.has(id)));
-    return unrelated.reduce((sum, { rows }) => sum + rows, literalRows);
+    const isRelated = ({ suppliers }: Insert): boolean =>
+      suppliers.length > 0 && suppliers.every((tables) => tables.some((id) => ids.has(id)));
+    return [...this.#originOf(table).inserts.values()].reduce(
+      (sum, each) => sum + (isRelated(each) ? 0 : each.rows),
+      0,
+    );
   }
 
   afterLiteralRows(table: TableKey, rows: number): Lineage {
     const origin = this.#originOf(table);
-    return this.#with(table, { ...origin, literalRows: origin.literalRows + rows });
+    return this.#with(table, { ...origin, inserts: withInserts(origin, [{ suppliers: [], rows }]) });
   }
 
   /** Records a statement that changed rows, and that may have read other tables. */
@@ -94,8 +101,7 @@ export class Lineage {
     return this.#with(table, {
       ...origin,
       sources: new Set([...origin.sources, of]),
-      literalRows: 0,
-      inserts: [],
+      inserts: new Map(),
     });
   }
 
@@ -135,18 +141,17 @@ export class Lineage {
 
   #afterFlow(flow: ProgramFlow | undefined, { target, insertedRows }: Write): Lineage {
     let lineage = new Lineage(this.#tables, this.#unread, this.createdCount);
-    for (const [table, suppliers] of flow?.fills ?? []) {
+    for (const [table, tables] of flow?.fills ?? []) {
       const origin = lineage.#originOf(table);
-      const sources = new Set(
-        [...suppliers].flatMap((each) => [lineage.idOf(each), ...lineage.sourcesOf(each)]),
-      );
-      const inserts = table === target
-        ? [...origin.inserts, { sources, rows: insertedRows }]
-        : origin.inserts;
+      const from = Array.from(tables, (each) => lineage.#originOf(each));
+      const suppliers = from.map(({ id, sources }) => [id, ...sources]);
+      // Only a copy can bring unrelated rows along. The original's own rows are what the copy is compared with.
+      const inherited = from.flatMap(({ sources, inserts }) => sources.size > 0 ? [...inserts.values()] : []);
+      const own = table === target ? [{ suppliers, rows: insertedRows }] : [];
       lineage = lineage.#with(table, {
         ...origin,
-        sources: new Set([...origin.sources, ...sources]),
-        inserts,
+        sources: new Set([...origin.sources, ...suppliers.flat()]),
+        inserts: withInserts(origin, [...inherited, ...own]),
       });
     }
     return lineage;
@@ -162,5 +167,14 @@ export class Lineage {
 }
 
 function newOrigin(id: TableId): Origin {
-  return { id, sources: new Set(), literalRows: 0, inserts: [] };
+  return { id, sources: new Set(), inserts: new Map() };
+}
+
+function withInserts({ inserts }: Origin, more: readonly Insert[]): Map<string, Insert> {
+  const all = new Map(inserts);
+  for (const { suppliers, rows } of more) {
+    const key = JSON.stringify(suppliers);
+    all.set(key, { suppliers, rows: rows + (all.get(key)?.rows ?? 0) });
+  }
+  return all;
 }

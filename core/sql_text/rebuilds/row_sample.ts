@@ -15,7 +15,7 @@ export interface Agreement {
   readonly sharedKeys: number;
   /** How many of those have other values, even in the column that agrees best. */
   readonly changedKeys: number;
-  /** `unsure` means that there are too few rows to tell. */
+  /** `unsure` means that most keys agree but not all, or that there are too few rows to tell. */
   readonly verdict: "same" | "other" | "unsure";
 }
 
@@ -58,8 +58,9 @@ export class RowSample {
     this.key = key;
     this.rowCount = catalog.countOf(table);
     const stride = Math.ceil(this.rowCount / ROWS_MAX) || 1;
-    const numbered = `SELECT *, row_number() OVER () - 1 AS walraft_row FROM ${quotedTable(table)}`;
-    const rows = [...this.#read(table, key, `(${numbered}) WHERE walraft_row % ${stride} = 0`)];
+    const evenly = (select: string): string =>
+      `SELECT * FROM (SELECT row_number() OVER () - 1 AS at, * FROM (${select})) WHERE at % ${stride} = 0`;
+    const rows = toRows(catalog.rowsOf(evenly(this.#select(table, key))).map((row) => row.slice(1)));
     this.#rows = new Map(rows);
     this.#width = rows[0]?.[1].values.length ?? 0;
     const needed = Math.max(2, Math.min(DISTINCT_ENOUGH, Math.floor(rows.length * 2 / 3) + 1));
@@ -76,7 +77,7 @@ export class RowSample {
 
   /** Returns the telling values of the rows with these keys. The sampled table must still exist. */
   valuesAt(literals: readonly string[]): Set<string> {
-    const rows = [...this.#lookUp(this.#table, this.key, literals)];
+    const rows = this.#lookUp(this.#table, this.key, literals);
     const columns = this.#telling.length > 0 ? this.#telling : positions(this.#width);
     return new Set(rows.flatMap(([, { values }]) => columns.map((at) => values[at] ?? "")).filter(Boolean));
   }
@@ -87,7 +88,7 @@ export class RowSample {
   }
 
   compare(table: TableKey, key: readonly string[]): Agreement {
-    const found = [...this.#lookUp(table, key, Array.from(this.#rows.values(), ({ literal }) => literal))];
+    const found = this.#lookUp(table, key, Array.from(this.#rows.values(), ({ literal }) => literal));
     const pairs = found.flatMap(([id, { values }]) => {
       const old = this.#rows.get(id)?.values;
       return old === undefined ? [] : [[old, values] as const];
@@ -109,19 +110,22 @@ export class RowSample {
     const isSame = this.hasOnlyNaturalKey || isWholeRow ||
       agreeing.some((at) => this.#telling.includes(at) && hasValues(at));
     const isKeyed = new Set(found.map(([id]) => id)).size === found.length;
-    const isUnsure = this.size === 1 && agreeing.some(hasValues);
+    const isMostlySame = this.#telling.some(hasValues) && changedKeys * 2 < sharedKeys;
+    const isUnsure = (this.size === 1 && agreeing.some(hasValues)) || (isMostlySame && isKeyed);
     return { sharedKeys, changedKeys, verdict: isSame && isKeyed ? "same" : isUnsure ? "unsure" : "other" };
   }
 
-  #lookUp(table: TableKey, key: readonly string[], literals: readonly string[]): Iterable<[string, Row]> {
+  #lookUp(table: TableKey, key: readonly string[], literals: readonly string[]): [string, Row][] {
     if (literals.length === 0) return [];
     const where = `(${key.map(quotedName)}) IN (VALUES ${literals})`;
     // One more row than there are keys shows that a key repeats.
-    return this.#read(table, key, `${quotedTable(table)} WHERE ${where} LIMIT ${literals.length + 1}`);
+    return toRows(
+      this.#catalog.rowsOf(`${this.#select(table, key)} WHERE ${where} LIMIT ${literals.length + 1}`),
+    );
   }
 
-  /** Yields each row with a text that identifies its key, even if the key's type has changed. */
-  *#read(table: TableKey, key: readonly string[], from: string): Generator<[string, Row]> {
+  /** The first column identifies the key, even if its type has changed. */
+  #select(table: TableKey, key: readonly string[]): string {
     const others = this.#catalog.columnsOf(table).map(({ name }) => name).filter((name) =>
       !key.includes(name)
     );
@@ -132,10 +136,13 @@ export class RowSample {
       key.map(literalOf).join(" || ',' || "),
       ...comparedColumns(others).map(comparable),
     ];
-    for (const [id = "", literal, ...values] of this.#catalog.query(`SELECT ${columns} FROM ${from}`, [])) {
-      if (literal !== "NULL") yield [id, { literal: `(${literal})`, values }];
-    }
+    return `SELECT ${columns.map((column, at) => `${column} AS c${at}`)} FROM ${quotedTable(table)}`;
   }
+}
+
+function toRows(selected: readonly (readonly string[])[]): [id: string, row: Row][] {
+  return selected.filter(([, literal]) => literal !== "NULL")
+    .map(([id = "", literal, ...values]) => [id, { literal: `(${literal})`, values }]);
 }
 
 function positions(length: number): number[] {

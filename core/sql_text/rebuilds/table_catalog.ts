@@ -12,9 +12,11 @@ const NOT_INTERNAL = "NOT LIKE 'sqlite!_%' ESCAPE '!'";
 const ROOTS =
   `SELECT '0 ' || rootpage, 'main.' || tbl_name FROM main.sqlite_schema WHERE tbl_name ${NOT_INTERNAL}
   UNION ALL SELECT '1 ' || rootpage, 'temp.' || tbl_name FROM sqlite_temp_schema WHERE tbl_name ${NOT_INTERNAL}`;
-const TABLES =
-  `SELECT schema || '.' || name FROM pragma_table_list WHERE type = 'table' AND name ${NOT_INTERNAL}`;
-const IS_TABLE = "SELECT name FROM pragma_table_list(?) WHERE schema = ? AND type != 'view'";
+/** `pragma_table_list` would compile every view again after each schema change. */
+const TABLES = `SELECT 'main.' || name, CAST(rootpage AS TEXT) FROM main.sqlite_schema WHERE type = 'table'
+  UNION ALL SELECT 'temp.' || name, CAST(rootpage AS TEXT) FROM sqlite_temp_schema WHERE type = 'table'`;
+/** The errors for a table that needs a collation or function of the application that created its file. */
+const UNREADABLE = /no such collation|no query solution|unknown function|no such function/;
 const COLUMNS = "SELECT name, CAST(pk AS TEXT) FROM pragma_table_info(?, ?)";
 
 export function keyOf(schema: string, name: string): TableKey {
@@ -47,12 +49,31 @@ export class TableCatalog {
 
   /** The ordinary tables, without the shadow tables of virtual ones. */
   tables(): TableKey[] {
-    return this.query(TABLES, []).map(([table = ""]) => foldCase(table));
+    const all = this.query(TABLES, []).map(([table = "", root]) => ({
+      table: foldCase(table),
+      isVirtual: root === "0",
+    }));
+    const prefixes = all.filter(({ isVirtual }) => isVirtual).map(({ table }) => `${table}_`);
+    const isOrdinary = (table: TableKey): boolean =>
+      !nameOf(table).startsWith("sqlite_") && !prefixes.some((prefix) => table.startsWith(prefix));
+    return all.filter(({ table, isVirtual }) => !isVirtual && isOrdinary(table)).map(({ table }) => table);
   }
 
   /** Whether the name belongs to a table, and not to a view or to nothing. */
   isTable(table: TableKey): boolean {
-    return this.query(IS_TABLE, [nameOf(table), table.slice(0, "main".length)]).length > 0;
+    const schema = table.startsWith("temp.") ? "sqlite_temp_schema" : "main.sqlite_schema";
+    const sql = `SELECT name FROM ${schema} WHERE type = 'table' AND name = ? COLLATE NOCASE`;
+    return this.query(sql, [nameOf(table)]).length > 0;
+  }
+
+  /** Runs a query on users' tables. A table that cannot be read here has no rows. */
+  rowsOf(sql: string): ReturnType<TextQuery> {
+    try {
+      return this.query(sql, []);
+    } catch (error) {
+      if (error instanceof Error && UNREADABLE.test(error.message)) return [];
+      throw error;
+    }
   }
 
   /** `pk` is a column's position in the primary key, or 0. A missing table has no columns. */
@@ -63,7 +84,7 @@ export class TableCatalog {
 
   countOf(table: TableKey, limit = -1): number {
     const sql = `SELECT CAST(count(*) AS TEXT) FROM (SELECT 1 FROM ${quotedTable(table)} LIMIT ${limit})`;
-    return Number(this.query(sql, [])[0]?.[0]);
+    return Number(this.rowsOf(sql)[0]?.[0] ?? 0);
   }
 
   /** Finds an existing table as SQLite does: a temporary one hides a permanent one. */

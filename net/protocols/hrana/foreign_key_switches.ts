@@ -112,7 +112,10 @@ export class ForeignKeySwitches {
     );
     const own = ended.filter((each) => each.driver === driver);
     const candidates = own.length > 0 && driver === "replica" ? own : ended;
-    const recent = candidates.filter((each) => this.#wasJustLost(each));
+    const justLost = candidates.filter((each) => this.#wasJustLost(each));
+    // No ON follows a dump, so an ON belongs to an unused switch if there is one.
+    const unused = justLost.filter((each) => !each.id.includes(USED));
+    const recent = unused.length > 0 ? unused : justLost;
     const only = id === undefined
       ? recent.findLast((each) => own.includes(each)) ?? recent.at(-1)
       : { driver, id };

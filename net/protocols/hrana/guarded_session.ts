@@ -18,6 +18,8 @@ export const GUARDS_FOREIGN_KEYS = 8;
 /** The first version whose nodes know that the guard for Python and Go is narrower. */
 export const GUARDS_ONLY_DROP = 9;
 const MAY_WRITE = /^(?:write|call|begin|begin_immediate|savepoint)$/;
+/** A lone CREATE may be the first step of a rebuild whose other statements follow on new streams. */
+const USES_OFF = /^(?:INSERT|REPLACE|UPDATE|DELETE|DROP)$/;
 const MAY_CASCADE = /\b(?:DELETE|UPDATE|REPLACE|DROP)\b/i;
 /** The statements with which walraft's own client chooses a setting inside a transaction. */
 const OWN_SETTINGS: readonly string[] = [modeStatement("on"), modeStatement("off")];
@@ -47,7 +49,7 @@ export class GuardedSession extends Session {
   readonly #guard: GuardOptions;
   /** Whether the client has chosen a setting in this session. */
   #hasChosen = false;
-  /** Whether the client has written since it last turned foreign keys off. */
+  /** Whether the client has changed rows or committed since it last turned foreign keys off. */
   #hasUsedOff = false;
   /** walraft's own client never relies on another stream's setting. */
   isOwnClient = false;
@@ -73,7 +75,8 @@ export class GuardedSession extends Session {
       this.#hasChosen ||= setting !== undefined || OWN_SETTINGS.includes(text);
       this.#hasUsedOff &&= setting === undefined;
       if (endsSwitch) return this.#record((switches, owner) => switches.remove(owner)).then(() => run());
-    } else this.#hasUsedOff ||= kind === "write" && this.foreignKeys.mode === "off";
+    } else {this.#hasUsedOff ||= this.foreignKeys.mode === "off" &&
+        (kind === "commit" || USES_OFF.test(keyword));}
     if (this.#hasChosen || this.isOwnClient) return run();
     if (this.#guard.isReplica) return this.#runForReplica(statement, run);
     // An OFF inside the transaction already guards it, and that guard must outlast a DROP.

@@ -58,3 +58,14 @@ Deno.test("GroupSync starts a new run for each caller that arrives during a queu
     assert.equal(ends.length, count + 1);
   }
 });
+
+Deno.test("GroupSync starts a queued run even if the current one fails harmlessly", async () => {
+  const runs: Run[] = [];
+  const group = new GroupSync(() => new Promise((end, fail) => runs.push({ end, fail })), () => true);
+  const [first, second] = [group.run(), group.run()];
+  runs[0]!.fail(new Error("full"));
+  await assert.rejects(first, /full/);
+  await idle();
+  runs[1]!.end();
+  await second;
+});

@@ -387,3 +387,14 @@ Deno.test("Log handles its last entry and its base like any other boundary", asy
   await saved.log.removeBefore(3, true);
   strictEqual(saved.log.firstIndex(), 1);
 });
+
+Deno.test("Log syncs the directory for a file that was created during a failed sync (promise 1)", async () => {
+  const { disk, log, append, sync } = await start(1);
+  append(2);
+  disk.failNextSyncs(1, "full");
+  const failing = log.sync();
+  append(3);
+  await rejects(failing, { code: "disk_full" });
+  disk.take();
+  ok((await sync()).endsWith("sync raft/log"));
+});

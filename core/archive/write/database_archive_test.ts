@@ -353,6 +353,14 @@ Deno.test("DatabaseArchive marks a database that a rollback replaced", async () 
   deepStrictEqual([objects.header("9:1-1").isUndone, objects.header("9:1-1").index], [true, index]);
 });
 
+Deno.test("DatabaseArchive.noteDrop() never dates a drop before the newest file, even under a slow clock", async () => {
+  const { node, objects, database, state, archive, startMs } = start();
+  objects.setHeaders("9:1-1 2", { index: 3, timeMs: startMs + 60_000 });
+  state.standing = "own";
+  await archive.noteDrop({ index: node.drop(database), timeMs: startMs });
+  deepStrictEqual((objects.json(droppedName("shop", 2)) as { timeMs: number }).timeMs, startMs + 60_000);
+});
+
 Deno.test("DatabaseArchive.noteDrop() follows the newest file, unless that is of a later database", async () => {
   for (
     const [standing, index, afterMs, noteMs] of [

@@ -137,6 +137,8 @@ Deno.test("Rehearsals keeps undone writes in the journal, but not as the base of
     "ROLLBACK TO one",
     "SELECT 1",
   ]);
+  for (const sql of ["SAVEPOINT three", "DELETE FROM d", "ROLLBACK TO three"]) await run(sql);
+  strictEqual(await base(), "a");
 });
 
 Deno.test("Rehearsals must still be replayed after a savepoint has undone every write", async () => {

@@ -260,6 +260,9 @@ Deno.test("Session repeats legacy_alter_table in the transaction of each ALTER T
   node.fail(`run ${alter}`, FAILED);
   await rejects(run(alter), FAILED);
   deepStrictEqual([node.takeCalls().at(-1), session.hasTransaction], ["rollback", false]);
+  node.fail(`run ${alter}`, FAILED, true);
+  await rejects(run(alter), FAILED);
+  strictEqual(session.transaction.phase, "idle");
   await run(`${setting} OFF; BEGIN`);
   deepStrictEqual([await callsOf(alter), session.hasTransaction], [steps(false), true]);
 });

@@ -24,6 +24,7 @@ Deno.test("StatementTable limits the number and total length of statements", () 
   throws(() => large.add(statement("s")), /finalize some/);
   large.remove(0);
   strictEqual(large.add(statement("s")), 0);
+  throws(() => large.add(statement("x".repeat(LIMITS.preparedCharactersMax))), /finalize some/);
 });
 
 Deno.test("all connections share one memory limit, and closing a connection frees its share", () => {

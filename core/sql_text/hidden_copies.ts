@@ -47,7 +47,7 @@ export function namesakesReadBy(sql: string): string[] {
 }
 
 /** Whether the name is the table's, with only digits, underscores and words such as `new` added. */
-function isNamedAfter(name: string, table: string): boolean {
+export function isNamedAfter(name: string, table: string): boolean {
   if (table === "") return false;
   for (let at = name.indexOf(table); at >= 0; at = name.indexOf(table, at + 1)) {
     if (AFFIX.test(name.slice(0, at)) && AFFIX.test(name.slice(at + table.length))) return true;

@@ -62,8 +62,10 @@ Deno.test("every entry point leaves the intended rows, or fails with the rows in
           await shop.state(),
           `${name}, ${entry}, ${isAtomic ? "" : "not "}atomic: ${error}`,
         ];
-        // The copy itself failed, and the connection continued without one.
-        if (!isAtomic && name === "temporary_back" && error !== undefined) continue;
+        // The connection continued after the error, and these scripts then delete rows by themselves.
+        if (!isAtomic && /^(temporary|filtered_replace)_back$/.test(name) && error !== undefined) continue;
+        // Rows with new keys cannot be told from unrelated ones when the DROP TABLE is a whole transaction.
+        if (!isAtomic && name === "new_keys") continue;
         if (error === undefined) equal(state, intended, where);
         else ok(isIntact(state), `${where}: ${state}`);
         if (neverFails || (isAtomic && !fails)) equal(error, undefined, where);

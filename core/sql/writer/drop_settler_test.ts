@@ -237,3 +237,17 @@ Deno.test("an old backup does not keep a script from dropping both parents of a 
     equal(await shop.value(), " / null");
   }
 });
+
+Deno.test("two lookup tables with the same sort order are not copies of each other", async () => {
+  const reset = (table: string) => [
+    `CREATE TABLE ${table} (id INTEGER PRIMARY KEY, name, position)`,
+    `INSERT INTO ${table} VALUES (1, 'first ${table}', 10), (2, 'second ${table}', 20)`,
+  ];
+  using shop = await open([], [
+    ...["size", "color"].flatMap(reset),
+    "CREATE TABLE item (size REFERENCES size ON DELETE SET NULL, color REFERENCES color ON DELETE SET NULL)",
+    "INSERT INTO item VALUES (1, 1)",
+  ]);
+  shop.database.batch(["size", "color"].flatMap((table) => [`DROP TABLE ${table}`, ...reset(table)]));
+  equal(await shop.value("SELECT coalesce(size, color) FROM item"), null);
+});

@@ -199,6 +199,7 @@ export class Rebuilds {
       written: this.#written,
       script: evidenceOf(sql),
       looksRebuilt,
+      earlierDrops: this.state.drops,
     });
     if (examined === undefined) return undefined;
     const drop: PostponedDrop = {

@@ -2,6 +2,7 @@
  * Decides what a DROP TABLE meant, from where the table's rows went and what takes its place. `README.md` has the
  * rules. The writer and `local()` share them.
  */
+import { isNamedAfter, wasCopiedByRow } from "../hidden_copies.ts";
 import { foldCase } from "../sql_tokens.ts";
 import { isResolved, referencesTo } from "../table_references.ts";
 import type { CopyFinder } from "./copy_finder.ts";
@@ -47,6 +48,8 @@ export interface Examination {
   readonly written: ReadonlySet<TableKey>;
   readonly script: ScriptEvidence;
   readonly looksRebuilt: boolean;
+  /** A table that has taken the name of one of these is that drop's outcome, and not a copy for this one. */
+  readonly earlierDrops: readonly DroppedParent[];
 }
 
 /**
@@ -55,7 +58,7 @@ export interface Examination {
  */
 export function examineDrop(
   name: string,
-  { catalog, finder, lineage: before, written, script, looksRebuilt }: Examination,
+  { catalog, finder, lineage: before, written, script, looksRebuilt, earlierDrops }: Examination,
 ): { readonly drop: DroppedParent; readonly lineage: Lineage } | undefined {
   const table = keyOf("main", name);
   const key = referencedKey(catalog, name);
@@ -63,20 +66,30 @@ export function examineDrop(
   const id = before.idOf(table);
   const children = referencesTo(catalog.query, name).map(({ child }) => keyOf("main", child));
   const isOutside = (other: TableKey): boolean => other !== table && !children.includes(other);
-  const others = catalog.tables().filter((other) => other !== table);
+  const others = catalog.tables()
+    .filter((other) => other !== table && earlierDrops.every((drop) => keyOf("main", drop.name) !== other));
   const sample = new RowSample(catalog, table, key);
   const copies = finder.find(sample, others);
   const isOwn = (other: TableKey): boolean =>
     written.has(other) || script.hasFilledAll === true ||
     [...script.filled, ...script.copies].includes(nameOf(other));
-  const own = copies.filter((copy) => copy.hasMostRows && isOutside(copy.table) && isOwn(copy.table));
+  // A table that others refer to has a purpose of its own, even if it shares a column such as a sort order.
+  const own = copies.filter((copy) =>
+    copy.hasMostRows && isOutside(copy.table) && isOwn(copy.table) &&
+    referencesTo(catalog.query, nameOf(copy.table)).every(({ child }) =>
+      foldCase(child) === nameOf(copy.table)
+    )
+  );
   // The writer has not seen the script's earlier transactions, so it relies on what the script reports.
   const earlier = others.filter((other) =>
     script.copies.includes(nameOf(other)) && typeof before.idOf(other) === "string" && isOutside(other) &&
     catalog.countOf(other, 1) > 0
   );
   const derived = before.tablesDerivedFrom(id).filter(isOutside);
-  if (!looksRebuilt && copies.length + earlier.length + derived.length === 0) return undefined;
+  // The script's earlier batches count as its transaction would, except that the drop alone does not fail.
+  const namesakes = new Set(script.filled.filter((other) => isNamedAfter(other, name)));
+  const looksStaged = looksRebuilt || wasCopiedByRow(catalog.query, name, namesakes);
+  if (!looksStaged && copies.length + earlier.length + derived.length === 0) return undefined;
   let lineage = before;
   for (const other of earlier) {
     const isMixed = script.filled.includes(nameOf(other));
@@ -91,7 +104,7 @@ export function examineDrop(
     children: new Set(children.map((child) => before.idOf(child))),
     sample,
     createdCount: before.createdCount,
-    looksRebuilt,
+    looksRebuilt: looksStaged,
     hasOwnCopy: own.some(({ isCertain }) => isCertain),
     wasCopied: looksRebuilt || own.length > 0 || earlier.length > 0 || derived.some(isNewAndFull),
     wasCopyRead: false,

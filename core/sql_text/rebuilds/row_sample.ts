@@ -58,9 +58,12 @@ export class RowSample {
     this.key = key;
     this.rowCount = catalog.countOf(table);
     const stride = Math.ceil(this.rowCount / ROWS_MAX) || 1;
-    const evenly = (select: string): string =>
-      `SELECT * FROM (SELECT row_number() OVER () - 1 AS at, * FROM (${select})) WHERE at % ${stride} = 0`;
-    const rows = toRows(catalog.rowsOf(evenly(this.#select(table, key))).map((row) => row.slice(1)));
+    const keys = key.map(quotedName);
+    const numbered = `SELECT ${keys}, row_number() OVER () - 1 AS walraft_row FROM ${quotedTable(table)}`;
+    const where = stride === 1
+      ? "true"
+      : `(${keys}) IN (SELECT ${keys} FROM (${numbered}) WHERE walraft_row % ${stride} = 0)`;
+    const rows = toRows(catalog.rowsOf(`${this.#select(table, key)} WHERE ${where} LIMIT ${ROWS_MAX}`));
     this.#rows = new Map(rows);
     this.#width = rows[0]?.[1].values.length ?? 0;
     const needed = Math.max(2, Math.min(DISTINCT_ENOUGH, Math.floor(rows.length * 2 / 3) + 1));
@@ -136,7 +139,7 @@ export class RowSample {
       key.map(literalOf).join(" || ',' || "),
       ...comparedColumns(others).map(comparable),
     ];
-    return `SELECT ${columns.map((column, at) => `${column} AS c${at}`)} FROM ${quotedTable(table)}`;
+    return `SELECT ${columns} FROM ${quotedTable(table)}`;
   }
 }
 

@@ -90,6 +90,7 @@ export class LocalRebuilds {
       finder: new CopyFinder(catalog),
       lineage,
       written: this.#written,
+      earlierDrops: this.#drops.map(({ drop }) => drop),
       looksRebuilt,
     };
     const examined = looksRebuilt ? undefined : examineDrop(name, { ...context, script: evidenceOf(sql) });

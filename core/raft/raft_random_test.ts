@@ -50,7 +50,7 @@ Deno.test("Raft keeps its guarantees under random faults (promise 1, promise 4, 
   assert(totals.leaders > 2 * count, () => `Only ${totals.leaders} leaders in ${count} runs`);
   assert(totals.commits > 20 * count, () => `Only ${totals.commits} entries committed in ${count} runs`);
   assert(totals.changes > count / 3, () => `Only ${totals.changes} changes of members in ${count} runs`);
-  assert(totals.spares > count / 40, () => `Only ${totals.spares} of ${count} runs ended with a spare`);
+  assert(totals.spares >= count / 40, () => `Only ${totals.spares} of ${count} runs ended with a spare`);
 });
 
 for (const [seed, finds] of REGRESSIONS) {

@@ -88,9 +88,9 @@ export function withSwitches(file: string, source: string, all: readonly Edit[])
     }];
   }).sort((a, b) => a.at - b.at || a.order - b.order);
   const parts = insertions.map(({ at, text }, i) => source.slice(insertions[i - 1]?.at ?? 0, at) + text);
-  return stripTypeScriptTypes(parts.join("") + source.slice(insertions.at(-1)?.at ?? 0), {
-    mode: "transform",
-  });
+  // Deno supports this mode, which handles parameter properties, although its types do not list it.
+  const mode = "transform" as "strip";
+  return stripTypeScriptTypes(parts.join("") + source.slice(insertions.at(-1)?.at ?? 0), { mode });
 }
 
 /** Stripping replaces types with spaces, so the positions are those of the TypeScript source. */

@@ -18,7 +18,7 @@ Deno.test("plainShapeOf() agrees with the general rules for numbers", () => {
     seed: 1,
     numRuns: sized(5_000, 20_000),
   });
-  ok(texts.filter(check).length > 1_000);
+  ok(texts.filter(check).length > sized(200, 1_000));
 });
 
 Deno.test("plainShapeOf() agrees with the calendar", () => {

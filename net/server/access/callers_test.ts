@@ -92,7 +92,7 @@ Deno.test("a procedure receives its caller in queries, writes and transactions, 
     for (const [principal, expected] of cases) {
       assert.deepEqual(
         await cluster.finish(callers(accessOf(id).nodeFor(principal))),
-        Array(7).fill(expected),
+        Array.from({ length: 7 }, () => structuredClone(expected)),
       );
     }
     const plain = [{ sql: WRITE.sql, parameters: [] }];

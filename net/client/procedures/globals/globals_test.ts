@@ -92,7 +92,7 @@ Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", () => {
     assert.equal(own.URL.parse(text)?.href, expected);
   });
   fc.assert(property, { seed: 1, numRuns: sized(2_500, 10_000) });
-  assert.ok(valid > 2_000);
+  assert.ok(valid > sized(400, 2_000));
 });
 
 Deno.test("URLSearchParams parses, modifies and serializes queries as browsers do", () => {

@@ -52,11 +52,9 @@ export class SimFile {
   readonly #unitBytes: number;
   #cached = new GrowingBytes();
   #durable = new GrowingBytes();
-  /**
-   * The unsynced byte ranges in each unit. A write that happens during a sync gets its own range, separate
-   * from the ranges that the sync covers.
-   */
-  readonly #dirty = new Map<number, DirtyRange[]>();
+  readonly #units = new Map<number, DirtyRange[]>();
+  /** Writes that are not yet divided into units. Some large files are never synced, so this is done on demand. */
+  readonly #undivided: DirtyRange[] = [];
   #changes = 0;
   #capturedChange = 0;
 
@@ -86,13 +84,7 @@ export class SimFile {
 
   write(bytes: Uint8Array, offset: number): void {
     this.#cached.write(bytes, offset);
-    this.#changes++;
-    const end = offset + bytes.length;
-    for (let unit = Math.floor(offset / this.#unitBytes); unit * this.#unitBytes < end; unit++) {
-      const from = Math.max(offset, unit * this.#unitBytes);
-      const to = Math.min(end, (unit + 1) * this.#unitBytes);
-      this.#markDirty(unit, from, to);
-    }
+    this.#undivided.push({ from: offset, to: offset + bytes.length, change: ++this.#changes });
   }
 
   truncate(size: number): void {
@@ -110,9 +102,10 @@ export class SimFile {
   }
 
   beginSync(): SyncCapture {
+    const ranges = [...this.#dirty.values()].flat();
     this.#capturedChange = this.#changes;
     const spans: { from: number; to: number }[] = [];
-    for (const { from, to } of [...this.#dirty.values()].flat()) {
+    for (const { from, to } of ranges) {
       const last = spans.at(-1);
       if (last?.to === from) last.to = to;
       else spans.push({ from, to });
@@ -162,17 +155,35 @@ export class SimFile {
     this.#dirty.clear();
   }
 
-  #markDirty(unit: number, from: number, to: number): void {
-    const ranges = this.#dirty.get(unit) ?? [];
+  /**
+   * The unsynced byte ranges in each unit. A write that happens during a sync gets its own range, separate
+   * from the ranges that the sync covers.
+   */
+  get #dirty(): Map<number, DirtyRange[]> {
+    const size = this.#unitBytes;
+    for (const { from, to, change } of this.#undivided.splice(0)) {
+      for (let unit = Math.floor(from / size); unit * size < to; unit++) {
+        this.#markDirty(unit, {
+          from: Math.max(from, unit * size),
+          to: Math.min(to, (unit + 1) * size),
+          change,
+        });
+      }
+    }
+    return this.#units;
+  }
+
+  #markDirty(unit: number, { from, to, change }: DirtyRange): void {
+    const ranges = this.#units.get(unit) ?? [];
     const last = ranges.at(-1);
     if (last !== undefined && last.change > this.#capturedChange) {
       last.from = Math.min(last.from, from);
       last.to = Math.max(last.to, to);
-      last.change = this.#changes;
+      last.change = change;
     } else {
-      ranges.push({ from, to, change: this.#changes });
+      ranges.push({ from, to, change });
     }
-    this.#dirty.set(unit, ranges);
+    this.#units.set(unit, ranges);
   }
 
   #forget(capture: SyncCapture): void {
@@ -182,7 +193,7 @@ export class SimFile {
   }
 
   #setRanges(unit: number, ranges: DirtyRange[]): void {
-    if (ranges.length === 0) this.#dirty.delete(unit);
-    else this.#dirty.set(unit, ranges);
+    if (ranges.length === 0) this.#units.delete(unit);
+    else this.#units.set(unit, ranges);
   }
 }

@@ -123,6 +123,7 @@ export class PoolFixture {
   readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, report: () => {} });
   readonly pool: SqlPool;
   sizeQuota: number | undefined;
+  executorPercent: number | undefined;
   readonly #databases = new Map<number, Database>();
   #index = 0;
 
@@ -142,6 +143,7 @@ export class PoolFixture {
       slow: new SlowStatements({ clock: this.clock, events: { event: () => {} } }),
       quarantine: this.quarantine,
       sizeQuota: () => this.sizeQuota,
+      executorPercent: () => this.executorPercent,
       start: ({ name, mayWrite, onMessage, onDied }) => {
         const die = (reason: string, isCulprit = false): void => onDied(reason, isCulprit);
         const executor = new ScriptedExecutor(name, mayWrite, onMessage, die);

@@ -50,6 +50,8 @@ export class SqlPool {
   readonly #options: PoolOptions;
   readonly #executors: ExecutorSlots;
   readonly #shares: ExecutorShares;
+  /** A spooled query can outlast the timeout of its database's other queries, so it has a separate share. */
+  readonly #spoolShares: ExecutorShares;
   readonly #isolation: Isolation | undefined;
   readonly #readers: ReaderPool;
   readonly #writers: WriterPool;
@@ -82,6 +84,7 @@ export class SqlPool {
     this.pages = new ViewPages((view, query) => this.read(view, query), options.clock);
     // One executor is reserved for writes.
     this.#shares = new ExecutorShares(executorCount - 1);
+    this.#spoolShares = new ExecutorShares(executorCount - 1);
     if (options.inlineWork !== undefined) {
       const local: LocalExecutor = new LocalExecutor({
         ...options,
@@ -169,7 +172,8 @@ export class SqlPool {
         this.#requireRunning();
         return this.#readers.read(view, query, isOnProbation);
       };
-      const inTurn = () => percent === undefined ? run() : this.#shares.run(database, percent, query, run);
+      const shares = query.onPart === undefined ? this.#shares : this.#spoolShares;
+      const inTurn = () => percent === undefined ? run() : shares.run(database, percent, query, run);
       const fields = await this.code.with(database.groupId, inTurn);
       if (isOnProbation) quarantine.exonerate(work);
       return fields;
@@ -283,6 +287,7 @@ export class SqlPool {
     this.#readers.rejectLate(now);
     this.#readers.holders.expire(now);
     this.#shares.rejectLate(now);
+    this.#spoolShares.rejectLate(now);
     this.#writers.recallBlocked(now);
     this.#writers.closeStaged();
     this.supervisor.endHungAndIdle(now);

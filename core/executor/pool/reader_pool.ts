@@ -340,11 +340,22 @@ export class ReaderPool {
     const { isolation } = this.#deps;
     while (this.#waiting.lengthOf(lane) > 0) {
       const [slot, count] = isolation === undefined
-        ? [this.holders.choose(this.#waiting.oldest(lane, 1)[0]!, free())[0]]
+        ? this.#next(lane, free())
         : this.#nextTurn(lane, isolation, free());
       if (slot === undefined) return;
       this.#send(slot, lane, nowMs, count);
     }
+  }
+
+  /** Returns the executor for the oldest query. Others overtake a spooled query that would delay a transaction. */
+  #next(lane: ReadLane, free: readonly ExecutorSlot[]): [(ExecutorSlot | undefined)?, number?] {
+    const read = this.#waiting.oldest(lane, 1)[0]!;
+    const slots = this.holders.choose(read, free);
+    if (!isSpooled(read) || slots.length === 0) return [slots[0]];
+    const slot = slots.find(({ isInTransaction }) => !isInTransaction);
+    if (slot !== undefined) return [slot];
+    const count = this.#waiting.promote(lane, (other) => !isSpooled(other));
+    return count > 0 ? [slots[0], count] : [];
   }
 
   /**

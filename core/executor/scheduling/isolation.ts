@@ -58,6 +58,7 @@ export class Isolation {
    * @param preferred the executors that `ExecutorSlots` offers for the work's lane
    */
   choose(claim: Claim, preferred: readonly ExecutorSlot[]): readonly ExecutorSlot[] {
+    if (this.#exceedsSpoolLimit(claim)) return [];
     const { kind, database, lane, beginsTransaction } = claim;
     const slots = this.#slots;
     const { all, idle } = slots;
@@ -79,8 +80,9 @@ export class Isolation {
     if (needsSurplus) return idle;
     if (isRestricted && own.length > 0 && taken.length + 1 >= slots.countMax) return [];
 
+    // A spooled query runs so long that it must not delay even its own database's commit.
     const isSafe = ({ transactions }: ExecutorSlot): boolean =>
-      transactions.size === (transactions.has(database) ? 1 : 0);
+      transactions.size === (transactions.has(database) && !claim.isSpooled ? 1 : 0);
     if (preferred.some(isSafe)) return preferred.filter(isSafe);
     if (beginsTransaction && preferred.length > 0) return preferred;
     if (isRunning || (lane !== "short" && slots.isShortSliceRunning)) return [];
@@ -89,9 +91,16 @@ export class Isolation {
     const isBlocked = all.some((slot) => !isSafe(slot) || this.#isOccupied(slot));
     if (isBlocked && idle.some(isSafe)) return idle.filter(isSafe);
     if (!all.some(isSafe)) slots.startSurplus(1);
-    const mayWait = isRestricted || slots.isAnotherComing() ||
+    const mayWait = isRestricted || claim.isSpooled || slots.isAnotherComing() ||
       slots.all.some((slot) => isSafe(slot) && slot.isReady && !this.#isOccupied(slot));
     return mayWait ? [] : idle.toSorted((a, b) => a.transactions.size - b.transactions.size);
+  }
+
+  /** Spooled queries leave one executor for other slow work. */
+  #exceedsSpoolLimit(claim: Claim): boolean {
+    if (claim.isSpooled !== true) return false;
+    const { all, countMax } = this.#slots;
+    return all.filter(({ jobs }) => jobs.some(isSpooled)).length >= Math.max(1, countMax - 1);
   }
 
   /**
@@ -133,7 +142,8 @@ export class Isolation {
     const slot = this.#preemptible().find(({ jobs: [job] }) =>
       job?.kind === "query" && this.#slotsOf(job.view.database).length > 1
     );
-    const isStarved = (claim: Claim): boolean => isSlow(claim) && this.#slotsOf(claim.database).length === 0;
+    const isStarved = (claim: Claim): boolean =>
+      isSlow(claim) && this.#slotsOf(claim.database).length === 0 && !this.#exceedsSpoolLimit(claim);
     if (slot === undefined || !waiting().some(isStarved)) return undefined;
     this.#restrict(slot, PREEMPT_MS);
     return slot;

@@ -1,12 +1,14 @@
 /** Tests that databases do not delay each other under a memory budget that allows two executors. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
 import { PoolFixture, type ScriptedExecutor } from "../../../tests/support/pool_fixture.ts";
 import { divideMemory } from "../../base/resources/memory_budget.ts";
+import { EXTRA_MAX } from "../pool/slots.ts";
 
 class Tenants extends PoolFixture {
   /** Both executors are ready, and the costs of the queries `short` and `long` are known. */
-  constructor() {
-    super(2, divideMemory(512 * 1024 * 1024, 19));
+  constructor(hasBudget = true) {
+    super(2, hasBudget ? divideMemory(512 * 1024 * 1024, 19) : undefined);
     for (const name of ["other", "third"]) this.create(name);
     for (const [sql, cpuMs] of [["short", 0.1], ["long", 500]] as const) {
       this.pass(1_100);
@@ -220,9 +222,9 @@ Deno.test("databases take turns, and their new queries never share a message", (
   }
 });
 
-function spool(bench: Tenants, sql: string): Promise<unknown> {
+function spool(bench: Tenants, sql: string, database = "main"): Promise<unknown> {
   const parts = { stallMs: 10_000, renewingBytes: 0 };
-  return bench.read(sql, { deadlineMs: Infinity, parts, onPart: () => undefined }).catch(() => {});
+  return bench.read(sql, { database, deadlineMs: Infinity, parts, onPart: () => undefined }).catch(() => {});
 }
 
 Deno.test("a database's slow queries run during its spooled query, but a second spooled query waits", () => {
@@ -246,4 +248,58 @@ Deno.test("the executor of a spooled query counts as hung only if it stops sendi
   ok(!executor.isTerminated);
   bench.pass(12_000);
   ok(executor.isTerminated);
+});
+
+Deno.test("a spooled query does not use up its database's share of the executors", async () => {
+  const bench = new Tenants();
+  bench.executorPercent = 1;
+  void spool(bench, "dump");
+  await setImmediate();
+  bench.pass(1_000);
+  bench.send("lookup");
+  await setImmediate();
+  deepStrictEqual(["dump", "lookup"].map((sql) => bench.running(sql).length), [1, 1]);
+});
+
+Deno.test("a spooled query never shares an executor with a transaction, even of its own database", () => {
+  for (const ids of [[1], [1, 11], [11, 1]]) {
+    const bench = new Tenants();
+    const holders = ids.map((id) => bench.begin(id));
+    void spool(bench, "dump");
+    bench.pass(1_000);
+    deepStrictEqual(holders.flatMap(({ reads }) => reads), []);
+    strictEqual(bench.running("dump").length, 1);
+  }
+});
+
+Deno.test("spooled queries of several databases leave an executor for other slow work", () => {
+  const bench = new Tenants();
+  void spool(bench, "first");
+  bench.pass(1_000);
+  void spool(bench, "second", "other");
+  bench.pass(1_000);
+  bench.send("long");
+  deepStrictEqual(["first", "second", "long"].map((sql) => bench.running(sql).length), [1, 0, 1]);
+  // Preempting a query would not let the second one start.
+  bench.pass(3_000);
+  deepStrictEqual(bench.executors.filter((each) => each.isTerminated || each.stoppedJobId > 0), []);
+  for (const sql of ["long", "first"]) bench.running(sql)[0]!.finish();
+  bench.pass(1_000);
+  strictEqual(bench.running("second").length, 1);
+});
+
+Deno.test("without a budget, a spooled query waits while every executor has a transaction, and blocks no query", () => {
+  const bench = new Tenants(false);
+  for (let id = 100; id < 102 + EXTRA_MAX; id++) {
+    bench.step(id, { kind: "begin" }, true);
+    bench.pass(100);
+    bench.writerOf(id)!.finishStep();
+  }
+  void spool(bench, "dump");
+  bench.send("long");
+  deepStrictEqual(["dump", "long"].map((sql) => bench.running(sql).length), [0, 1]);
+  bench.running("long")[0]!.finish();
+  bench.step(100, { kind: "commit" });
+  bench.writerOf(100)!.finishStep({ isOpen: false });
+  deepStrictEqual(bench.running("dump"), [bench.writerOf(100)]);
 });

@@ -21,6 +21,7 @@ import { writeStoredResult } from "../sql/results/stored_result.ts";
 import { Branches } from "./branches.ts";
 import { explainCall } from "./calls/older_leader.ts";
 import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_calls.ts";
+import { isResponseTooLarge, tooLargeToForward } from "./calls/forwarded_results.ts";
 import { RemoteTransaction } from "./calls/remote_transactions.ts";
 import { listInChunks } from "./database_list.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
@@ -200,15 +201,40 @@ export class Node implements NodeService {
   }
 
   #query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
+    if (request.spooling !== undefined && request.level !== "as_of" && !this.runsHere("read")) {
+      return this.#spoolAtLeader(request);
+    }
     if (!this.#group.forwardsReads) return this.#group.reads.query(request);
     const { signal: _signal, ...forwarded } = request;
-    return this.#atLeader("query", forwarded, request.spooling?.totalMs ?? request.timeoutMs);
+    return this.#atLeader("query", forwarded, request.timeoutMs);
+  }
+
+  /** Runs a spooled query in a read-only transaction, because a forwarded `query` call cannot be canceled. */
+  async #spoolAtLeader(request: QueryRequest): Promise<QueryResponse> {
+    const { database, sql, parameters, caller, tokenId, mayBeMissing } = request;
+    const { format, rowShape, timeoutMs, signal, spooling } = request;
+    this.member.ticker.watch();
+    const transaction = await this.#beginTransaction(database, {
+      access: "read",
+      timeoutMs,
+      tokenId,
+      mayBeMissing,
+    });
+    try {
+      if (signal?.aborted === true) throw new NodeError("cancelled", "Query stopped: the caller canceled it");
+      const options = { format, rowShape, timeoutMs, signal, spooling };
+      const fields = await transaction.run({ sql, parameters, caller }, options);
+      return { fields, ...await transaction.commit(timeoutMs), ageMs: 0 };
+    } finally {
+      void transaction.rollback();
+    }
   }
 
   async readSpooled({ holder, id }: SpooledResult, part: number): Promise<Uint8Array> {
     try {
       return await this.member.calls.to(holder, "read_spooled", { id, part }, LIMITS.requestMsDefault);
     } catch (cause) {
+      if (isResponseTooLarge(cause)) throw tooLargeToForward();
       if (!(cause instanceof NodeError) || !FORWARDING_FAILURES.has(cause.code)) throw cause;
       const message =
         `Cannot return the rest of the result: node ${holder}, which holds it, is not responding; ` +

@@ -95,7 +95,7 @@ export class CallServer {
  * Builds the error for a response that is too large to send. The call has already taken effect, so the error
  * code must not suggest otherwise.
  */
-function responseTooLarge(method: string, bytes: number): ErrorRecord {
+export function responseTooLarge(method: string, bytes: number): ErrorRecord {
   return {
     code: "commit_unknown",
     message:

@@ -15,7 +15,8 @@ import type {
   TransportHandler,
 } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
-import { decodeResponse, encodeFailure } from "../../net/peer/wire/call_codec.ts";
+import { responseTooLarge } from "../../net/peer/call_server.ts";
+import { CALL_BODY_BYTES_MAX, decodeResponse, encodeFailure } from "../../net/peer/wire/call_codec.ts";
 import { frameBytes } from "../../net/peer/wire/frame.ts";
 import { readFrames } from "../../net/peer/wire/frame_reader.ts";
 import { decodeMessage, encodeMessage, isKnownTo } from "../../net/peer/wire/message_codec.ts";
@@ -250,6 +251,10 @@ export class MemoryTransport implements Transport {
       this.#network.carry(this.#id, to, (receiver) => {
         receiver.serve(this.#id, method, sent).then(
           (response) => {
+            if (response.length > CALL_BODY_BYTES_MAX) {
+              const error = fromErrorRecord(responseTooLarge(method, response.length));
+              return this.#network.carry(to, this.#id, () => pending.reject(error));
+            }
             receiver.traffic.sentBytes += response.length;
             this.#network.carryBulk(to, this.#id, response.length, () => {
               this.traffic.receivedBytes += response.length;

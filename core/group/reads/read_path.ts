@@ -111,7 +111,8 @@ export class ReadPath {
         deadlineMs,
       );
     }
-    let isMovable = true;
+    // A moved query cannot be canceled, and a spooled one may run for a long time.
+    let isMovable = request.spooling === undefined;
     while (await this.reach(level, index, maxAgeMs, deadlineMs, isMovable) === "moved") {
       try {
         return await this.#queryLeader(request, deadlineMs);
@@ -127,8 +128,7 @@ export class ReadPath {
   #queryLeader({ signal, ...request }: QueryRequest, deadlineMs: Milliseconds): Promise<QueryResponse> {
     const { calls, driver, clock } = this.#deps;
     if (signal?.aborted) throw new NodeError("cancelled", "The query was cancelled");
-    const timeoutMs = request.spooling?.totalMs ?? Math.max(1, deadlineMs - clock.nowMs());
-    return calls.to(driver.leader, "query", request, timeoutMs);
+    return calls.to(driver.leader, "query", request, Math.max(1, deadlineMs - clock.nowMs()));
   }
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */

@@ -9,6 +9,7 @@ import type { KnownMembers } from "../../group/members/known_members.ts";
 import type { QuorumContact } from "../../group/members/quorum_contact.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { WriteRequest } from "../../service/sql.ts";
+import { isResponseTooLarge, tooLargeToForward } from "./forwarded_results.ts";
 import {
   decodeResponse,
   encodeRequest,
@@ -120,6 +121,7 @@ export class MemberCalls {
         return await this.#atPresentLeader(method, request, deadlineMs - clock.nowMs());
       } catch (error) {
         if (!(error instanceof NodeError)) throw error;
+        if (method === "query" && isResponseTooLarge(error)) throw this.#withLeader(tooLargeToForward());
         if (error.mayHaveCommitted && !READS.has(method)) unknown = error;
         const hasNotHappened = error.code === "not_leader" || error.code === "no_leader";
         const mayTryAgain = hasNotHappened ||

@@ -8,6 +8,7 @@ import { unconfirmed } from "../../group/writes/open_transaction.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
+import { FORWARDED_BYTES_MAX, tooLargeToForward } from "./forwarded_results.ts";
 import type { MemberCalls } from "./member_calls.ts";
 import { explainCall } from "./older_leader.ts";
 import type { SentStatement, TransactionCall, TransactionResponse } from "./peer_calls.ts";
@@ -96,11 +97,15 @@ export class HeldTransactions {
   ): Promise<Pick<TransactionResponse, "fields" | "index">> {
     const { transaction, stop } = held;
     switch (call.step) {
-      case "run":
-        timeoutMs = call.options.spooling?.stallMs ?? timeoutMs;
-        return {
-          fields: await transaction.run(call.statement, { ...call.options, timeoutMs, signal: stop.signal }),
-        };
+      case "run": {
+        const { statement, options } = call;
+        timeoutMs = options.spooling?.stallMs ?? timeoutMs;
+        const fields = await transaction.run(statement, { ...options, timeoutMs, signal: stop.signal });
+        // A write has already taken effect, so it must not fail here.
+        const isRead = options.needsWriter === false || transaction.isReadOnly === true;
+        if (isRead && fields.bytes.length > FORWARDED_BYTES_MAX) throw tooLargeToForward();
+        return { fields };
+      }
       case "commit":
         return await transaction.commit(timeoutMs);
       case "rollback":

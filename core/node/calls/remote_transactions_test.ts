@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Transaction } from "../../service/sql.ts";
+import type { QueryRequest, Transaction } from "../../service/sql.ts";
 
 const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 30_000 } as const;
 const INSERT = "INSERT INTO t VALUES (1)";
@@ -168,4 +168,61 @@ Deno.test("RemoteTransaction fails a rollback if the leader ended the transactio
     const transaction = await cluster.finish(cluster.node(2).beginTransaction("main", options));
     await cluster.finish(run(transaction, INSERT));
     await rejects(cluster.finish(transaction.rollback(5_000)), /could not be confirmed/);
+  }));
+
+/** Returns one value that is too large for a call between nodes. */
+const HUGE = `SELECT printf('%.*c', ${LIMITS.peerFrameBytesMax - 1_000}, 'x')`;
+const SPOOLING = { stallMs: 30_000, totalMs: LIMITS.spoolMsMax };
+
+const query = (cluster: NodeCluster, id: number, sql: string, options: Partial<QueryRequest> = {}) =>
+  cluster.node(id).query({
+    database: "main",
+    sql,
+    parameters: [],
+    level: "linearizable",
+    ...OPTIONS,
+    ...options,
+  });
+
+const withSpare = (body: (cluster: NodeCluster) => Promise<void>): Promise<void> =>
+  withFollower(async (cluster) => {
+    await cluster.add(4, { role: "spare" });
+    await cluster.until(() => cluster.node(4).member.group.known.isSpare);
+    await body(cluster);
+  });
+
+Deno.test("a read that is too large to forward fails with result_too_large, and its transaction continues", () =>
+  withSpare(async (cluster) => {
+    const transaction = await begin(cluster, 2);
+    await rejects(cluster.finish(run(transaction, HUGE)), { code: "result_too_large" });
+    await cluster.finish(run(transaction, INSERT));
+    await cluster.finish(transaction.commit(5_000));
+
+    const { handlers } = cluster.node(1).member;
+    const { query: handle } = handlers;
+    let count = 0;
+    handlers.query = (...given) => ++count === 1 ? handle(...given) : Promise.reject(new Error("Retried"));
+    await rejects(cluster.finish(query(cluster, 4, HUGE)), { code: "result_too_large" });
+
+    const options = { format: "mysql", spooling: SPOOLING };
+    const { fields } = await cluster.finish(query(cluster, 4, `${HUGE} AS a`, options));
+    await rejects(cluster.finish(cluster.node(4).readSpooled(fields.spooled!, 0)), {
+      code: "result_too_large",
+    });
+  }));
+
+Deno.test("a spare's client can cancel a spooled query at the leader", () =>
+  withSpare(async (cluster) => {
+    const { readerGate, node } = cluster.member(1);
+    const caller = new AbortController();
+    const options = { format: "mysql", spooling: SPOOLING, signal: caller.signal };
+    readerGate.hold();
+    const stopped = rejects(Promise.resolve(query(cluster, 4, COUNT, options)), { code: "cancelled" });
+    await cluster.until(() => node.member.group.options.pool.activeReads("main").length > 0);
+    caller.abort();
+    await cluster.advance(100);
+    readerGate.release();
+    await cluster.finish(stopped);
+    await cluster.until(() => !node.member.transactions.hasOpen);
+    await rejects(cluster.finish(query(cluster, 4, COUNT, options)), { code: "cancelled" });
   }));

@@ -80,7 +80,7 @@ export class DatabaseLock implements SessionNode {
     if (this.isExclusive && (isCall(sql) || keywordOf(sql) === "PRAGMA")) {
       return await this.#node.query(request);
     }
-    const options = { format, rowShape, timeoutMs, signal, isDescribed, spooling };
+    const options = { format, rowShape, timeoutMs, signal, isDescribed, spooling, needsWriter: false };
     const fields = await this.#run({ sql, parameters }, options);
     return { fields, index: 0, ageMs: 0 };
   }

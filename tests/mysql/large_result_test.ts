@@ -14,6 +14,8 @@ const [LEADER, FOLLOWER, SPARE] = [1, 2, 3];
 /** More rows than sequence numbers, and enough bytes for three parts. */
 const ROW_COUNT = 600;
 const ALL = "SELECT id, REPEAT('x', 1000), year, amount FROM t";
+/** The last row alone exceeds the result limit. */
+const WIDE = `SELECT REPEAT('x', IF(id = ${ROW_COUNT}, 200000, 1000)) FROM t`;
 const ROWS = Array.from({ length: ROW_COUNT }, (_, at) => [
   String(at + 1),
   "x".repeat(1_000),
@@ -118,10 +120,26 @@ Deno.test("large results", async (test) => {
     await admin.run("DELETE FROM t WHERE id = 0");
   });
 
+  await step("a large read that fails causes no conflict", async () => {
+    const client = await connect(FOLLOWER);
+    await client.run("BEGIN");
+    match(errorOf(await client.query(WIDE)), /^1153 /);
+    await admin.run("INSERT INTO other VALUES (1)");
+    await client.run("INSERT INTO other VALUES (1)", "ROLLBACK");
+  });
+
+  await step("a result is deleted if its statement fails before the first row is sent", async () => {
+    const client = await connect(FOLLOWER);
+    const overflow = `ABS(-9223372036854775807 - (id = ${ROW_COUNT}))`;
+    const counted = `SELECT SQL_CALC_FOUND_ROWS REPEAT('x', 1000) FROM t WHERE ${overflow} > 0 LIMIT 500`;
+    match(errorOf(await client.query(counted)), /overflow|out of range/);
+    await cluster.advance(100, 1);
+    deepStrictEqual(files(), []);
+  });
+
   await step("the limit still applies to one row, and under the write lock", async () => {
     const client = await connect(FOLLOWER);
-    const wide = `SELECT REPEAT('x', IF(id = ${ROW_COUNT}, 200000, 1000)) FROM t`;
-    match(errorOf(await client.query(wide)), /^1153 Cannot return row 600: it is larger than 100000 bytes/);
+    match(errorOf(await client.query(WIDE)), /^1153 Cannot return row 600: it is larger than 100000 bytes/);
     await client.run("BEGIN", "INSERT INTO other VALUES (1)");
     match(errorOf(await client.query(ALL)), /^1153 Cannot return more than 100000 bytes/);
     await client.run("ROLLBACK", "LOCK TABLES t WRITE");
@@ -158,6 +176,28 @@ Deno.test("large results", async (test) => {
     await client.run("SELECT * FROM other");
     await wait();
     match(errorOf(await client.query("SELECT * FROM other")), /^1213 .*expired/);
+  });
+
+  await step("a long transaction never silently reads a table from a second snapshot", async () => {
+    const writer = await connect(LEADER);
+    await writer.run("CREATE DATABASE seen", "CREATE TABLE seen.s (a INT)");
+    await writer.run("CREATE DATABASE unseen", "CREATE TABLE unseen.s (a INT)");
+    const client = await connect(FOLLOWER);
+    const wait = (): Promise<void> => cluster.advance(0.6 * LIMITS.transactionAloneMsMax, 500);
+    await client.run("USE unseen", "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM seen.s");
+    const count = await client.value("SELECT COUNT(*) FROM main.other");
+    await writer.run("INSERT INTO other VALUES (1)");
+    await wait();
+    await client.run(ALL.replace("FROM t", "FROM main.t"));
+    await wait();
+    strictEqual(await client.value("SELECT COUNT(*) FROM main.other"), count);
+    match(errorOf(await client.query("SELECT * FROM seen.s")), /^1213 .*expired/);
+    // A dump returns to each database for its views, and may reach its initial database last.
+    await client.run("USE seen", "SHOW TABLES", "SHOW CREATE TABLE s", "SELECT @@collation_database");
+    match(errorOf(await client.query("SELECT * FROM s")), /^1213 .*expired/);
+    await client.run("USE unseen", "SELECT * FROM s", "USE main");
+    strictEqual(await client.value("SELECT COUNT(*) FROM other"), count);
+    await client.run("COMMIT", "BEGIN", "SELECT * FROM seen.s", "COMMIT");
   });
 
   await step("a client that stops reading blocks nothing, and is disconnected", async () => {

@@ -243,11 +243,13 @@ export class DeferredTransaction implements Transaction, Participant {
     const view = this.#requireView();
     const query = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
     if (spooling !== undefined) {
-      // The result is too large to revalidate, so a later write conflicts unless the database is unchanged.
-      this.#journal.close();
       const onProgress = (): void => void (this.spooledMs = clock.nowMs());
       const own = { ...query, tokenId: this.#options.tokenId, signal };
-      return this.#deps.reads.spools.run(view, own, spooling, onProgress);
+      return this.#deps.reads.spools.run(view, own, spooling, onProgress).then((fields) => {
+        // The result is too large to revalidate, so a later write conflicts unless the database is unchanged.
+        this.#journal.close();
+        return fields;
+      }, (error) => Promise.reject(explainingMissingData(error, view, this.#name)));
     }
     const record = (outcome: EncodedFields | NodeError): EncodedFields => {
       // A read-only transaction never revalidates its queries.

@@ -69,14 +69,17 @@ export class Commands {
       case Command.quit:
         return false;
       case Command.query:
-        await this.#query(textOf(reader), reply, signal);
+      case Command.execute:
+        try {
+          if (command === Command.query) await this.#query(textOf(reader), reply, signal);
+          else await this.#execute(reader, reply, signal);
+        } finally {
+          this.#session.releaseSpooled();
+        }
         return !this.#session.isReleased;
       case Command.prepare:
         await this.#prepare(textOf(reader), reply);
         return true;
-      case Command.execute:
-        await this.#execute(reader, reply, signal);
-        return !this.#session.isReleased;
       // The protocol defines no response for these two commands.
       case Command.sendLongData:
         this.#prepared.take(reader);
@@ -258,7 +261,8 @@ export class Commands {
     if (result.spooled !== undefined) {
       const { node, memory: { responses } } = this.#deps;
       const requireEncoding = (isAscii: () => boolean): void => requireSameEncoding(this.#session, isAscii);
-      const deps = { node, responses, signal, reply, status, isPrepared, requireEncoding };
+      const onPart = (): void => this.#session.transactions.noteSpooledPart(result.database);
+      const deps = { node, responses, signal, reply, status, isPrepared, requireEncoding, onPart };
       return sendSpooledRows(result, result.spooled, deps);
     }
     if (result.isOfCall !== true || !this.#may(Capability.multiResults)) return reply.rows(result, status);

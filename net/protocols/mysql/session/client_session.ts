@@ -2,7 +2,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { andThen, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
-import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
+import type { EncodedFields, SpooledResult, SqlParameter } from "../../../../core/sql/values.ts";
 import type { RunOptions, Session } from "../../../server/sessions/session.ts";
 import type { Accounts } from "../accounts.ts";
 import { alterTables } from "../tables/alter_tables.ts";
@@ -96,6 +96,8 @@ export class ClientSession implements ServerFacts {
   /** The last automatically generated row id. */
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
+  /** The latest spooled result of the current command. Earlier ones have already been sent. */
+  #spooled: SpooledResult | undefined;
   /** Whether COMMIT RELEASE or ROLLBACK RELEASE has asked to close the connection. */
   isReleased = false;
   readonly temporary: TemporaryTables;
@@ -561,7 +563,9 @@ export class ClientSession implements ServerFacts {
     );
     return andThen(response, (fields) => {
       const result = this.#counted(this.#found(fields), database, statement);
-      return fields?.spooled === undefined ? result : { ...result, spooled: fields.spooled };
+      if (fields?.spooled === undefined) return result;
+      this.#spooled = fields.spooled;
+      return { ...result, spooled: fields.spooled };
     });
   }
 
@@ -635,6 +639,12 @@ export class ClientSession implements ServerFacts {
     this.#changes = result.changes;
     this.#insertId = result.lastId ?? this.#insertId;
     return { ...result, warnings };
+  }
+
+  /** Call this after each command, because a statement can fail between spooling its rows and sending them. */
+  releaseSpooled(): void {
+    if (this.#spooled !== undefined) this.#deps.node.closeSpooled(this.#spooled);
+    this.#spooled = undefined;
   }
 
   /** Cancels an autocommit write. This needs a separate method because such writes ignore the cancel signal. */

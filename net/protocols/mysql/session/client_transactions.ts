@@ -74,7 +74,6 @@ export class ClientTransactions {
   readonly #settings: TransactionSettings;
   readonly #tables = new TableLocks();
   readonly #otherReads: OtherReads;
-  #beganMs = 0;
   #hasWritten = false;
   /** Whether the client asked for the write lock. A query with RAND(), for example, takes it without being asked. */
   #wantsLock = false;
@@ -83,7 +82,7 @@ export class ClientTransactions {
 
   constructor(deps: ClientTransactionsDeps) {
     this.#deps = deps;
-    this.#otherReads = new OtherReads(deps.node);
+    this.#otherReads = new OtherReads(deps.node, deps.clock);
     this.#timeout = new TimeoutSetting(deps.principal, `SET ${TIMEOUT} = MS`);
     this.variables = new Variables(
       deps.snapshotIsolation,
@@ -171,7 +170,7 @@ export class ClientTransactions {
       }
       await this.#otherReads.unlock(this.#database, previous);
     }
-    await this.#otherReads.closeIfOld(name, this.#deps.clock.nowMs() - this.#beganMs);
+    await this.#otherReads.closeIfOld(name);
     const [left, resumed] = [this.#database, this.#otherReads.take(name)];
     if (!previous.temporary.hasDiscarded) this.temporaryNames.delete(left);
     this.temporaryNames.set(name, (resumed ?? this.sessionFor(name)).temporary);
@@ -187,7 +186,7 @@ export class ClientTransactions {
   /** Extends the open transaction to another database that a statement names. */
   async #include(database: string, { kind }: ClientStatement): Promise<void> {
     if (kind !== "read") throw unsupported(`Changing ${database} in a transaction on ${this.#database}`);
-    await this.#otherReads.closeIfOld(database, this.#deps.clock.nowMs() - this.#beganMs);
+    await this.#otherReads.closeIfOld(database);
     if (this.#otherReads.get(database) !== undefined || this.#tables.get(database) !== undefined) return;
     const session = this.#open(database);
     await this.#beginIn(database, session, this.session.onlyReads, this.session.isolation);
@@ -230,6 +229,7 @@ export class ClientTransactions {
       if (keyword === "PRAGMA" && this.session.transaction.isBegun && isWritingPragma(text)) {
         this.#wantsLock = true;
       }
+      if (kind === "read" && this.session.transaction.isBegun) this.#otherReads.admitRead(database, text);
       if (kind !== "write" && kind !== "call") return;
       const lock = () => this.#waitFor((wait) => this.session.lock(wait), this.#database, undefined, signal);
       return this.#otherReads.requireValidReads(this.#database, lock, () => this.end(ROLLBACK));
@@ -244,10 +244,8 @@ export class ClientTransactions {
 
   #beginImplicitly({ kind, text }: ClientStatement): MaybePromise<void> {
     if (this.session.transaction.isBegun || (kind === "read" && !readsTables(text))) return;
-    if (kind === "begin_immediate") {
-      this.#beganMs = this.#deps.clock.nowMs();
-      this.#wantsLock = true;
-    } else if (!this.#isAutocommit) return this.#begin();
+    if (kind === "begin_immediate") this.#wantsLock = true;
+    else if (!this.#isAutocommit) return this.#begin();
     this.#settings.consume();
   }
 
@@ -287,7 +285,6 @@ export class ClientTransactions {
 
   async #begin(isReadOnly = this.#settings.isReadOnly, isolation = this.#settings.isolation): Promise<void> {
     this.#settings.consume();
-    this.#beganMs = this.#deps.clock.nowMs();
     this.#hasWritten = false;
     this.#wantsLock = false;
     // A serializable transaction does not defer savepoints. Taking the write lock early prevents later
@@ -305,6 +302,7 @@ export class ClientTransactions {
     isReadOnly ||= !this.#mayWrite(database) && !mayCallSome(this.#deps.principal, database);
     // The isolation level makes no difference in a locked database, because no other client can change it.
     const options = this.#tables.get(database) === undefined ? { isolation } : {};
+    this.#otherReads.noteBegin(database);
     await session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, [], undefined, options);
   }
 
@@ -416,6 +414,11 @@ export class ClientTransactions {
   /** Records that the current transaction contains a write, so that a later USE cannot discard the transaction. */
   noteWrite(): void {
     this.#hasWritten = true;
+  }
+
+  /** Records that a part of a spooled result was read, which restarts the time limit of its snapshot. */
+  noteSpooledPart(database: string): void {
+    if (this.session.transaction.isBegun) this.#otherReads.noteSpooledPart(database);
   }
 
   async set({ name, value, isComputed }: Setting): Promise<Warning | void> {

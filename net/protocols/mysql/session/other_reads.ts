@@ -2,10 +2,13 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
+import type { Clock } from "../../../../core/base/ports.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Session } from "../../../server/sessions/session.ts";
+import { readsTables } from "../../../server/sessions/unchecked_transaction.ts";
 import { MysqlFailure } from "../failure.ts";
 import { ROLLBACK } from "../sql/client_statement.ts";
+import { isSystemSchema } from "../sql/server_tables.ts";
 
 /** Each snapshot holds an open view, and one `mysqldump` transaction can visit every database. */
 const SNAPSHOTS_MAX = 16;
@@ -20,10 +23,37 @@ export class OtherReads {
   readonly #closed = new Set<string>();
   /** The databases that were read under a write lock that is now released, each with its last change at that time. */
   readonly #unlocked = new Map<string, LogIndex>();
+  /** When the time limit of each database's snapshot last started. This includes the current database. */
+  readonly #sinceMs = new Map<string, Milliseconds>();
+  /** The databases whose tables the transaction has read. A database is `expired` once that snapshot is gone. */
+  readonly #reads = new Map<string, "valid" | "expired">();
+  #hasSpooled = false;
   readonly #node: Databases;
+  readonly #clock: Clock;
 
-  constructor(node: Databases) {
+  constructor(node: Databases, clock: Clock) {
     this.#node = node;
+    this.#clock = clock;
+  }
+
+  noteBegin(database: string): void {
+    this.#sinceMs.set(database, this.#clock.nowMs());
+  }
+
+  noteSpooledPart(database: string): void {
+    this.#hasSpooled = true;
+    this.#sinceMs.set(database, this.#clock.nowMs());
+  }
+
+  /**
+   * Records a query. A spooled result can outlast the snapshots of other databases, so after one, a query fails
+   * rather than read tables from a second snapshot.
+   */
+  admitRead(database: string, sql: string): void {
+    const state = this.#reads.get(database);
+    if (state === "valid" || !readsTables(sql) || isSystemSchema(database)) return;
+    if (state === undefined) this.#reads.set(database, "valid");
+    else if (this.#hasSpooled) throw snapshotExpired(database);
   }
 
   get(database: string): Session | undefined {
@@ -51,10 +81,11 @@ export class OtherReads {
   }
 
   /** Closes a snapshot that may have expired, so that a long dump can return to its database. */
-  async closeIfOld(database: string, transactionMs: Milliseconds): Promise<void> {
-    if (transactionMs >= LIMITS.transactionAloneMsMax && this.#sessions.has(database)) {
-      await this.#closeEarly(database);
-    }
+  async closeIfOld(database: string): Promise<void> {
+    const ageMs = this.#clock.nowMs() - (this.#sinceMs.get(database) ?? Infinity);
+    if (ageMs < LIMITS.transactionAloneMsMax || !this.#sessions.has(database)) return;
+    if (this.#reads.has(database)) this.#reads.set(database, "expired");
+    await this.#closeEarly(database);
   }
 
   async #closeEarly(database: string): Promise<void> {
@@ -106,6 +137,19 @@ export class OtherReads {
     this.#sessions.clear();
     this.#closed.clear();
     this.#unlocked.clear();
+    this.#sinceMs.clear();
+    this.#reads.clear();
+    this.#hasSpooled = false;
     for (const session of sessions) await session.close();
   }
+}
+
+function snapshotExpired(database: string): NodeError {
+  const limit = { name: "transactionAloneMsMax", value: LIMITS.transactionAloneMsMax };
+  return new NodeError(
+    "view_expired",
+    `Cannot read ${database} again: the transaction's snapshot of it expired after ${limit.value} ms; ` +
+      "begin a new transaction",
+    { limit },
+  );
 }

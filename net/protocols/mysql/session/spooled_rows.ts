@@ -11,6 +11,8 @@ export interface SpooledRowsDeps extends SpooledPartsDeps {
   readonly isPrepared: boolean;
   /** Throws if the client's character set cannot represent the rows. */
   readonly requireEncoding: (hasOnlyAscii: () => boolean) => void;
+  /** Called whenever a part has been read. */
+  readonly onPart: () => void;
 }
 
 /**
@@ -22,11 +24,12 @@ export async function sendSpooledRows(
   spooled: SpooledResult,
   deps: SpooledRowsDeps,
 ): Promise<void> {
-  const { reply, status, isPrepared, requireEncoding } = deps;
+  const { reply, status, isPrepared, requireEncoding, onPart } = deps;
   const converter = new RowParts(rows.bytes, isPrepared);
   const [columns, end] = [rows.bytes.subarray(0, -EOF_BYTES), rows.bytes.subarray(-EOF_BYTES)];
   let hasBegun = false;
   for await (const part of spooledParts(spooled, deps)) {
+    onPart();
     if (!hasBegun) await reply.beginRows(rows, status);
     hasBegun = true;
     await reply.encoded((number) => {

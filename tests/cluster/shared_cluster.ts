@@ -3,13 +3,17 @@
  * runner loads them in one process.
  */
 import { Client } from "../../net/client/client.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 /** A cluster whose disposal removes a test's databases and files, and leaves the nodes running. */
 class SharedCluster extends ProcessCluster {
   override async [Symbol.asyncDispose](): Promise<void> {
     const client = new Client(this.nodes.map(({ url }) => url));
-    for (const { name } of await client.databases()) await client.dropDatabase(name);
+    // `_walraft` can be dropped only after the leader has noticed that the databases with procedures are gone.
+    await eventually("the databases to be dropped", async () => {
+      const drops = (await client.databases()).map(({ name }) => client.dropDatabase(name));
+      return (await Promise.allSettled(drops)).every(({ status }) => status === "fulfilled");
+    });
     for (const { name } of [...Deno.readDirSync(this.directory)]) {
       if (this.nodes.every((node) => node.name !== name)) {
         await Deno.remove(`${this.directory}/${name}`, { recursive: true });

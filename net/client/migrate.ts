@@ -94,11 +94,15 @@ export async function migrate(
   }
 }
 
-/** Runs a migration as one transaction. It has no time limit, unless `options` or its own `PRAGMA statement_timeout` sets one. */
+/**
+ * Runs a migration as one transaction. It has no time limit, unless `options` or its own `PRAGMA statement_timeout` sets one.
+ * @param record the statement that inserts another tool's history row, if it precedes the migration's own statements
+ */
 export async function runMigration(
   db: Database,
   statements: readonly MigrationStatement[],
   { timeoutMs, foreignKeys = "on", ...options }: MigrateOptions,
+  record?: MigrationStatement,
 ): Promise<void> {
   const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
   const runner = new ScriptRunner(new ScriptConnection(db), rules, {
@@ -108,12 +112,13 @@ export async function runMigration(
   runner.settings.timeoutMs = timeoutMs;
   const script = statements.map(toScriptStatement);
   const call = { ...options, timeoutMs: LONGEST_MS };
+  const recording = record === undefined ? undefined : script[statements.indexOf(record)];
   let current: ScriptStatement | undefined;
   try {
     for (current of script) {
       await runner.run(current, call);
-      if (current.text !== ADD_MIGRATION) continue;
-      const resets = script.some(({ text }) => callsCounter(text));
+      if (current.text !== ADD_MIGRATION && current !== recording) continue;
+      const resets = current !== recording && script.some(({ text }) => callsCounter(text));
       // `total_changes()` must omit the history row, and the row that the reset inserts and deletes.
       runner.connection.lastWrite.totalOffset = resets ? -3 : -1;
       if (!resets) continue;

@@ -25,10 +25,9 @@ export async function migrate(
     const statements = forwardStatements(migration.sql).map((each) =>
       foreignKeysSwitch(String(each)) === "on" ? "PRAGMA foreign_keys = OFF" : each
     );
+    const record = history.record(migration);
     try {
-      await runMigration(db, [history.create, history.record(migration), ...statements], {
-        foreignKeys: "off",
-      });
+      await runMigration(db, [history.create, record, ...statements], { foreignKeys: "off" }, record);
     } catch (error) {
       const isLate = isWalraftError(error, "constraint_failed") && error.details.statement_index === 1;
       if (!isLate) throw placed(i + 1, statements.length, error);

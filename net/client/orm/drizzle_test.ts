@@ -126,6 +126,10 @@ test("migrates once and atomically, and keeps child rows in a late rebuild", 1, 
     1,
     4,
   ]]);
+  entries.pop();
+  add("INSERT INTO p VALUES (2)", "CREATE TABLE seen AS SELECT total_changes()");
+  await migrate(orm, { migrationsFolder });
+  assert.deepEqual(await orm.values(sql`SELECT * FROM seen`), [[1]]);
 });
 
 test("rejects mistaken transaction options", 1, async (orm) => {

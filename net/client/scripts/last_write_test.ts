@@ -16,6 +16,7 @@ Deno.test("total_changes() counts only a migration's own changes, on a node and 
       ]);
       const { columns, rows } = await db.query("SELECT * FROM seen", [], { rows: "arrays" });
       deepEqual([columns, rows], [["total_changes()"], [[2], [0], [1]]]);
+      deepEqual((await db.query("SELECT total_changes() AS n")).rows, [{ n: 0 }]);
     }
   }));
 

@@ -66,7 +66,9 @@ export class LocalPipeline {
         if (this.#open !== undefined && this.#sqlite.hasReader) {
           return { result: await this.#sqlite.readCommitted(read) };
         }
-        return this.#seesChanges(sql) ? { ended: this.#open!.ended } : { result: await read() };
+        return this.#seesChanges(sql)
+          ? { ended: this.#open!.ended }
+          : { result: await this.#sqlite.asQuery(read) };
       });
       if (attempt.ended === undefined) return attempt.result;
       let timer: ReturnType<typeof setTimeout> | undefined;

@@ -80,16 +80,24 @@ export class LocalSqlite {
 
   /** Runs `read` on a connection that cannot see the open transaction. No other request may run meanwhile. */
   async readCommitted<Result>(read: () => Promise<Result>): Promise<Result> {
-    const [reader, totalBefore] = [this.#reader!, this.#totalBefore];
-    this.#current = reader;
-    this.#totalBefore = 0;
+    const reader = this.#current = this.#reader!;
     reader.db.exec("BEGIN");
+    try {
+      return await this.asQuery(read);
+    } finally {
+      this.#current = this.#main;
+      if (reader.db.isTransaction) reader.db.exec("ROLLBACK");
+    }
+  }
+
+  /** Runs `read` as a request of its own, whose `total_changes()` is 0. An open transaction keeps its count. */
+  async asQuery<Result>(read: () => Promise<Result>): Promise<Result> {
+    const totalBefore = this.#totalBefore;
+    this.#totalBefore = this.totalChanges;
     try {
       return await read();
     } finally {
-      this.#current = this.#main;
       this.#totalBefore = totalBefore;
-      if (reader.db.isTransaction) reader.db.exec("ROLLBACK");
     }
   }
 

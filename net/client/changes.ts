@@ -35,7 +35,7 @@ export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<Qu
 }
 
 interface InHistory {
-  /** Identifies the Raft log that the position refers to. Store both. Nodes before version 0.8 omit it. */
+  /** Identifies the Raft log that the position refers to. Store both. */
   readonly history?: string | undefined;
 }
 
@@ -170,7 +170,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     const { signal = new AbortController().signal } = this.#options;
     try {
       // Later positions need no history ID, because a client stays with one cluster or fleet.
-      return await this.#request(after, isFirst ? this.#options.history : undefined, isFollowing);
+      return await (isFirst ? this.#requestFirst(after) : this.#request({ after }, isFollowing));
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!isFollowing || !isWalraftError(error) || error.retry === "never") throw error;
@@ -179,27 +179,45 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     }
   }
 
+  async #requestFirst(after: string | undefined): Promise<ChangeBatch<Tables>> {
+    try {
+      return await this.#request({ after, history: this.#options.history }, false);
+    } catch (error) {
+      if (!isWalraftError(error, "bad_request") || error.details.field !== "query.history") throw error;
+    }
+    // Nodes before version 0.8 cannot compare the IDs. A foreign position must not acknowledge a consumer's changes.
+    const { position, index, history } = await this.#request(
+      { consumer: undefined, until: undefined },
+      false,
+    );
+    if (history === undefined || history === this.#options.history || /^0+$/.test(after ?? "0")) {
+      return await this.#request({ after }, false);
+    }
+    const reset: ChangeReset = { op: "reset", reason: "replaced", index, position, history };
+    return { changes: [reset], position, history, index, more: false };
+  }
+
+  /** @param parameters they override the feed's options */
   async #request(
-    after: string | undefined,
-    history: string | undefined,
+    parameters: Pick<ChangesOptions, "after" | "history" | "consumer" | "until">,
     waits: boolean,
   ): Promise<ChangeBatch<Tables>> {
     const { runner, path, defaults } = this.#target;
     const { until, tables = [], limit, integers, timeoutMs = defaults.timeoutMs, signal } = this.#options;
     const waitMs = waits ? WAIT_MS : 0;
     const given = {
-      after,
-      history,
       until,
       limit,
       wait_ms: waitMs,
       consumer: this.#options.consumer,
       timeout_ms: toNodeTimeoutMs(timeoutMs),
+      ...parameters,
     };
     const query = new URLSearchParams(tables.map((table) => ["table", table]));
     for (const [name, value] of Object.entries(given)) {
       if (value !== undefined) query.set(name, String(value));
     }
+    let clusterId: string | undefined;
     const response = await runner.run({
       method: "GET",
       path: `${path}/changes?${query}`,
@@ -211,8 +229,12 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       patienceMs: PATIENCE_MS,
       waits,
       signal,
+      onNode: (_url, { known }) => clusterId = known.id,
     });
-    return toBatch(response, integers === "bigint") as unknown as ChangeBatch<Tables>;
+    // Nodes before version 0.8 omit the history ID, which is their cluster's ID.
+    return toBatch({ history: clusterId, ...response }, integers === "bigint") as unknown as ChangeBatch<
+      Tables
+    >;
   }
 }
 

@@ -158,6 +158,28 @@ Deno.test("a long poll ends at a write, at its time limit, and when the node sto
     strictEqual((await (await stopped).json()).error.code, "stopping");
   }));
 
+Deno.test("an event stream whose URL has an outdated history ID resets only once", () =>
+  withCluster(1, async ({ db, cluster }, start) => {
+    const read = async (headers: Record<string, string>): Promise<{ id: string; reset?: string }> => {
+      const stop = new AbortController();
+      const init = { headers: { accept: "text/event-stream", ...headers }, signal: stop.signal };
+      const { body } = await httpOf(cluster)(`after=${start}&history=old`, init);
+      for await (const text of body!.pipeThrough(new TextDecoderStream())) {
+        const [, id, data] = /id: (.*)\ndata: (.*)\n/.exec(text) ?? [];
+        if (id === undefined) continue;
+        stop.abort();
+        return { id, ...JSON.parse(data!) };
+      }
+      throw new Error("The stream ended");
+    };
+    const first = await read({ "last-event-id": `${start}` });
+    strictEqual(first.reset, "replaced");
+    await db.execute("INSERT INTO t VALUES (1, 1)");
+    const second = await read({ "last-event-id": first.id });
+    strictEqual(second.reset, undefined);
+    strictEqual((await read({ "last-event-id": second.id })).reset, undefined);
+  }));
+
 Deno.test("an event stream follows changes, and resumes at Last-Event-ID", () =>
   withCluster(1, async ({ db, cluster }, start) => {
     const get = httpOf(cluster);

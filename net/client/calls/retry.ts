@@ -70,7 +70,7 @@ export function isHealthy(code: string): boolean {
 interface NodeFailure {
   readonly code: string;
   readonly message: string;
-  readonly details: Pick<ErrorDetails, "unrecognized" | "field">;
+  readonly details: Pick<ErrorDetails, "unrecognized">;
 }
 
 /**
@@ -78,8 +78,7 @@ interface NodeFailure {
  * fields, so only an older node can fail to recognize them. During an upgrade, another node may accept the
  * request.
  */
-export function isFromOlderNode({ code, message, details: { unrecognized, field } }: NodeFailure): boolean {
-  if (unrecognized === "query_parameter" && field === "query.history") return true;
+export function isFromOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
   if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";
   if (code === "method_not_allowed") return true;
   // Older nodes do not send `unrecognized`, so check the message.

@@ -34,9 +34,13 @@ export async function changes(exchange: Exchange): Promise<HttpResponse> {
   };
   const read: ReadAfter = (after, waitMs) => deps.changeWaits.read(node, { ...request, after }, waitMs);
   const history = node.clusterId;
-  const readFirst: ReadAfter = async (after, waitMs) => {
+  const readFirst = async (
+    after: string | undefined,
+    waitMs: Milliseconds,
+    stored: string = options.history ?? history,
+  ): Promise<ChangesResponse> => {
     // Position 0 is the empty database in every history.
-    if (after === undefined || /^0+$/.test(after) || (options.history ?? history) === history) {
+    if (after === undefined || /^0+$/.test(after) || stored === history) {
       return await read(after, waitMs);
     }
     // A foreign position must not acknowledge a consumer's changes.
@@ -45,8 +49,11 @@ export async function changes(exchange: Exchange): Promise<HttpResponse> {
   };
   if (isStream) {
     if (options.consumer !== undefined) throw streamHasNoConsumer();
-    const first = await readFirst(headers.get("last-event-id") || options.after, 0);
-    return deps.streams.respond(exchange, following(first, read, options.until, history));
+    // An EventSource reconnects with the same URL, so if the URL's history is outdated, the event IDs override it.
+    const [lastPosition, lastHistory] = headers.get("last-event-id")?.split("@") ?? [];
+    const first = await readFirst(lastPosition || options.after, 0, lastHistory);
+    const idSuffix = (options.history ?? history) === history ? "" : `@${history}`;
+    return deps.streams.respond(exchange, following(first, read, options.until, history, idSuffix));
   }
   const response = await readFirst(options.after, options.wait_ms);
   // The token or its signing key may have been removed during the wait.
@@ -62,6 +69,7 @@ function following(
   read: ReadAfter,
   until: number | undefined,
   history: string,
+  idSuffix: string,
 ): EventProducer {
   let last: Pick<ChangesResponse, "position" | "index" | "hasMore"> | undefined;
   return {
@@ -70,7 +78,7 @@ function following(
       const response = last === undefined ? first : await read(last.position, LIMITS.changeWaitMsMax);
       const { position, index, hasMore } = response;
       last = { position, index, hasMore };
-      return [{ id: position, data: spliceFields(response.fields, factsOf(response, history)) }];
+      return [{ id: position + idSuffix, data: spliceFields(response.fields, factsOf(response, history)) }];
     },
     // The request's signal ends a pending wait.
     close() {},

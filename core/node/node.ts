@@ -57,6 +57,7 @@ import type {
   DiffOptions,
   DiffResponse,
   PastChange,
+  Replacing,
   RestoreAsOfOptions,
   RestoreAsOfResponse,
   RollbackOptions,
@@ -445,10 +446,12 @@ export class Node implements NodeService {
   async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfResponse> {
     requireValidName(name);
     this.#requireDatabases("restore to a point in time");
-    const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
+    const { from = name, asOf, replace, keepAs, idempotencyKey, timeoutMs } = options;
+    const keeping = keepAs === undefined ? undefined : { keepAs };
+    const request = ["restore", from, pointInTimeOf(asOf), keeping ?? replace];
     return await this.#keyed.run(
-      { database: name, idempotencyKey, request: ["restore", from, pointInTimeOf(asOf), replace], timeoutMs },
-      (commit) => this.member.past.restore(name, options, commit),
+      { database: name, idempotencyKey, request, timeoutMs },
+      (commit) => this.member.past.restore(name, options, commit, keeping),
     );
   }
 
@@ -554,15 +557,15 @@ export class Node implements NodeService {
     name: string,
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: Milliseconds,
-    unchangedSince?: LogIndex,
+    replacing?: Replacing,
     idempotencyKey?: string,
     isUndone = false,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }> {
     requireValidName(name);
     const file = { bytes: 0, checksum: 0 };
     const parts = idempotencyKey === undefined ? chunks : checksummed(chunks, file);
-    return await this.member.uploads.restore(name, parts, timeoutMs, unchangedSince, (store) => {
-      const request = ["upload", file.bytes, file.checksum, unchangedSince, ...isUndone ? ["undone"] : []];
+    return await this.member.uploads.restore(name, parts, timeoutMs, replacing, (store) => {
+      const request = ["upload", file.bytes, file.checksum, replacing, ...isUndone ? ["undone"] : []];
       return this.#keyed.run(
         { database: name, idempotencyKey, request, timeoutMs },
         (commit) => store(isUndone ? markingUndone(commit) : commit),

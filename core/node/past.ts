@@ -20,11 +20,16 @@ import { fileChunks } from "../group/reads/file_view.ts";
 import { AmbiguousTime, timeAt } from "../group/reads/index_at.ts";
 import { droppedBeforeToken } from "../group/reads/name_history.ts";
 import { NOTHING, type ReadPath } from "../group/reads/read_path.ts";
-import type { Replacing, Storing, Uploads } from "../group/storage/uploads.ts";
+import type { Storing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
 import { presentAsView } from "../pages/database_header.ts";
 import { changeIndexOf } from "../pages/file_shape.ts";
-import type { PointInTimeInfo, RestoreAsOfOptions, RestoreAsOfResponse } from "../service/databases.ts";
+import type {
+  PointInTimeInfo,
+  Replacing,
+  RestoreAsOfOptions,
+  RestoreAsOfResponse,
+} from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
 import type { AsOf } from "../service/sql.ts";
 import { hiddenStates } from "./dropped_states.ts";

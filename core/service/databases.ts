@@ -70,7 +70,7 @@ export interface Databases {
   ): Promise<{ index: LogIndex; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }>;
   /**
    * Validates a `.db` file and atomically creates or replaces a database with it.
-   * @param unchangedSince the restore fails if the database changed after this index
+   * @param replacing by default, an existing database is replaced unconditionally
    * @param isUndone marks the database as a former version that a rollback replaced and kept under another
    * name
    */
@@ -78,7 +78,7 @@ export interface Databases {
     name: string,
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: Milliseconds,
-    unchangedSince?: LogIndex,
+    replacing?: Replacing,
     idempotencyKey?: string,
     isUndone?: boolean,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }>;
@@ -112,6 +112,14 @@ export interface Databases {
   checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointResponse>;
 }
 
+/**
+ * How an upload treats an existing database with the same name:
+ * - a log index: the database is replaced only if it has not changed since that index
+ * - `keepAs`: the database is kept under that name, as in a rollback
+ * - `dry_run`: the file is only validated, and the result's index is 0
+ */
+export type Replacing = LogIndex | { readonly keepAs: string } | "dry_run";
+
 export type BackupLevel = "linearizable" | "stale";
 
 export interface RestoreAsOfOptions {
@@ -120,6 +128,8 @@ export interface RestoreAsOfOptions {
   readonly asOf: AsOf;
   /** If false, the call fails with `database_exists` when the target exists. */
   readonly replace: boolean;
+  /** With `replace`, keeps the existing database under this name, as in a rollback. */
+  readonly keepAs?: string | undefined;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
   /** The time limit for each step, as in `restore`. */

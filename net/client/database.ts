@@ -540,19 +540,27 @@ export class Database {
    * newer data, set `ifUnchangedSince` to the `index` of an earlier result. The call then fails with
    * `database_exists` if the database has changed since that index. A value of 0 means that the database must
    * not exist. Set `undone` to mark the database as a copy saved by a rollback. Such a copy has paused
-   * timers, and wildcard patterns do not match it.
+   * timers, and wildcard patterns do not match it. `keepAs` keeps the existing database under an unused name, as
+   * `rollback` does. `dryRun` only checks that the file is valid and fits the quota.
    */
   async restore(
     source: RestoreSource,
-    options: CallOptions & { readonly ifUnchangedSince?: number; readonly undone?: boolean } = {},
+    options: CallOptions & {
+      readonly ifUnchangedSince?: number;
+      readonly undone?: boolean;
+      readonly keepAs?: string;
+      readonly dryRun?: boolean;
+    } = {},
   ): Promise<{ index: number; pages: number }> {
     checkOptions("restore", options);
-    const { timeoutMs = TRANSFER_MS_DEFAULT, ifUnchangedSince: since } = options;
+    const { timeoutMs = TRANSFER_MS_DEFAULT, ifUnchangedSince: since, keepAs } = options;
     const condition = since === undefined ? "" : `&if_unchanged_since=${since}`;
     const mark = options.undone === true ? "&undone=true" : "";
+    const keep = keepAs === undefined ? "" : `&keep_as=${encodeURIComponent(keepAs)}`;
+    const dryRun = options.dryRun ? "&dry_run=true" : "";
     const response = await this.#runner.run({
       method: "PUT",
-      path: `${this.#path}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${condition}${mark}`,
+      path: `${this.#path}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${condition}${mark}${keep}${dryRun}`,
       body: () => typeof source === "function" ? source() : source,
       contentType: "application/vnd.sqlite3",
       destroys: true,
@@ -573,9 +581,9 @@ export class Database {
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
     checkOptions("restoreAsOf", options);
-    const { from, replace = false, ...rest } = options;
+    const { from, replace = false, keepAs, ...rest } = options;
     return toRestoreAsOfResult(
-      await this.#make("restore", { as_of: toPointInTime(asOf), from, replace }, rest),
+      await this.#make("restore", { as_of: toPointInTime(asOf), from, replace, keep_as: keepAs }, rest),
     );
   }
 

@@ -19,6 +19,7 @@ import type {
   DiffOptions,
   DiffResponse,
   PastChange,
+  Replacing,
   RestoreAsOfOptions,
   RestoreAsOfResponse,
   RollbackOptions,
@@ -221,9 +222,9 @@ export class FakeNodeService implements NodeService {
     name: string,
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: number,
-    unchangedSince?: number,
+    replacing?: Replacing,
   ): Promise<{ index: number; pages: number; pageSize: number }> {
-    const condition = unchangedSince === undefined ? "" : `, ${unchangedSince}`;
+    const condition = replacing === undefined ? "" : `, ${JSON.stringify(replacing)}`;
     this.calls.push(`restore(${name}, ${timeoutMs}${condition})`);
     this.#throwFailure();
     const bytes: number[] = [];

@@ -9,6 +9,7 @@ import type { Commit, FinalCall } from "../final_call.ts";
 import type { LeaderCalls } from "../group_calls.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Quotas } from "../quotas/quotas.ts";
+import type { Replacing } from "../../service/databases.ts";
 
 interface UploadsDeps {
   readonly disk: Disk;
@@ -24,13 +25,6 @@ interface RestoredFile {
   readonly pages: number;
   readonly pageSize: number;
 }
-
-/**
- * How an upload treats an existing database with the same name. If the value is a log index, the database is
- * replaced only if it has not changed since that index. If the value has `keepAs`, the existing database is
- * kept under that name.
- */
-export type Replacing = LogIndex | { readonly keepAs: string };
 
 /**
  * A callback that runs when the file is complete. It must call `store` to replicate the file, unless an
@@ -105,6 +99,7 @@ export class Uploads {
           this.#checkMsMax(path),
         );
         quotas.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
+        if (replacing === "dry_run") return { index: 0, pages: pageCount, pageSize };
         return await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing, commit);
       });
     } finally {
@@ -135,7 +130,7 @@ export class Uploads {
     pageSize: number,
     pageCount: number,
     timeoutMs: Milliseconds,
-    replacing: Replacing | undefined,
+    replacing: Exclude<Replacing, "dry_run"> | undefined,
     commit: Commit,
   ): Promise<RestoredFile> {
     const { disk, calls, clock } = this.#deps;

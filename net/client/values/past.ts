@@ -24,6 +24,8 @@ export interface RestoreAsOfOptions extends CallOptions {
    * fail with `database_exists`.
    */
   readonly replace?: boolean;
+  /** With `replace`, keeps the existing database under this unused name, as `rollback` does. */
+  readonly keepAs?: string;
 }
 
 export interface BranchOptions extends CallOptions {

@@ -385,6 +385,7 @@ Deno.test("a client cannot copy or diff a database that it may not read", async 
   const node = access.nodeFor({ id: undefined, role: "client", grants });
   const options = { from: "blog", asOf: { wallMs: Infinity }, replace: true, timeoutMs: 1_000 };
   equal(await codeOf(cluster, () => node.restoreAsOf("shop", options)), "forbidden");
+  equal(await codeOf(cluster, () => node.restore("shop", bytes(), 1_000, { keepAs: "copy" })), "forbidden");
   for (const [target, keepAs] of [[PAST, "copy"], [{ database: "blog" }, "shop"]] as const) {
     equal(
       await codeOf(cluster, () => node.rollback("shop", { target, keepAs, timeoutMs: 1_000 })),

@@ -151,6 +151,7 @@ Deno.test("each method reaches the node only for the callers that may use it, an
 Deno.test("a call that involves a second database needs a permission for that one too", async () => {
   const cases = [
     ["restoreAsOf", { from: "blog", asOf: {} }, "call", "read", "schema"],
+    ["restoreAsOf", { keepAs: "blog", asOf: {} }, "write", "schema", "schema"],
     ["diff", { from: "blog" }, "call", "read", "read"],
     ["branch", { name: "blog" }, "write", "schema", "read"],
     ["rollback", { keepAs: "blog", target: { index: 1 } }, "write", "schema", "schema"],

@@ -278,7 +278,12 @@ const OVERRIDES: {
       },
     });
   },
+  restore({ node, principal }, name, chunks, timeoutMs, replacing, ...rest) {
+    if (typeof replacing === "object") requireMayKeepAs(principal, replacing.keepAs);
+    return node.restore(name, chunks, timeoutMs, replacing, ...rest);
+  },
   restoreAsOf(client, name, options) {
+    if (options.keepAs !== undefined) requireMayKeepAs(client.principal, options.keepAs);
     requirePermission(client.principal, "read", options.from ?? name);
     return client.node.restoreAsOf(name, { ...options, asOf: client.limit(options.asOf) });
   },
@@ -298,13 +303,7 @@ const OVERRIDES: {
   rollback(client, name, options) {
     const { node, principal } = client;
     const { keepAs, target } = options;
-    if (!may(principal, "schema", keepAs)) {
-      const way = "choose a name that it may create, or restore with replace, which keeps no copy";
-      throw forbidden(
-        `keep the current state as database ${keepAs}`,
-        `schema permission on that name; ${way}`,
-      );
-    }
+    requireMayKeepAs(principal, keepAs);
     if ("database" in target) requirePermission(principal, "schema", target.database);
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
   },
@@ -318,6 +317,12 @@ const OVERRIDES: {
     });
   },
 };
+
+function requireMayKeepAs(principal: Principal, keepAs: string): void {
+  if (may(principal, "schema", keepAs)) return;
+  const way = "choose a name that it may create, or restore with replace, which keeps no copy";
+  throw forbidden(`keep the current state as database ${keepAs}`, `schema permission on that name; ${way}`);
+}
 
 /** Returns the node, restricted to one client's permissions. Every call from every protocol is authorized here. */
 export function grantedNode(

@@ -141,6 +141,7 @@ export const ROUTES: readonly Route[] = [
       ...BODY,
       ...CHANGE,
       "database_exists",
+      "database_not_found",
       "statement_refused",
       "database_full",
       "database_file_invalid",

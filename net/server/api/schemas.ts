@@ -226,6 +226,9 @@ export const RestoreAsOfRequestBody = z.strictObject({
   replace: z.boolean().default(false).describe(
     "If true, replace an existing database with this name. Otherwise, an existing database is an error",
   ),
+  keep_as: DatabaseName.optional().describe(
+    "With `replace`, keeps the existing database under this unused name, as a rollback does",
+  ),
   timeout_ms: TimeoutMs,
 });
 
@@ -402,6 +405,12 @@ export const CallQuery = z.strictObject({
 
 export const RestoreQuery = TimeoutQuery.extend({
   if_unchanged_since: Index.optional(),
+  keep_as: DatabaseName.optional().describe(
+    "Keeps the existing database under this unused name, as a rollback does",
+  ),
+  dry_run: z.enum(["true", "false"]).optional().describe(
+    "Only checks that the file is valid and fits the quota. Nothing changes, and the response's index is 0",
+  ),
   undone: z.enum(["true", "false"]).optional().describe(
     "Marks the database as a copy that a rollback kept, like the undone flag in the list of databases. " +
       "Its timers are paused, and patterns such as customer-* skip it",

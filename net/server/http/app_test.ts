@@ -308,6 +308,12 @@ Deno.test("restore streams the body into the node", async () => {
   assert.deepEqual(fixture.node.calls, ["restore(up, 30000)", "restore(up, 30000, 16)"]);
   const json = await errorOf(fixture, { method: "PUT", target: "/v1/databases/up", body: "{}" });
   assert.equal(json.code, "unsupported_media_type");
+  for (
+    const query of ["keep_as=a&dry_run=true", "keep_as=a&undone=true", "dry_run=true&if_unchanged_since=0"]
+  ) {
+    const error = await errorOf(fixture, { method: "PUT", target: `/v1/databases/up?${query}`, headers });
+    assert.equal(error.code, "bad_request");
+  }
 });
 
 Deno.test("restore stops at the upload limit, and when the client stops sending", async () => {

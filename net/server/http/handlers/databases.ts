@@ -1,6 +1,6 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import type { DatabaseDescription, Databases } from "../../../../core/service/databases.ts";
+import type { DatabaseDescription, Databases, Replacing } from "../../../../core/service/databases.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
   BackupQuery,
@@ -132,7 +132,8 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
 /** `PUT /v1/databases/{database}` */
 export async function restore(exchange: Exchange): Promise<HttpResponse> {
   const { node, database: name, adminKey: idempotencyKey } = exchange;
-  const { timeout_ms: timeoutMs, if_unchanged_since: unchangedSince, undone } = exchange.query(RestoreQuery);
+  const query = exchange.query(RestoreQuery);
+  const replacing = replacingOf(query);
   const type = mediaType(exchange.request.headers.get("content-type"));
   if (!UPLOAD_TYPES.has(type)) {
     throw new NodeError(
@@ -144,15 +145,29 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
   const { index, pages, pageSize } = await node.restore(
     name,
     parts,
-    timeoutMs,
-    unchangedSince,
-    idempotencyKey,
-    undone === "true",
+    query.timeout_ms,
+    replacing,
+    replacing === "dry_run" ? undefined : idempotencyKey,
+    query.undone === "true",
   );
   return exchange.respond(
     200,
     { index, pages, page_size: pageSize } satisfies ResponseBody<"RestoreAnswer">,
     index,
+  );
+}
+
+function replacingOf(query: Output<typeof RestoreQuery>): Replacing | undefined {
+  const { if_unchanged_since: since, keep_as: keepAs } = query;
+  const isDryRun = query.dry_run === "true";
+  if (!isDryRun && keepAs === undefined) return since;
+  if (since === undefined && query.undone !== "true") {
+    if (keepAs === undefined) return "dry_run";
+    if (!isDryRun) return { keepAs };
+  }
+  throw new NodeError(
+    "bad_request",
+    "Cannot combine keep_as or dry_run with each other, with if_unchanged_since or with undone",
   );
 }
 

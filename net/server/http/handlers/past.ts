@@ -15,13 +15,17 @@ import type { HttpResponse } from "../http_message.ts";
 
 /** `POST /v1/databases/{database}/restore` */
 export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
-  const { as_of: pointInTime, from, replace, timeout_ms: timeoutMs } = await exchange.body(
+  const { as_of: pointInTime, from, replace, keep_as: keepAs, timeout_ms: timeoutMs } = await exchange.body(
     RestoreAsOfRequestBody,
   );
+  if (keepAs !== undefined && !replace) {
+    throw new NodeError("bad_request", "Cannot use `keep_as` without `replace`", { field: "keep_as" });
+  }
   const options = {
     from,
     asOf: toAsOf(pointInTime),
     replace,
+    keepAs,
     idempotencyKey: exchange.adminKey,
     timeoutMs,
   };

@@ -32,8 +32,13 @@ async function run(node: NodeProcess, ...args: string[]): Promise<string> {
 }
 
 /** Restores the source, checks the old positions, and returns a position in the new log. */
-async function restore(node: NodeProcess, source: string, old: readonly number[]): Promise<number> {
-  await run(node, "restore", "--all", source);
+async function restore(
+  node: NodeProcess,
+  source: string,
+  old: readonly number[],
+  ...flags: string[]
+): Promise<number> {
+  await run(node, "restore", "--all", source, ...flags);
   const db = shopOn(node);
   const position = await insert(db, 30);
   await insert(db, 30);
@@ -69,6 +74,7 @@ Deno.test("restore --all makes earlier positions cause a reset, however far the 
   await lost.ready();
   await shopOn(original).execute("CREATE TABLE sale (id INTEGER PRIMARY KEY)");
   await shopOn(original).consumers.create("search");
+  await connect(original.url).database("stock").execute("CREATE TABLE item (a)");
   const positions = [await insert(shopOn(original), 30)];
   await connect(original.url).setQuota("shop", { sizeBytes: 4096 * 100 });
 
@@ -100,10 +106,19 @@ Deno.test("restore --all makes earlier positions cause a reset, however far the 
     match(await run(follower, "diff", `shop@${position}`), /\b33\b/);
   });
   for (const source of [backup, archive]) {
-    await test.step(`again from the ${source === backup ? "backup" : "archive"}, after a client created a database`, async () => {
+    await test.step(`again from the ${source === backup ? "backup" : "archive"}, after a client's write`, async () => {
       await using cluster = await ProcessCluster.start(1, OPTIONS);
-      await connect(cluster.nodes[0]!.url).createDatabase("shop");
+      await cluster.nodes[0]!.execute("CREATE TABLE early (a)");
       positions.push(await restore(cluster.nodes[0]!, source, positions));
     });
   }
+  await test.step("from the archive, if only the second run has --replace", async () => {
+    await using cluster = await ProcessCluster.start(1, OPTIONS);
+    const node = cluster.nodes[0]!;
+    const stock = connect(node.url).database("stock");
+    for (const table of ["a", "b"]) await stock.execute(`CREATE TABLE ${table} (a)`);
+    const { stderr } = await walraft(["restore", "--all", archive, "--url", node.url]);
+    match(stderr, /would discard the history of stock[^]*Not restored: stock\./);
+    await restore(node, archive, positions, "--replace");
+  });
 });

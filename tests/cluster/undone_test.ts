@@ -94,8 +94,7 @@ Deno.test("restore --all keeps the mark and the paused timers, from an archive a
   const client = clientOf(cluster);
   for (const source of [archive, backup]) {
     const { code, err } = await restore(cluster, ["--all", source, "--replace", "--keep-copy=false"]);
-    // The second restore finds databases whose history is retained.
-    deepStrictEqual([code, err.replace(/^Warning: this cluster keeps its log indexes.*\n/, "")], [0, ""]);
+    deepStrictEqual([code, err], [0, ""]);
     deepStrictEqual(await undoneIn(client), ["team-kept"]);
     const { length } = await items(client, "team-a");
     await eventually(

@@ -12,12 +12,11 @@ import { savedOrigin, saveOrigin } from "./backup_origin.ts";
 import { statOf } from "./file_stream.ts";
 import { inClusterOf, ownClusterOf, saveOtherSettings, settingsFileOf } from "./fleet_backup.ts";
 import { findReplaced, FleetRestore } from "./fleet_restore.ts";
-import { leaveUsedIndexes } from "./index_range.ts";
+import { RangeChange } from "./index_range.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
-import { once } from "./once.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
-import { replaceDatabase } from "./kept_copy.ts";
+import { type Destination, replaceDatabase } from "./kept_copy.ts";
 import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
@@ -107,13 +106,12 @@ async function restoreDirectory(options: Connected<CopyOptions>, given: ClientCo
   const fleet = await FleetRestore.open(given);
   const copies = fleet === undefined ? found : await withOwnSettings(found, options.path, fleet.cluster);
   const context = fleet?.context ?? given;
-  const names = copies.map(({ name }) => name);
+  const names = new Set(copies.map(({ name }) => name));
   // A cluster of a fleet has its revocations from the start, and a restore keeps them.
-  const hadNoSettings = names.includes(SETTINGS_DATABASE) &&
+  const hadNoSettings = names.has(SETTINGS_DATABASE) &&
     (fleet !== undefined || await lacksSettings(context));
-  const begin = once(() =>
-    leaveUsedIndexes({ names, replace: options.replace, origin: origin?.clusterId }, context)
-  );
+  const includes = (name: string): boolean => names.has(name);
+  const range = new RangeChange({ ...options, includes, origin: origin?.clusterId }, context);
   await fleet?.copyRevocations();
   const restored: Copy[] = [];
   let triedCount = 0;
@@ -132,7 +130,7 @@ async function restoreDirectory(options: Connected<CopyOptions>, given: ClientCo
     // Restoring the other databases can make the nodes create the settings database.
     const replace = options.replace ||
       (name === SETTINGS_DATABASE && hadNoSettings && await lacksTokensAndQuotas(context));
-    const summary = await restoreFile(copy, { ...options, replace }, context, begin);
+    const summary = await restoreFile(copy, { ...options, replace }, context, range);
     restored.push(copy);
     return summary;
   }).finally(async () => {
@@ -155,15 +153,12 @@ async function withOwnSettings(
   return [...copies.filter(({ name }) => name !== SETTINGS_DATABASE), { name: SETTINGS_DATABASE, file }];
 }
 
-/**
- * @param begin called after the checks, and before the upload
- * @returns a message that describes the outcome
- */
+/** @returns a message that describes the outcome */
 async function restoreFile(
   { name, file }: Copy,
   { database, replace, keepCopy, timeoutMs }: Connected<CopyOptions>,
   context: ClientContext,
-  begin?: () => Promise<void>,
+  range?: RangeChange,
 ): Promise<string> {
   const source = await openSource(file, context);
   await checkSource(source, context);
@@ -177,16 +172,17 @@ async function restoreFile(
     );
   };
   const first = await check();
-  await begin?.();
+  await range?.before(name, file);
   // The index is outdated if a new range has begun.
-  const { bytes: old, index } = begin !== undefined && first.index > 0 ? await check() : first;
+  const { bytes: old, index } = range !== undefined && first.index > 0 ? await check() : first;
   const ifUnchangedSince = replace ? undefined : index;
   const isUndone = database === undefined && await hasUndoneMarker(file);
-  const send = (to: string, from: Source) =>
+  const send = ({ name: to, keeping }: Destination, from: Source) =>
     uploadWithMark(
       to,
-      isUndone,
-      (mark) => upload(context.client, to, from, { timeoutMs, ifUnchangedSince, ...mark }, context),
+      isUndone && keeping === undefined,
+      (mark) =>
+        upload(context.client, to, from, { timeoutMs, ifUnchangedSince, ...mark, ...keeping }, context),
       context,
     );
   const hasTables = old !== undefined;

@@ -7,7 +7,7 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { savedOrigin } from "./backup_origin.ts";
 import { runRestore } from "./copy_databases.ts";
 
-interface Scene extends Pick<ClientCluster, "client" | "db"> {
+interface Scene extends Pick<ClientCluster, "client" | "cluster" | "db"> {
   readonly directory: string;
   /** Restores a backup that has these databases, and returns standard error. */
   restore(names: readonly string[], replace: boolean): Promise<string>;
@@ -34,7 +34,7 @@ function scene(name: string, retainMs: number, body: (scene: Scene) => Promise<v
       return context.output.err;
     };
     const hasNewRange = async (): Promise<boolean> => (await client.cluster()).commitIndex > 2 ** 40;
-    await cluster.finish(body({ client, db, directory, restore, hasNewRange }));
+    await cluster.finish(body({ client, cluster, db, directory, restore, hasNewRange }));
     await cluster.close();
   });
 }
@@ -54,41 +54,61 @@ scene("changes nothing if it rejects every database", 0, async ({ client, db, di
   await unchanged(() => restore(["main", "_walraft"], false));
 });
 
-scene("can be undone within --retain", HOUR_MS, async ({ db, restore }) => {
-  const { index } = await db.execute("CREATE TABLE t AS SELECT 1 AS a");
-  match(await restore(["main"], true), KEEPS_MAIN);
-  await db.rollback({ asOf: index });
+scene("starts a new range if it replaces a database, and can be undone", HOUR_MS, async (scene) => {
+  const { db, restore, hasNewRange } = scene;
+  await db.execute("CREATE TABLE t (a)");
+  await db.consumers.create("search");
+  await db.execute("INSERT INTO t VALUES (1)");
+  const [, to = ""] = /^Warning: [^\n]* kept as database (\S+)\. /.exec(await restore(["main"], true)) ?? [];
+  ok(await hasNewRange());
+  await db.rollback({ to });
   deepStrictEqual((await db.query("SELECT a FROM t")).rows, [{ a: 1 }]);
 });
 
-scene("keeps the history of a database whose tables were dropped", HOUR_MS, async ({ db, restore }) => {
-  const { index } = await db.execute("CREATE TABLE t AS SELECT 1 AS a");
-  await db.execute("DROP TABLE t");
+scene("changes nothing if the node rejects every file", 0, async ({ client, directory, restore }) => {
+  await client.setQuota("large", { sizeBytes: 4_096 });
+  {
+    using file = new DatabaseSync(`${directory}/corrupt.db`);
+    file.exec("PRAGMA synchronous = OFF; CREATE TABLE t (a)");
+  }
+  Deno.writeFileSync(`${directory}/corrupt.db`, Deno.readFileSync(`${directory}/corrupt.db`).fill(7, 4_096));
+  const { commitIndex } = await client.cluster();
+  await rejects(restore(["large"], false), /2 of 2 databases failed/);
+  strictEqual((await client.cluster()).commitIndex, commitIndex);
+  await rejects(restore(["valid"], false), /2 of 3 databases failed/);
+  ok((await client.describeDatabase("valid")).index > 2 ** 40);
+});
+
+scene("keeps the history of a database whose tables were dropped", HOUR_MS, async (scene) => {
+  const { client, cluster, db, restore } = scene;
+  // The client's idempotency keys would add a table.
+  const { index } = await cluster.write(1, "CREATE TABLE t AS SELECT 1 AS a");
+  for (const sql of ["DROP TABLE t", "VACUUM"]) await cluster.write(1, sql);
+  strictEqual((await client.describeDatabase("main")).pages, 1);
   match(await restore(["shop"], false), KEEPS_MAIN);
   deepStrictEqual((await db.query("SELECT a FROM t", [], { asOf: index })).rows, [{ a: 1 }]);
 });
 
-scene("starts a new range only if it replaces every database, without consumers", 0, async (scene) => {
-  const { client, db, restore, hasNewRange } = scene;
+scene("keeps the range without --retain only for another database's consumer", 0, async (scene) => {
+  const { db, restore, hasNewRange } = scene;
   await db.execute("CREATE TABLE t (a)");
-  match(await restore(["shop"], true), KEEPS_MAIN);
+  await db.execute("INSERT INTO t VALUES (1)");
   await db.consumers.create("search");
-  match(await restore(["main"], true), KEEPS_MAIN);
+  match(await restore(["shop"], true), KEEPS_MAIN);
   ok(!await hasNewRange());
-  await client.database("main").consumers.delete("search");
+  await db.consumers.delete("search");
   strictEqual(await restore([], true), "");
   ok(await hasNewRange());
 });
 
-scene(
-  "starts a new range if no database has had tables",
-  HOUR_MS,
-  async ({ client, restore, hasNewRange }) => {
-    await client.createDatabase("shop");
-    strictEqual(await restore(["shop"], false), "");
-    ok(await hasNewRange());
-  },
-);
+scene("starts a new range if every earlier state is empty", HOUR_MS, async (scene) => {
+  const { client, db, restore, hasNewRange } = scene;
+  await client.createDatabase("shop");
+  await client.createDatabase("other");
+  await db.execute("CREATE TABLE early (a)");
+  strictEqual(await restore(["shop"], false), "");
+  ok(await hasNewRange());
+});
 
 Deno.test("version 1 of a backup's origin file stays readable", async () => {
   const directory = await Deno.makeTempDir();

@@ -13,13 +13,25 @@ import type { ClientContext } from "../connection/client_command.ts";
 import { saveDatabase } from "./save_database.ts";
 import { shellQuote } from "./shell_word.ts";
 import { rereadable, type Source } from "./source.ts";
-import { findContent } from "./upload.ts";
 
 /** The errors of a token, a database or an older node that permits no rollback. */
 const NO_ROLLBACK = ["forbidden", "statement_refused", "bad_request", "not_found", "database_not_found"];
 
+/** Where the new contents go. */
+export interface Destination {
+  readonly name: string;
+  /** Client options that keep the replaced database, or that create `name` only if it is unused, with paused timers. */
+  readonly keeping?: { readonly keepAs: string } | { readonly ifUnchangedSince: 0; readonly undone: true };
+}
+
 interface Replacement<Result> {
   readonly database: string;
+  readonly timeoutMs: number;
+  /** It may be called several times. */
+  readonly send: (to: Destination) => Promise<Result>;
+}
+
+interface FileReplacement<Result> extends Omit<Replacement<Result>, "send"> {
   /** Whether the database has tables now. */
   readonly hasTables: boolean;
   /** Default: true. */
@@ -27,26 +39,37 @@ interface Replacement<Result> {
   /** Whether the replacement must be reversible if the cluster has `--retain`. */
   readonly keepsHistory?: boolean;
   readonly source: Source;
-  readonly timeoutMs: number;
-  /** Uploads the source under the given name. */
-  readonly send: (name: string, source: Source) => Promise<Result>;
+  readonly send: (to: Destination, source: Source) => Promise<Result>;
 }
 
 /** Replaces a database with a SQLite file. If it keeps a copy, it prints a warning. */
 export async function replaceDatabase<Result>(
-  replacement: Replacement<Result>,
+  replacement: FileReplacement<Result>,
   context: ClientContext,
 ): Promise<Result> {
-  const { database, hasTables, keepCopy = true, timeoutMs, send } = replacement;
-  if (!hasTables || !keepCopy) return await send(database, replacement.source);
+  const { database, hasTables, keepCopy = true, keepsHistory = false, timeoutMs, send } = replacement;
   const isEmpty = lacksTables(replacement.source.header);
-  if (!isEmpty && !await wouldLoseHistory(replacement, context)) {
-    return await send(database, replacement.source);
+  if (!hasTables || !keepCopy || !(isEmpty || (keepsHistory && await wouldLoseHistory(database, context)))) {
+    return await send({ name: database }, replacement.source);
   }
+  using source = await rereadable(replacement.source);
+  return await replaceKeepingCopy({ database, timeoutMs, send: (to) => send(to, source) }, isEmpty, context);
+}
+
+/**
+ * Replaces an existing database, and prints a warning that names its copy.
+ * @param isEmpty whether the reason is a source without tables, rather than `--retain`
+ */
+export async function replaceKeepingCopy<Result>(
+  replacement: Replacement<Result>,
+  isEmpty: boolean,
+  context: ClientContext,
+): Promise<Result> {
+  const { database, timeoutMs, send } = replacement;
   const { client, output } = context;
   // An upload never follows a move, so this fails before a copy is left in the wrong cluster.
   const { routes } = Client.depsOf(client).runner.router;
-  if (routes.of(database) !== routes.home) return await send(database, replacement.source);
+  if (routes.of(database) !== routes.home) return await send({ name: database });
   const reason = isEmpty ? "the source has no tables" : "the cluster has --retain but no archive";
   const warn = (where: string, undo: string): void =>
     output.stderr(
@@ -54,18 +77,13 @@ export async function replaceDatabase<Result>(
         "Pass --keep-copy=false to keep nothing. " +
         `To undo the replacement, run walraft ${undo}\n`,
     );
-  using source = await rereadable(replacement.source);
-  try {
-    const { result, keptAs } = await swapIn({ ...replacement, source }, context);
-    warn(`as database ${keptAs}`, `rollback ${database} --to ${keptAs}`);
-    return result;
-  } catch (error) {
-    if (!isWalraftError(error) || !NO_ROLLBACK.includes(error.code)) throw error;
+  const kept = await keepAsDatabase(replacement, context);
+  if ("keptAs" in kept) {
+    warn(`as database ${kept.keptAs}`, `rollback ${database} --to ${kept.keptAs}`);
+    return kept.result;
   }
-  const saved = isEmpty
-    ? await saveCopy(database, timeoutMs, context)
-    : { problem: "the token or the cluster permits no rollback" };
-  const result = await send(database, source);
+  const saved = isEmpty ? await saveCopy(database, timeoutMs, context) : kept;
+  const result = await send({ name: database });
   if ("file" in saved) {
     warn(`in the file ${saved.file}`, `restore ${database} ${shellQuote(saved.file)} --replace`);
   } else {
@@ -78,11 +96,11 @@ export async function replaceDatabase<Result>(
 }
 
 /** An archive keeps a replaced database. The Raft log keeps only one that a rollback has renamed. */
-async function wouldLoseHistory(
-  { database, keepsHistory }: Replacement<unknown>,
+export async function wouldLoseHistory(
+  database: string,
   { client, signal }: ClientContext,
 ): Promise<boolean> {
-  if (keepsHistory !== true || database === SETTINGS_DATABASE) return false;
+  if (database === SETTINGS_DATABASE) return false;
   try {
     const { retainMs = 0, archive } = await client.cluster({ signal });
     return retainMs > 0 && archive === undefined;
@@ -113,24 +131,48 @@ async function saveCopy(
   return { problem };
 }
 
-/** Uploads the source under an unused name, and atomically swaps the two names. */
+/** Tries names for the copy until the leader accepts one. Long database names share them, because they are truncated. */
+async function keepAsDatabase<Result>(
+  replacement: Replacement<Result>,
+  context: ClientContext,
+): Promise<{ readonly result: Result; readonly keptAs: string } | { readonly problem: string }> {
+  const { database: name, send } = replacement;
+  let isOlderNode = false;
+  for (let count = 1;; count++) {
+    const keepAs = undoneName(name, Date.now(), count);
+    try {
+      const result = await send({ name, keeping: { keepAs } }).catch((error) => {
+        if (
+          !isWalraftError(error, "bad_request") || !/^(?:query\.)?keep_as$/.test(error.details.field ?? "")
+        ) throw error;
+        isOlderNode = true;
+        return swapIn(replacement, keepAs, context);
+      });
+      return { result, keptAs: keepAs };
+    } catch (error) {
+      if (!isWalraftError(error) || error.mayHaveCommitted) throw error;
+      if (NO_ROLLBACK.includes(error.code)) {
+        return { problem: "the token or the cluster permits no rollback" };
+      }
+      // The temporary name has the default quota, which may be smaller than the database's own.
+      if (isOlderNode && error.code === "database_full") return { problem: error.message };
+      if (error.code !== "database_exists") throw error;
+    }
+  }
+}
+
+/** For nodes before version 0.8: creates the new database under the copy's name, and atomically swaps the two names. */
 async function swapIn<Result>(
-  { database, source, timeoutMs, send }: Replacement<Result>,
+  { database, timeoutMs, send }: Replacement<Result>,
+  keptAs: string,
   { client, signal }: ClientContext,
-): Promise<{ readonly result: Result; readonly keptAs: string }> {
+): Promise<Result> {
   const call = { timeoutMs, signal };
-  let keptAs: string;
-  let count = 1;
-  do keptAs = undoneName(database, Date.now(), count++); while (
-    (await findContent(client, keptAs, call)).index > 0
-  );
-  const result = await send(keptAs, source);
+  const result = await send({ name: keptAs, keeping: { ifUnchangedSince: 0, undone: true } });
   try {
     await client.database(database).rollback({ to: keptAs, keepAs: keptAs, ...call });
   } catch (error) {
-    // After any other error, the swap may have happened, and that name would then hold the tables.
-    const isRejected = isWalraftError(error) && !error.mayHaveCommitted && NO_ROLLBACK.includes(error.code);
-    if (isRejected) {
+    if (isWalraftError(error) && !error.mayHaveCommitted) {
       await client.dropDatabase(keptAs, call).catch(() => {});
       throw error;
     }
@@ -138,5 +180,5 @@ async function swapIn<Result>(
       `its tables are now in either ${database} or ${keptAs}`;
     throw new Error(message, { cause: error });
   }
-  return { result, keptAs };
+  return result;
 }

@@ -45,6 +45,15 @@ async function withScene(run: (scene: Scene) => Promise<void>): Promise<void> {
     }));
 }
 
+function forbidCopies(cluster: Scene["cluster"]): void {
+  const node = cluster.node(1);
+  const restore = node.restore.bind(node);
+  node.restore = (...given) =>
+    typeof given[3] === "object"
+      ? Promise.reject(new NodeError("forbidden", "Cannot keep it"))
+      : restore(...given);
+}
+
 const DUMP = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n";
 
 Deno.test("a dump that ends in ROLLBACK replaces nothing", () =>
@@ -77,7 +86,7 @@ Deno.test("a source without tables leaves a copy, which the warning names", () =
 
 Deno.test("the copy is a local file if the cluster permits no rollback", () =>
   withScene(async ({ client, cluster, directory, replace, tablesOf }) => {
-    cluster.node(1).rollback = () => Promise.reject(new NodeError("forbidden", "Cannot roll back"));
+    forbidCopies(cluster);
     using cleanup = new DisposableStack();
     cleanup.adopt(Deno.cwd(), Deno.chdir);
     Deno.chdir(directory);
@@ -90,7 +99,7 @@ Deno.test("the copy is a local file if the cluster permits no rollback", () =>
 
 Deno.test("the copy is in the temporary directory if the current one is not writable, or is omitted", () =>
   withScene(async ({ client, cluster, directory, replace, tablesOf }) => {
-    cluster.node(1).rollback = () => Promise.reject(new NodeError("forbidden", "Cannot roll back"));
+    forbidCopies(cluster);
     using cleanup = new DisposableStack();
     cleanup.adopt(Deno.cwd(), Deno.chdir);
     // Unlike a read-only directory, a removed one is not writable for root either.

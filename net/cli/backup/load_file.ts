@@ -4,7 +4,7 @@ import { importIntoNew, type ImportResult } from "../../client/tabular/import_ro
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";
-import { replaceDatabase } from "./kept_copy.ts";
+import { type Destination, replaceDatabase } from "./kept_copy.ts";
 import { buildNativeFile, type ScriptOutcome, sendScript } from "./load_script.ts";
 import { otherFormat } from "./other_formats.ts";
 import { shellQuote } from "./shell_word.ts";
@@ -190,6 +190,7 @@ function uploadFile(
   context: ClientContext,
 ): Promise<Uploaded> {
   const options = { timeoutMs, ifUnchangedSince: replace ? undefined : index };
-  const send = (name: string, file: Source) => upload(context.client, name, file, options, context);
+  const send = ({ name, keeping }: Destination, file: Source): Promise<Uploaded> =>
+    upload(context.client, name, file, { ...options, ...keeping }, context);
   return replaceDatabase({ database, hasTables, keepCopy, source, timeoutMs, send }, context);
 }

@@ -1,5 +1,5 @@
 /** Point-in-time recovery from the cluster's own Raft log or archive. */
-import { type AsOf, isWalraftError } from "../../client/mod.ts";
+import { type AsOf, isWalraftError, type RestoreAsOfResult } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import { TIME_EXAMPLE } from "../options/point_in_time.ts";
@@ -8,6 +8,7 @@ import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
+import { type Destination, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
 import { withTokenWarning } from "./restored_tokens.ts";
 
 export const PAST = [
@@ -30,6 +31,7 @@ interface PastOptions {
   readonly from: string | undefined;
   readonly asOf: AsOf;
   readonly replace: boolean;
+  readonly keepCopy: boolean;
 }
 
 interface GivenPast extends OptionValues<typeof PAST> {
@@ -37,6 +39,7 @@ interface GivenPast extends OptionValues<typeof PAST> {
   readonly file: string | undefined;
   readonly all: string | undefined;
   readonly replace: boolean;
+  readonly keepCopy: boolean;
 }
 
 /**
@@ -44,7 +47,7 @@ interface GivenPast extends OptionValues<typeof PAST> {
  * from a file, a directory or an archive instead. Throws UsageError.
  */
 export function readPast(given: GivenPast, reader: OptionReader): PastOptions | undefined {
-  const { database, file, all, from, replace } = given;
+  const { database, file, all, from, replace, keepCopy } = given;
   const { asOf } = readState({ asOf: given.asOf, level: "linearizable" }, reader);
   const hasPath = file !== undefined || all !== undefined;
   if (from !== undefined && (asOf === undefined || hasPath)) {
@@ -53,17 +56,25 @@ export function readPast(given: GivenPast, reader: OptionReader): PastOptions | 
     );
   }
   if (asOf === undefined || hasPath) return undefined;
-  if (database !== undefined) return { database, from, asOf, replace };
+  if (database !== undefined) return { database, from, asOf, replace, keepCopy };
   throw new UsageError("--as-of requires a database name or --all ARCHIVE");
 }
 
 export async function restorePast(
-  { database, from, asOf, replace, timeoutMs }: PastOptions & Pick<ConnectionOptions, "timeoutMs">,
+  { database, from, asOf, replace, keepCopy, timeoutMs }: PastOptions & Pick<ConnectionOptions, "timeoutMs">,
   context: ClientContext,
 ): Promise<number> {
   const { client, output, signal } = context;
   const options = { replace, timeoutMs, signal, ...(from === undefined ? {} : { from }) };
-  const restore = () => client.database(database).restoreAsOf(asOf, options);
+  const send = ({ name, keeping }: Destination): Promise<RestoreAsOfResult> =>
+    client.database(name).restoreAsOf(
+      asOf,
+      name === database ? { ...options, ...keeping } : { ...options, from: from ?? database, replace: false },
+    );
+  const keepsCopy = replace && keepCopy && await wouldLoseHistory(database, context) &&
+    await exists(database, context);
+  const restore = (): Promise<RestoreAsOfResult> =>
+    keepsCopy ? replaceKeepingCopy({ database, timeoutMs, send }, false, context) : send({ name: database });
   const { index, pages, shows, damagedFiles, warning } = await withTokenWarning(database, context, restore)
     .catch((error) => {
       if (replace || !isWalraftError(error, "database_exists")) throw explainUnknownOutcome(error, database);
@@ -79,6 +90,17 @@ export async function restorePast(
   noteCorruptFiles(damagedFiles, output);
   if (warning !== undefined) output.stderr(`Warning: ${warning}\n`);
   return EXIT.ok;
+}
+
+/** A database that its fleet has lost counts as missing. */
+async function exists(database: string, { client, signal }: ClientContext): Promise<boolean> {
+  try {
+    await client.describeDatabase(database, { signal });
+    return true;
+  } catch (error) {
+    if (isWalraftError(error, "database_not_found") || isWalraftError(error, "data_damaged")) return false;
+    throw error;
+  }
 }
 
 export function noteCorruptFiles(files: readonly string[], output: ClientContext["output"]): void {

@@ -101,6 +101,8 @@ interface UploadOptions {
   readonly ifUnchangedSince: number | undefined;
   /** Marks the database as a copy that a rollback kept. */
   readonly undone?: true;
+  /** Keeps the replaced database under this name. */
+  readonly keepAs?: string;
 }
 
 export interface Uploaded {

@@ -1,6 +1,7 @@
 /** Restores all databases, tokens and quotas from an archive. The cluster then takes over the archive. */
 import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
+import { isFromOtherLog } from "../../../../core/base/history/index_range.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { REVOKED_TABLE } from "../../../../core/base/tables/revoked_tokens.ts";
@@ -20,7 +21,7 @@ import { copySettings } from "./archived_settings.ts";
 import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
 import { beginRestore, endRestore, isUnfinished } from "./unfinished_restore.ts";
 import { BeforeArrival, type FleetRestore } from "../fleet_restore.ts";
-import { leaveUsedIndexes } from "../index_range.ts";
+import { RangeChange } from "../index_range.ts";
 import { once } from "../once.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
@@ -36,7 +37,7 @@ interface RestoreAllOptions extends RestoreOptions {
 
 interface RunOptions extends RestoreAllOptions {
   /** Called before each upload. */
-  readonly begin: () => Promise<unknown>;
+  readonly prepare: (name: string, path: string) => Promise<void>;
 }
 
 /**
@@ -68,16 +69,21 @@ export async function runRestoreAll(
     throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has no such database`);
   }
   const origin = (await readOwner(store))?.clusterId;
-  const isOwn = origin === (await client.cluster({ signal })).clusterId;
+  const { clusterId, commitIndex } = await client.cluster({ signal });
+  const isOwn = origin === clusterId;
   // When restoring from the cluster's own archive, keep the live settings, which are newer than the archived
   // ones.
   using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
   const time = asOf === undefined ? "" : timeText(asOf.wallMs);
-  const isResumed = await isUnfinished(store.name, context);
+  const wasBegun = await isUnfinished(store.name, context);
+  const includes = (name: string): Promise<boolean> => willRestore(source, name, options);
+  const onChange = (): Promise<void> | undefined => wasBegun ? endRestore(context) : undefined;
+  const range = new RangeChange({ ...options, includes, origin, onChange }, context);
+  // An earlier run may have kept the first index range. If --replace now permits a new one, the restore starts
+  // over, because old positions cause a reset only in databases that are uploaded after the change.
+  const isResumed = wasBegun && !(replace && !isFromOtherLog(1, commitIndex) && await range.isPlanned());
   // Nothing changes until a database has been fetched and has passed its checks.
   const begin = once(async (): Promise<number> => {
-    const names = source.directories.filter((name) => !skip.includes(name));
-    if (!isResumed) await leaveUsedIndexes({ names, replace, origin }, context);
     const index = await beginRestore(store.name, time, context);
     if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);
     return index;
@@ -88,7 +94,11 @@ export async function runRestoreAll(
   const resumedIndex = isResumed ? await begin() : Infinity;
   const done = (await client.databases({ signal }))
     .filter(({ uploadedIndex = 0 }) => keepsPresent || uploadedIndex > resumedIndex);
-  const run = new DatabasesRun(source, { ...options, begin }, context);
+  const prepare = async (name: string, path: string): Promise<void> => {
+    if (!isResumed) await range.before(name, path);
+    await begin();
+  };
+  const run = new DatabasesRun(source, { ...options, prepare }, context);
   await run.restore(new Set(done.map(({ name }) => name)));
   const sinceIndex = await begin();
 
@@ -108,6 +118,22 @@ export async function runRestoreAll(
   }
   await fleet?.requireNoneLost();
   return run.outdatedCount === 0 ? EXIT.ok : EXIT.failure;
+}
+
+/** A directory may hold only a database that was dropped, or was created after the `--as-of` time. */
+async function willRestore(
+  source: ArchiveSource,
+  name: string,
+  { skip, asOf }: RestoreAllOptions,
+): Promise<boolean> {
+  if (!source.directories.includes(name) || skip.includes(name)) return false;
+  try {
+    await source.checkHasState(name, asOf);
+    return true;
+  } catch (error) {
+    if (error instanceof NoState) return false;
+    throw error;
+  }
 }
 
 async function restoreSettings(
@@ -259,7 +285,7 @@ class DatabasesRun {
   async #restore(name: string): Promise<string> {
     if (!DATABASE_NAME_PATTERN.test(name)) return await this.#skipNonDatabase(name);
     const onBytes = (count: number) => this.#bar.update(this.#bytes += count);
-    const { fleet, begin } = this.#options;
+    const { fleet } = this.#options;
     const owner = await fleet?.otherOwner(name);
     if (owner !== undefined) {
       this.#counts["in other clusters"]++;
@@ -268,7 +294,7 @@ class DatabasesRun {
     try {
       const prepare = async (file: FetchedDatabase): Promise<void> => {
         await fleet?.requireCurrent(name, file);
-        await begin();
+        await this.#options.prepare(name, file.path);
       };
       const database = { directory: name, name, onBytes, prepare };
       const { summary, loss } = await restoreOne(this.#source, database, this.#options, this.#context);

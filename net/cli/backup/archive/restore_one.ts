@@ -9,7 +9,7 @@ import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { formatBytes } from "../../../common/table_format.ts";
 import { openStream } from "../file_stream.ts";
 import { findReplaced } from "../fleet_restore.ts";
-import { replaceDatabase } from "../kept_copy.ts";
+import { type Destination, replaceDatabase } from "../kept_copy.ts";
 import { openSource } from "../source.ts";
 import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
@@ -89,11 +89,13 @@ export async function restoreOne(
   // that mark. Preserve the mark only if the name is unchanged. Under another name, the copy becomes an
   // ordinary database, like a branch.
   const isUndone = file.isUndone === true && name === directory;
-  const send = (to: string) =>
+  const send = ({ name: to, keeping }: Destination) =>
     uploadWithMark(
       to,
-      isUndone,
-      (mark) => withTokenWarning(to, context, () => client.database(to).restore(open, { ...call, ...mark })),
+      isUndone && keeping === undefined,
+      (mark) =>
+        withTokenWarning(to, context, () =>
+          client.database(to).restore(open, { ...call, ...mark, ...keeping })),
       context,
     ).catch((error) => {
       throw explainUnknownOutcome(error, to);

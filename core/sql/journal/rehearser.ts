@@ -77,7 +77,11 @@ export class Rehearser {
       const needed = isNewView ? earlier : this.#orLock(() => this.#tables.neededFor(entry.sql, earlier));
       if (connection.isAutocommit()) session.internal("BEGIN");
       for (const each of needed) session.policy.inTransaction(() => replay(each, () => run(each)));
-      return session.meter.measure(entry.sql, () => this.#orLock(() => this.#withinLimits(() => run(entry))));
+      const runOwn = (): EncodedFields => this.#withinLimits(() => run(entry));
+      return session.meter.measure(
+        entry.sql,
+        () => this.#orLock(isWrite ? () => this.#inAnyOrder(entry.sql, earlier, runOwn) : runOwn),
+      );
     };
     return finishing(rehearse, () => {
       this.#memoryBytesMax = Infinity;
@@ -119,6 +123,20 @@ export class Rehearser {
     }
     if (facts.volatileFunction !== undefined) throw needsLock("random");
     if (!isReadOnly && this.#tables.writesVirtualTable(compiled)) throw needsLock("virtual_table");
+  }
+
+  /**
+   * A replay keeps a write's rowids and time, but finds the rows of transactions that got later ones. It would build
+   * on those rows, and store the result as if it had come before them. A write that could do so needs the lock.
+   */
+  #inAnyOrder(sql: string, earlier: readonly JournalEntry[], run: () => EncodedFields): EncodedFields {
+    this.#session.volatileInput = undefined;
+    const fields = run();
+    const usedTime = this.#session.volatileInput !== undefined;
+    if (this.#tables.numbersScannedTable(sql, earlier) || (usedTime && this.#tables.scans(sql))) {
+      throw needsLock("statement");
+    }
+    return fields;
   }
 
   #withinLimits(run: () => EncodedFields): EncodedFields {

@@ -1,4 +1,5 @@
 import { RecentMap } from "../../base/collections/recent_map.ts";
+import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { explaining } from "../policy/inline_program.ts";
 import type { SqlSession } from "../sql_session.ts";
@@ -9,6 +10,10 @@ import type { JournalEntry } from "./journal_entry.ts";
 interface Touched {
   readonly used: readonly string[];
   readonly written: readonly string[];
+  /** The tables in which it does more than look up a unique key. */
+  readonly scanned: readonly string[];
+  /** The tables for which it may generate a rowid. */
+  readonly numbered: readonly string[];
   /** A virtual table runs its own queries, which may read any table. */
   readonly mayReadAll: boolean;
 }
@@ -17,16 +22,19 @@ interface Schema {
   /** The table of each b-tree, by root page. */
   readonly tables: ReadonlyMap<number, string>;
   readonly virtualTables: ReadonlySet<string>;
+  /** The names of all tables and views, in lowercase. */
+  readonly names: ReadonlySet<string>;
 }
 
 const UTF8 = new TextDecoder();
 /** The columns of EXPLAIN. */
-const Column = { opcode: 1, p1: 2, p2: 3 } as const;
+const Column = { address: 0, opcode: 1, p1: 2, p2: 3 } as const;
+const SCANS = /^(?:Next|Prev|Count)$/;
 /** The cache holds this many characters of SQL. */
 const CACHED_LENGTH_MAX = 256 * 1024;
 const ENTRY_LENGTH = 128;
 
-/** Finds the earlier writes that a rehearsal must repeat. A mistake here can cause a conflict, but no wrong commit. */
+/** Finds out from SQLite's programs which earlier writes a rehearsal must repeat, and which writes depend on order. */
 export class TouchedTables {
   readonly #session: SqlSession;
   readonly #touched = new RecentMap<string, Touched>(CACHED_LENGTH_MAX);
@@ -61,12 +69,42 @@ export class TouchedTables {
     }).reverse();
   }
 
-  #touchedBy(sql: string): Touched {
-    // Statements that differ only in their literals open the same tables.
-    return this.#cached(
-      sql,
-      () => this.#cached(explaining(sql, normalizedText(sql, "exact")), () => this.#explain(sql)),
+  /** Whether a write generates rowids for a table that it scans, or that an earlier write has scanned. */
+  numbersScannedTable(sql: string, earlier: readonly JournalEntry[]): boolean {
+    const own = this.#touchedBy(sql);
+    if (own.numbered.length === 0) return false;
+    // A savepoint statement has no result. A query's scan is harmless, because its result is compared.
+    const others = earlier.filter(({ recorded }) => recorded.expected !== undefined);
+    return [own, ...others.map((each) => this.#touchedBy(each.sql))].some(({ written, scanned }) =>
+      written.length > 0 && scanned.some((table) => own.numbered.includes(table))
     );
+  }
+
+  scans(sql: string): boolean {
+    return this.#touchedBy(sql).scanned.length > 0;
+  }
+
+  #touchedBy(sql: string): Touched {
+    return this.#cached(sql, () => this.#cached(this.#shapeOf(sql), () => this.#explain(sql)));
+  }
+
+  /**
+   * Statements that differ only in their literals open the same tables, with two exceptions: SQLite omits a
+   * condition next to a constant true or false, and it accepts a string as a table's name.
+   */
+  #shapeOf(sql: string): string {
+    const { names } = this.#loadSchema();
+    const literals: string[] = [];
+    let position = 0;
+    for (const token of tokensOf(sql)) {
+      const { text } = token;
+      const matters = text.startsWith("'")
+        ? names.has(foldCase(nameOf(token)))
+        : /^(?:0+|0x0+|false)$/i.test(text);
+      if (matters) literals.push(`${position}${text}`);
+      position++;
+    }
+    return `${explaining(sql, normalizedText(sql, "exact"))}\0${literals}`;
   }
 
   #cached(key: string, find: () => Touched): Touched {
@@ -81,34 +119,60 @@ export class TouchedTables {
   #explain(sql: string): Touched {
     const { tables } = this.#loadSchema();
     const [used, written] = [new Set<string>(), new Set<string>()];
+    const [scanned, numbered] = [new Set<string>(), new Set<string>()];
+    const cursors = new Map<number, string | undefined>();
     let mayReadAll = false;
+    let foreignKeyCheckEnd = 0;
     this.#session.use(explaining(sql), ({ engine }) => {
       while (engine.step()) {
         const opcode = UTF8.decode(engine.columnText(Column.opcode));
+        const [address, p1, p2] = [Column.address, Column.p1, Column.p2].map((at) =>
+          Number(engine.columnInteger(at))
+        ) as [number, number, number];
+        // Each trigger is a program with its own addresses and cursors.
+        if (address === 0) {
+          cursors.clear();
+          foreignKeyCheckEnd = 0;
+        }
+        // This instruction skips a search for the children of a new row, which changes nothing.
+        if (opcode === "FkIfZero") foreignKeyCheckEnd = p2;
+        const current = cursors.get(p1);
+        if (current !== undefined && opcode === "NewRowid") numbered.add(current);
+        if (current !== undefined && SCANS.test(opcode) && address >= foreignKeyCheckEnd) {
+          scanned.add(current);
+        }
         mayReadAll ||= opcode === "VOpen";
         const writes = opcode === "OpenWrite" || opcode === "Clear";
         if (!writes && opcode !== "OpenRead" && opcode !== "ReopenIdx") continue;
-        const table = tables.get(Number(engine.columnInteger(opcode === "Clear" ? Column.p1 : Column.p2)));
+        const table = tables.get(opcode === "Clear" ? p1 : p2);
         if (table === undefined) continue;
         // An insert uses only its own table's row of this table, which that table already stands for.
         if (table === "sqlite_sequence") mayReadAll ||= /sqlite_sequence/i.test(sql);
         else used.add(table);
+        if (opcode !== "Clear") cursors.set(p1, table === "sqlite_sequence" ? undefined : table);
         if (writes) written.add(table);
       }
     });
     // A statement that changes the sequences affects every later insert.
     const changesSequences = mayReadAll && written.has("sqlite_sequence");
-    return { used: [...used], written: [...changesSequences ? tables.values() : written], mayReadAll };
+    return {
+      used: [...used],
+      written: [...changesSequences ? tables.values() : written],
+      scanned: [...scanned],
+      numbered: [...numbered],
+      mayReadAll,
+    };
   }
 
   #loadSchema(): Schema {
     if (this.#schema !== undefined) return this.#schema;
     const rows = this.#session.examineAgain(
-      "SELECT rootpage, tbl_name FROM sqlite_schema WHERE type IN ('table', 'index')",
+      "SELECT iif(type = 'view', -1, rootpage), tbl_name FROM sqlite_schema WHERE type <> 'trigger'",
       [],
       (row) => [Number(row.columnInteger(0)), UTF8.decode(row.columnText(1))] as const,
     );
     const virtualTables = new Set(rows.filter(([root]) => root === 0).map(([, table]) => table));
-    return this.#schema = { tables: new Map(rows), virtualTables };
+    const names = new Set(rows.map(([, table]) => foldCase(table)));
+    return this.#schema = { tables: new Map(rows.filter(([root]) => root >= 0)), virtualTables, names };
   }
 }

@@ -33,6 +33,8 @@ export interface SharedState {
   readonly participants: Set<Participant>;
   readonly rowids: RowidReservations;
   readonly turns: RowTurns;
+  /** The database whose tables `rowids` describes. */
+  database: Database | undefined;
 }
 
 interface Setting {
@@ -87,22 +89,22 @@ export class ConcurrentDatabases {
   }
 
   join(name: string, participant: Participant): SharedState {
-    const shared = this.#shared.get(name) ??
+    const shared = this.#sharedOf(name) ??
       {
         participants: new Set(),
-        rowids: new RowidReservations(++this.#lastSeries),
+        rowids: new RowidReservations(() => ++this.#lastSeries),
         turns: new RowTurns(this.#deps.clock),
+        database: this.#deps.store.find(name),
       };
     this.#shared.set(name, shared);
     shared.participants.add(participant);
     return shared;
   }
 
-  /** @param index set if the transaction committed */
-  leave(name: string, participant: Participant, index?: LogIndex): void {
+  leave(name: string, participant: Participant): void {
     const shared = this.#shared.get(name);
     if (shared?.participants.delete(participant) !== true) return;
-    shared.turns.release(participant, index);
+    shared.turns.release(participant);
     if (shared.participants.size > 0) return;
     assert(shared.turns.isIdle, "A turn outlived its transaction");
     this.#shared.delete(name);
@@ -110,7 +112,16 @@ export class ConcurrentDatabases {
 
   /** Returns undefined while the database has no participant. SQLite then chooses rowids as usual. */
   rowidsOf(name: string): RowidReservations | undefined {
-    return this.#shared.get(name)?.rowids;
+    return this.#sharedOf(name)?.rowids;
+  }
+
+  #sharedOf(name: string): SharedState | undefined {
+    const shared = this.#shared.get(name);
+    if (shared === undefined) return undefined;
+    const database = this.#deps.store.find(name);
+    if (database !== shared.database) shared.rowids.restart("all");
+    shared.database = database;
+    return shared;
   }
 
   participantsOf(name: string): Participant[] {

@@ -94,12 +94,12 @@ Deno.test("ConcurrentDatabases shares state within a database until its last par
   deepStrictEqual(reservations.map((each) => each.reserve(INSERT).rowids?.series), [1, 2, 3]);
 });
 
-Deno.test("ConcurrentDatabases passes a leaving participant's turn and commit index to the next one", async () => {
+Deno.test("ConcurrentDatabases passes a leaving participant's turn to the next one", async () => {
   const { clock, concurrent } = open();
   const [a, b] = [participant("a"), participant("b")];
   await concurrent.join("main", a).turns.take(a, INSERT, 100);
   const turn = concurrent.join("main", b).turns.take(b, INSERT, 100);
-  concurrent.leave("main", a, 7);
-  clock.advance(100);
-  strictEqual(await turn, 7);
+  concurrent.leave("main", a);
+  await turn;
+  strictEqual(clock.timerCount, 0);
 });

@@ -24,7 +24,7 @@ function open({ client, view }: { client?: ClientState; view?: View } = {}) {
   const clock = new ManualClock(1_000);
   const budget = () => ({ bytes: 0, bytesMax: 1_000_000 });
   const journal = new Journal({ results: budget(), statements: budget() });
-  const rowids = new RowidReservations(3);
+  const rowids = new RowidReservations(() => 3);
   /** The pool's jobs, in which each earlier entry is reduced to its SQL. */
   const jobs:
     (Record<string, unknown> & { rehearsal: Omit<Rehearsal, "earlier"> & { earlier: string[] } })[] = [];

@@ -1,6 +1,5 @@
-import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { RecentMap } from "../../base/collections/recent_map.ts";
 import { hashRequest } from "../../sql/writer/request_hash.ts";
 import type { Statement } from "../../sql/values.ts";
 
@@ -8,9 +7,6 @@ interface Waiter {
   readonly owner: object;
   readonly resolve: () => void;
 }
-
-/** A forgotten commit costs at most one conflict. */
-const COMMITS_MAX = 4_096;
 
 /**
  * Makes the transactions of one database take turns if they send the same locking read, such as `SELECT … FOR UPDATE`.
@@ -22,8 +18,6 @@ export class RowTurns {
   readonly #queues = new Map<string, Waiter[]>();
   /** The reads that each transaction has asked for. It can be waiting only for the last one. */
   readonly #reads = new Map<object, string[]>();
-  /** The index at which each read's latest owner committed. */
-  readonly #commits = new RecentMap<string, LogIndex>(COMMITS_MAX);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,8 +28,8 @@ export class RowTurns {
     return this.#queues.size === 0 && this.#reads.size === 0;
   }
 
-  /** Waits for the turn, and returns the index that a view needs in order to include the previous owner's commit. */
-  async take(owner: object, statement: Statement, waitMsMax: Milliseconds): Promise<LogIndex> {
+  /** Waits for the turn. */
+  async take(owner: object, statement: Statement, waitMsMax: Milliseconds): Promise<void> {
     const read = hashRequest("execute", [statement]).join();
     const reads = this.#reads.get(owner) ?? [];
     if (!reads.includes(read) && !this.#wouldDeadlock(read, owner)) {
@@ -47,15 +41,10 @@ export class RowTurns {
         await promise.finally(this.#clock.after(waitMsMax, () => this.#dequeue(read, owner)));
       }
     }
-    return this.#commits.get(read) ?? 0;
   }
 
-  /** @param index set if the transaction committed */
-  release(owner: object, index: LogIndex | undefined): void {
-    for (const read of this.#reads.get(owner) ?? []) {
-      if (index !== undefined) this.#commits.set(read, index);
-      this.#dequeue(read, owner);
-    }
+  release(owner: object): void {
+    for (const read of this.#reads.get(owner) ?? []) this.#dequeue(read, owner);
     this.#reads.delete(owner);
   }
 

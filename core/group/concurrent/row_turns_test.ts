@@ -15,25 +15,25 @@ function open() {
   const log: string[] = [];
   const take = (owner: Owner, row: number, waitMs = 100, sql = "SELECT ?") =>
     void turns.take(owner, { sql, parameters: [row] }, waitMs)
-      .then((index) => log.push(`${owner.name}${row}@${index}`));
-  /** Returns the turns that were granted since the last call, as owner, row and log index. */
+      .then(() => log.push(`${owner.name}${row}`));
+  /** Returns the turns that were granted since the last call, as owner and row. */
   const granted = () => setImmediate().then(() => log.splice(0));
   return { clock, turns, take, granted };
 }
 
-Deno.test("RowTurns grants identical reads in order, with the index of the previous owner's commit", async () => {
+Deno.test("RowTurns grants identical reads in order", async () => {
   const { clock, turns, take, granted } = open();
   for (const owner of [A, B, C, D]) take(owner, 1);
-  deepStrictEqual(await granted(), ["a1@0"]);
-  turns.release(A, 7);
-  deepStrictEqual(await granted(), ["b1@7"]);
-  turns.release(B, undefined);
-  deepStrictEqual(await granted(), ["c1@7"]);
-  turns.release(C, 9);
-  deepStrictEqual(await granted(), ["d1@9"]);
+  deepStrictEqual(await granted(), ["a1"]);
+  turns.release(A);
+  deepStrictEqual(await granted(), ["b1"]);
+  turns.release(B);
+  deepStrictEqual(await granted(), ["c1"]);
+  turns.release(C);
+  deepStrictEqual(await granted(), ["d1"]);
   strictEqual(clock.timerCount, 0);
   strictEqual(turns.isIdle, false);
-  turns.release(D, undefined);
+  turns.release(D);
   strictEqual(turns.isIdle, true);
 });
 
@@ -43,20 +43,20 @@ Deno.test("RowTurns does not delay a different read, or an owner that repeats it
   take(B, 2);
   take(C, 1, 100, "SELECT ? + 0");
   take(A, 1);
-  deepStrictEqual(await granted(), ["a1@0", "b2@0", "c1@0", "a1@0"]);
+  deepStrictEqual(await granted(), ["a1", "b2", "c1", "a1"]);
 });
 
 Deno.test("RowTurns releases all of an owner's turns, and lets it queue again", async () => {
   const { turns, take, granted } = open();
   for (const [owner, row] of [[A, 1], [A, 2], [B, 1], [C, 2]] as const) take(owner, row);
   await granted();
-  turns.release(D, 5);
+  turns.release(D);
   deepStrictEqual(await granted(), []);
-  turns.release(A, 7);
+  turns.release(A);
   take(A, 1);
-  deepStrictEqual(await granted(), ["b1@7", "c2@7"]);
-  turns.release(B, 8);
-  deepStrictEqual(await granted(), ["a1@8"]);
+  deepStrictEqual(await granted(), ["b1", "c2"]);
+  turns.release(B);
+  deepStrictEqual(await granted(), ["a1"]);
 });
 
 Deno.test("RowTurns ends a wait at its time limit or at a rollback, and the holder keeps its turn", async () => {
@@ -66,23 +66,23 @@ Deno.test("RowTurns ends a wait at its time limit or at a rollback, and the hold
   clock.advance(99);
   deepStrictEqual(await granted(), []);
   clock.advance(1);
-  deepStrictEqual(await granted(), ["b1@0"]);
+  deepStrictEqual(await granted(), ["b1"]);
   take(B, 1);
-  deepStrictEqual(await granted(), ["b1@0"], "an owner waits only once for a read");
-  turns.release(B, undefined);
-  turns.release(C, undefined);
-  deepStrictEqual(await granted(), ["c1@0"]);
-  turns.release(A, 7);
-  deepStrictEqual(await granted(), ["d1@7"]);
+  deepStrictEqual(await granted(), ["b1"], "an owner waits only once for a read");
+  turns.release(B);
+  turns.release(C);
+  deepStrictEqual(await granted(), ["c1"]);
+  turns.release(A);
+  deepStrictEqual(await granted(), ["d1"]);
 });
 
 Deno.test("RowTurns gives way instead of completing a cycle of waits", async () => {
   const { turns, take, granted } = open();
   for (const [owner, row] of [[A, 1], [B, 2], [C, 3], [A, 2], [B, 3]] as const) take(owner, row);
-  deepStrictEqual(await granted(), ["a1@0", "b2@0", "c3@0"]);
+  deepStrictEqual(await granted(), ["a1", "b2", "c3"]);
   take(D, 1);
   take(C, 1);
-  deepStrictEqual(await granted(), ["c1@0"]);
-  turns.release(C, 7);
-  deepStrictEqual(await granted(), ["b3@7"]);
+  deepStrictEqual(await granted(), ["c1"]);
+  turns.release(C);
+  deepStrictEqual(await granted(), ["b3"]);
 });

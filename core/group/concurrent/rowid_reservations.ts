@@ -1,6 +1,7 @@
 import { RESERVED_ROWID_MAX } from "../../sql/journal/reserved_rowids.ts";
 import type { Statement, StatementOutcome } from "../../sql/values.ts";
 import { plainInsertOf } from "../../sql_text/plain_insert.ts";
+import { restartedTablesOf } from "../../sql_text/restarted_rowids.ts";
 
 /** Names come from statements that may be invalid, so their number must be limited. */
 const TABLES_MAX = 1_000;
@@ -10,23 +11,33 @@ const TABLES_MAX = 1_000;
  * It learns where a table ends from the results of inserts, because an executor skips the rowids that are in use.
  */
 export class RowidReservations {
-  /** The next free rowid of each table. */
-  readonly #next = new Map<string, number>();
-  readonly #series: number;
+  /** The next free rowid of each table, and the series of its reservations. */
+  readonly #tables = new Map<string, { next: number; readonly series: number }>();
+  readonly #newSeries: () => number;
 
-  /** @param series a new number, because statements with earlier reservations may still be queued */
-  constructor(series: number) {
-    this.#series = series;
+  /** @param newSeries returns a new number, because statements with earlier reservations may still be queued */
+  constructor(newSeries: () => number) {
+    this.#newSeries = newSeries;
+  }
+
+  /** Forgets where the tables end. */
+  restart(tables: readonly string[] | "all"): void {
+    if (tables === "all") this.#tables.clear();
+    else for (const table of tables) this.#tables.delete(table);
   }
 
   /** Returns the statement with `rowids` if it is a plain INSERT, and otherwise unchanged. */
   reserve(statement: Statement): Statement {
     const insert = statement.recorded === undefined ? plainInsertOf(statement.sql) : undefined;
-    if (insert === undefined) return statement;
-    const first = this.#next.get(insert.table) ?? 1;
-    if (first === 1 && this.#next.size >= TABLES_MAX) return statement;
-    this.#next.set(insert.table, first + insert.rowCount);
-    return { ...statement, rowids: { first, isExact: false, series: this.#series } };
+    if (insert === undefined) {
+      this.restart(restartedTablesOf(statement.sql));
+      return statement;
+    }
+    const known = this.#tables.get(insert.table);
+    if (known === undefined && this.#tables.size >= TABLES_MAX) return statement;
+    const { next: first, series } = known ?? { next: 1, series: this.#newSeries() };
+    this.#tables.set(insert.table, { next: first + insert.rowCount, series });
+    return { ...statement, rowids: { first, isExact: false, series } };
   }
 
   /**
@@ -46,8 +57,12 @@ export class RowidReservations {
     const hasInserted = Number(outcome.changes) === insert.rowCount &&
       (!insert.mayNotInsert || (previousRowid !== undefined && last !== Number(previousRowid)));
     if (!hasInserted || last >= RESERVED_ROWID_MAX) return rowids;
-    const [first, next] = [last + 1 - insert.rowCount, this.#next.get(insert.table) ?? 1];
-    this.#next.set(insert.table, Math.max(next, last + 1));
-    return first > rowids.first && first < next ? "taken" : { ...rowids, first, isExact: true };
+    const [first, table] = [last + 1 - insert.rowCount, this.#tables.get(insert.table)];
+    const exact = { ...rowids, first, isExact: true };
+    // The result says nothing about a table that has restarted since.
+    if (table?.series !== rowids.series) return exact;
+    const isTaken = first > rowids.first && first < table.next;
+    table.next = Math.max(table.next, last + 1);
+    return isTaken ? "taken" : exact;
   }
 }

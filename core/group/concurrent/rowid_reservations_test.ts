@@ -17,7 +17,7 @@ const exact = (first: number) => ({ first, isExact: true, series: 7 });
 const next = (rowids: RowidReservations) => rowids.reserve(ONE).rowids?.first;
 
 Deno.test("RowidReservations gives each plain INSERT the next rowids of its table", () => {
-  const rowids = new RowidReservations(7);
+  const rowids = new RowidReservations(() => 7);
   deepStrictEqual(rowids.reserve(TWO), { ...TWO, rowids: { first: 1, isExact: false, series: 7 } });
   const firsts = [ONE, statement("INSERT INTO u VALUES (1)"), ONE].map((each) =>
     rowids.reserve(each).rowids?.first
@@ -30,7 +30,7 @@ Deno.test("RowidReservations gives each plain INSERT the next rowids of its tabl
 });
 
 Deno.test("RowidReservations tracks at most 1,000 tables", () => {
-  const rowids = new RowidReservations(7);
+  const rowids = new RowidReservations(() => 7);
   const first = (table: number) =>
     rowids.reserve(statement(`INSERT INTO t${table} VALUES (1)`)).rowids?.first;
   for (let table = 1; table < 1_000; table++) first(table);
@@ -38,7 +38,7 @@ Deno.test("RowidReservations tracks at most 1,000 tables", () => {
 });
 
 Deno.test("RowidReservations learns from a result which rowids were used and where the table ends", () => {
-  const rowids = new RowidReservations(7);
+  const rowids = new RowidReservations(() => 7);
   deepStrictEqual(rowids.noteResult(rowids.reserve(TWO), outcome(2n, 51n)), exact(50));
   const [earlier, later] = [rowids.reserve(ONE), rowids.reserve(ONE)];
   deepStrictEqual(rowids.noteResult(later, outcome(1, 53)), exact(53));
@@ -50,7 +50,7 @@ Deno.test("RowidReservations reports an insert that skipped ahead to another sta
   for (
     const [last, expected, free] of [[1, exact(1), 4], [2, "taken", 4], [3, "taken", 4], [4, exact(4), 5]]
   ) {
-    const rowids = new RowidReservations(7);
+    const rowids = new RowidReservations(() => 7);
     const own = rowids.reserve(ONE);
     rowids.reserve(TWO);
     deepStrictEqual([rowids.noteResult(own, outcome(1, Number(last))), next(rowids)], [expected, free]);
@@ -70,7 +70,7 @@ Deno.test("RowidReservations learns nothing from a result that may not show the 
     [IGNORING, outcome(1, 50), 49, true],
   ] as const;
   for (const [sent, result, previousRowid, learns] of cases) {
-    const rowids = new RowidReservations(7);
+    const rowids = new RowidReservations(() => 7);
     const reserved = rowids.reserve(sent);
     const last = Number(result?.lastInsertRowid);
     deepStrictEqual(
@@ -79,7 +79,7 @@ Deno.test("RowidReservations learns nothing from a result that may not show the 
     );
     strictEqual(next(rowids), learns ? last + 1 : sent === TWO ? 3 : 2);
   }
-  const rowids = new RowidReservations(7);
+  const rowids = new RowidReservations(() => 7);
   for (const unreserved of [undefined, ONE]) {
     strictEqual(rowids.noteResult(unreserved, outcome(1, 50)), undefined);
   }

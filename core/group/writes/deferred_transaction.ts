@@ -82,6 +82,8 @@ export class DeferredTransaction implements Transaction, Participant {
   #isRetry = false;
   /** Whether the next statement is a locking read. */
   #wantsTurn = false;
+  /** Whether the client expects rows to be locked, so that COMMIT must check them even if nothing was written. */
+  #hasLockingRead = false;
   #isBusy = false;
   spooledMs: Milliseconds | undefined;
   /** The latest rehearsed statement, and the times that `active` reports. */
@@ -163,7 +165,9 @@ export class DeferredTransaction implements Transaction, Participant {
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     if (this.#writer !== undefined) return await this.#writer.commit(timeoutMs);
     this.#requireIdle();
-    if (this.#hasRehearsedWrites) return await this.#whileBusy(this.#commitJournal(timeoutMs));
+    if (this.#hasRehearsedWrites || this.#hasLockingRead) {
+      return await this.#whileBusy(this.#commitJournal(timeoutMs));
+    }
     this.#end();
     return { index: this.#pointInTime?.index ?? 0 };
   }
@@ -391,30 +395,47 @@ export class DeferredTransaction implements Transaction, Participant {
     const nowMs = clock.nowMs();
     const deadlineMs = nowMs + options.timeoutMs;
     this.#latest = { sql: statement.sql, sinceMs: this.#latest?.sinceMs ?? nowMs, stateSinceMs: nowMs };
-    const turn = this.#wantsTurn && options.isRowLock !== true
+    const isLockingRead = this.#wantsTurn && options.isRowLock !== true;
+    const turn = isLockingRead
       ? turns.take(this, statement, Math.min(LIMITS.rowTurnMsMax, options.timeoutMs / 2))
-      : 0;
+      : undefined;
     this.#wantsTurn = options.isRowLock === true;
-    const result = andThen(andThen(turn, (index) => this.#reach(index, deadlineMs, options)), () => {
+    const result = andThen(andThen(turn, () => this.#reach(isLockingRead, deadlineMs, options)), () => {
       this.#requireOpen();
       if (options.isRowLock === true) return noResult(options.format);
       return state.rehearsals.run(statement, { ...options, view: this.#requireView(), deadlineMs });
     });
     return andThen(result, (rehearsed) => {
       this.#requireOpen();
+      this.#hasLockingRead ||= isLockingRead;
       return rehearsed;
     });
   }
 
-  /** Makes sure that the transaction has a view that includes the index. */
-  #reach(index: LogIndex, deadlineMs: Milliseconds, options: TransactionRunOptions): MaybePromise<unknown> {
+  /** Makes sure that the transaction has a view, and moves it to the latest state if asked to. */
+  #reach(
+    needsLatest: boolean,
+    deadlineMs: Milliseconds,
+    options: TransactionRunOptions,
+  ): MaybePromise<unknown> {
     this.#requireOpen();
     if (this.#pointInTime === undefined) return this.#pin(deadlineMs, options);
-    if (index <= this.#pointInTime.index) return;
+    if (!needsLatest) return;
+    this.#requireSameDatabase();
     const view = this.#deps.reads.openView(this.#name);
+    const { database, index } = this.#pointInTime;
+    if (view.database === database && view.index === index) return view.close();
     this.#view?.close();
     this.#view = view;
     this.#pointInTime = { ...this.#pointInTime, database: view.database, index: view.index };
+  }
+
+  /** Equal results do not show that the rehearsed writes were meant for a database that took this one's name. */
+  #requireSameDatabase(): void {
+    if (!this.#hasRehearsedWrites) return;
+    if (this.#deps.writes.isReplaced(this.#name, this.#pointInTime!.database)) {
+      throw databaseReplaced(this.#name);
+    }
   }
 
   /** Counts a conflict, which ends a concurrent transaction. Returns the error. */
@@ -428,7 +449,8 @@ export class DeferredTransaction implements Transaction, Participant {
   /** Queues the journal like any other write, so that it shares a batch and a log entry with other commits. */
   async #commitJournal(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     const { writes, clock, concurrent } = this.#deps;
-    const { idempotencyKey, client, activityId, tokenId } = this.#options;
+    const { client, activityId, tokenId } = this.#options;
+    const idempotencyKey = this.#hasRehearsedWrites ? this.#options.idempotencyKey : undefined;
     this.#requireAdmitted();
     const request = {
       database: this.#name,
@@ -440,9 +462,9 @@ export class DeferredTransaction implements Transaction, Participant {
       ...idempotencyKey !== undefined && { idempotencyKey },
     } as const;
     try {
+      this.#requireSameDatabase();
       const { index } = await writes.write(request, clock.nowMs() + timeoutMs, false);
       concurrent.counts.concurrentCommits++;
-      concurrent.leave(this.#name, this, index);
       this.#end();
       return { index };
     } catch (error) {
@@ -494,6 +516,7 @@ export class DeferredTransaction implements Transaction, Participant {
     signal: CancelSignal | undefined,
   ): Promise<void> {
     this.#requireAdmitted();
+    this.#requireSameDatabase();
     for (const entry of this.#journal.entries) {
       const { format, rowShape } = entry.recorded;
       const timeoutMs = Math.max(1, deadlineMs - this.#deps.clock.nowMs());
@@ -553,6 +576,14 @@ function conflict(): NodeError {
     "transaction_conflict",
     "Cannot write in the transaction: another write changed data that it read, or it read too much to revalidate; " +
       "retry the whole transaction, or use BEGIN IMMEDIATE to take the write lock before reading",
+    { sqlite_code: SQLITE_BUSY_SNAPSHOT },
+  );
+}
+
+function databaseReplaced(name: string): NodeError {
+  return new NodeError(
+    "transaction_conflict",
+    `Transaction rolled back: database ${name} was replaced or rolled back; retry the whole transaction`,
     { sqlite_code: SQLITE_BUSY_SNAPSHOT },
   );
 }

@@ -391,6 +391,11 @@ export class WritePath {
     return database !== undefined && database === store.findAtTip(name) && database.tip <= database.published;
   }
 
+  /** Whether a rollback or a new database has taken this database's name, as of the log's tip. */
+  isReplaced(name: string, database: Database): boolean {
+    return (this.#deps.store.findAtTip(name) ?? database) !== database;
+  }
+
   /** Like `barrier`, but also confirms that this node is still the leader. */
   async confirmTip(deadlineMs: Milliseconds): Promise<LogIndex> {
     return await this.#log.confirmed(this.#log.tip(), deadlineMs);

@@ -54,6 +54,8 @@ export class Stream {
   #hasCommitted = false;
   /** Whether the last statement was a plain BEGIN. Python's and Go's drivers send it in a request of its own. */
   #hasJustBegun = false;
+  /** Tells whether a later statement of the running batch or sequence ends a transaction. */
+  #endsLater: (() => boolean) | undefined;
 
   /**
    * Starts a request. Its statements share one timeout and one result size limit.
@@ -301,7 +303,10 @@ export class Stream {
 
   #sequence(sql: string, signal: CancelSignal): Promise<void> {
     const run = async (): Promise<void> => {
-      for (const statement of clientStatementsOf(sql)) await this.#runStatement(statement, [], signal);
+      for (const statement of clientStatementsOf(sql)) {
+        this.#endsLater = () => endsTransaction(sql.slice(statement.end));
+        await this.#runStatement(statement, [], signal);
+      }
     };
     return mayShareTemporary(sql) ? this.#session.script.run(run) : run();
   }
@@ -309,19 +314,25 @@ export class Stream {
   /** A skipped step has neither a result nor an error. */
   #steps<T>(batch: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
     const isScript = batch.steps.length > 1 &&
-      batch.steps.some(({ stmt }) =>
-        mentionsTemporary(stmt.sql ?? this.#storedSql.get(stmt.sql_id ?? -1) ?? "")
-      );
+      batch.steps.some(({ stmt }) => mentionsTemporary(this.#sqlOf(stmt)));
     return isScript ? this.#session.script.run(() => this.#runSteps(batch, run)) : this.#runSteps(batch, run);
+  }
+
+  /** Unlike `#textOf`, this does not reject an invalid statement. */
+  #sqlOf({ sql, sql_id: id }: Stmt): string {
+    return sql ?? this.#storedSql.get(id ?? -1) ?? "";
   }
 
   async #runSteps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
     const outcomes: StepOutcome<T>[] = [];
+    const isEnd = ({ stmt }: Batch["steps"][number]): boolean => endsTransaction(this.#sqlOf(stmt));
+    let lastEnd: number | undefined;
     for (const { condition, stmt } of steps) {
       if (condition !== undefined && !isTrue(condition, outcomes, this.#session.isAutocommit)) {
         outcomes.push({});
         continue;
       }
+      this.#endsLater = () => outcomes.length < (lastEnd ??= steps.findLastIndex(isEnd));
       const outcome = await run(stmt).then(
         (result) => ({ result }),
         // If earlier steps will be rolled back, the whole batch must fail.
@@ -352,6 +363,8 @@ export class Stream {
     signal: CancelSignal,
     format?: string,
   ): Promise<EncodedFields | undefined> {
+    const endsInRequest = statement.kind === "begin" && this.#endsLater?.() === true;
+    this.#endsLater = undefined;
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
     if (this.#fenced !== undefined && statement.kind !== "rollback") throw this.#fenced;
     const wasRepeatable = this.#isRepeatable;
@@ -360,7 +373,7 @@ export class Stream {
     this.#hasJustBegun = statement.kind === "begin" && this.#session.isAutocommit &&
       !this.#session.foreignKeys.defersNext && PLAIN_BEGIN.test(statement.text);
     try {
-      const fields = await this.#session.run(statement, parameters, signal, { format });
+      const fields = await this.#session.run(statement, parameters, signal, { format, endsInRequest });
       this.#hasCommitted ||= commits && this.#session.isAutocommit;
       return fields;
     } catch (cause) {

@@ -275,6 +275,117 @@ test("identical locking reads take turns, and give way at a deadlock", async (cl
   ok(clock.nowMs() - startMs < LIMITS.rowTurnMsMax);
 });
 
+test("writes that build on the latest row store what a serial run would", async (clients, cluster) => {
+  const [a] = clients;
+  await a.run(`CREATE TABLE ledger (id INTEGER PRIMARY KEY, balance); INSERT INTO ledger VALUES (1, 0);
+    CREATE TABLE versions (id INTEGER PRIMARY KEY, is_latest); INSERT INTO versions VALUES (1, 1);
+    CREATE TABLE periods (n PRIMARY KEY, started, ended) WITHOUT ROWID; INSERT INTO periods VALUES (-1, 0, NULL)`);
+  const cases = [{
+    write: () =>
+      "INSERT INTO ledger (balance) VALUES (1 + (SELECT balance FROM ledger ORDER BY id DESC LIMIT 1))",
+    wrong: "SELECT * FROM ledger WHERE balance <> (SELECT count(*) FROM ledger l WHERE l.id < ledger.id)",
+  }, {
+    write: () =>
+      "UPDATE versions SET is_latest = 0 WHERE is_latest; INSERT INTO versions (is_latest) VALUES (1)",
+    wrong: "SELECT * FROM versions WHERE is_latest <> (id = (SELECT max(id) FROM versions))",
+  }, {
+    write: (n: number) =>
+      `UPDATE periods SET ended = unixepoch('subsec') WHERE ended IS NULL;
+      INSERT INTO periods VALUES (${n}, unixepoch('subsec'), NULL)`,
+    wrong: "SELECT * FROM periods WHERE ended < started",
+  }];
+  const { clock } = cluster.network;
+  const pause = (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve));
+  for (const { write, wrong } of cases) {
+    // The client that starts first tries to commit last.
+    await cluster.finish(Promise.all(clients.map(async (client, at) => {
+      await pause(100 * at);
+      await client.send(`BEGIN; ${write(at)}`);
+      await pause(900 - 300 * at);
+      await client.send("COMMIT");
+    })));
+    deepStrictEqual(await a.run(wrong), [], wrong);
+  }
+});
+
+test("inserts with foreign keys, and updates of one row with the time, stay concurrent", async ([a]) => {
+  await a.run(`INSERT INTO orders (name) VALUES ('old'); BEGIN;
+    INSERT INTO orders (name) VALUES ('a'), ('b') RETURNING id; INSERT INTO lines VALUES (last_insert_rowid(), 1);
+    UPDATE orders SET at = CURRENT_TIMESTAMP WHERE name = 'old'; INSERT INTO orders (name) VALUES ('c')`);
+  strictEqual(a.session.transaction.isConcurrent, true);
+});
+
+test(
+  "nothing is committed into a database that replaced the transaction's",
+  async ([a, b, c], cluster, id) => {
+    for (const client of [a, b]) await client.run("BEGIN; INSERT INTO lines VALUES (NULL, 1)");
+    await cluster.finish(cluster.node(id).dropDatabase("main", 10_000));
+    await c.run(SCHEMA);
+    await rejects(a.run("COMMIT"), CONFLICT);
+    await rejects(b.run("SELECT random()"), CONFLICT);
+    deepStrictEqual(await c.run("SELECT * FROM lines"), []);
+  },
+);
+
+test("a locking read sees the latest rows, and COMMIT checks it without a write", async ([a, b], cluster) => {
+  await a.run("BEGIN; SELECT n FROM stock WHERE id = 2");
+  await b.run("UPDATE stock SET n = 5 WHERE id = 1");
+  deepStrictEqual(await cluster.finish(a.lockingRead("SELECT n FROM stock WHERE id = 1")), [[5]]);
+  await a.run("COMMIT; BEGIN");
+  await cluster.finish(a.lockingRead("SELECT n FROM stock WHERE id = 1"));
+  await b.run("UPDATE stock SET n = 6 WHERE id = 1");
+  await rejects(a.run("COMMIT"), CONFLICT);
+});
+
+test("IDs restart when their table does", async ([idle, a], cluster, id) => {
+  const create = "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)";
+  const nextId = (table: string) => a.run(`INSERT INTO ${table} DEFAULT VALUES RETURNING id`);
+  await idle.run("BEGIN; SELECT 1 FROM stock");
+  await a.run(create);
+  for (
+    const [table, restart] of [
+      ["t", "DELETE FROM t WHERE id > 0; DELETE FROM main.sqlite_sequence WHERE name = 'T' COLLATE NOCASE"],
+      ["t", "DELETE FROM t WHERE id > 0; UPDATE sqlite_sequence SET seq = 0"],
+      ["t", `DROP TABLE IF EXISTS "t"; ${create}`],
+      ["t", `ALTER TABLE t RENAME TO old; ${create}`],
+      ["stock", "BEGIN; DELETE FROM stock; COMMIT"],
+    ] as const
+  ) {
+    await nextId(table);
+    await a.run(restart);
+    deepStrictEqual(await nextId(table), [[1]], restart);
+  }
+  await cluster.finish(cluster.node(id).dropDatabase("main", 10_000));
+  await a.run(`${SCHEMA}; ${create}`);
+  deepStrictEqual(await nextId("t"), [[1]]);
+});
+
+test("a transaction sees its own writes, whichever literals its earlier queries had", async ([a]) => {
+  await a.run("BEGIN; INSERT INTO lines VALUES (NULL, 1)");
+  for (const [first, second] of [["1 OR", "0 OR"], ["false AND", "true AND"]]) {
+    await a.run(`SELECT ${first} EXISTS (SELECT 1 FROM lines)`);
+    deepStrictEqual(await a.run(`SELECT ${second} EXISTS (SELECT 1 FROM lines)`), [[1]]);
+  }
+  deepStrictEqual(await a.run("SELECT count(*) FROM 'orders'; SELECT count(*) FROM 'lines'"), [[1]]);
+  await a.run("COMMIT");
+});
+
+test("ROLLBACK may follow a conflict at COMMIT, but is not required", async ([a, b]) => {
+  const conflict = async () => {
+    await a.run("BEGIN; INSERT INTO lines VALUES (NULL, 1); SELECT sum(n) FROM stock");
+    await b.run("UPDATE stock SET n = n + 1");
+    await rejects(a.run("COMMIT"), CONFLICT);
+  };
+  await conflict();
+  await a.run("ROLLBACK");
+  await rejects(a.run("ROLLBACK"), /no transaction is active/);
+  await conflict();
+  await a.run("INSERT INTO lines VALUES (NULL, 2)");
+  // This ROLLBACK cannot undo the insert, so it must not succeed.
+  await rejects(a.run("ROLLBACK"), /no transaction is active/);
+  deepStrictEqual(await b.run("SELECT item FROM lines"), [[2]]);
+});
+
 test(
   "a key is waiting from the first write, and cancellation or age ends the transaction",
   async ([a], cluster, id) => {

@@ -88,6 +88,11 @@ export interface RunOptions {
   readonly isSpooled?: boolean | undefined;
   /** For BEGIN, the isolation of this transaction and of later ones that specify none. */
   readonly isolation?: Isolation | undefined;
+  /**
+   * For BEGIN, whether the same request also ends the transaction. It then has no pause in which others could write,
+   * so it takes the write lock instead of risking a conflict.
+   */
+  readonly endsInRequest?: boolean | undefined;
 }
 
 /** A session's state between transactions, as JSON. A missing field has the value of a new session. */
@@ -121,6 +126,8 @@ export class Session {
   /** The options of the running statement. */
   #running: RunOptions = NO_OPTIONS;
   #isolation: Isolation = "serializable";
+  /** `RunOptions.endsInRequest` of the latest transaction. */
+  #endsInRequest = false;
   readonly foreignKeys: ForeignKeySetting;
   readonly timeout: TimeoutSetting;
   readonly #options: SessionOptions;
@@ -222,7 +229,7 @@ export class Session {
   /** Whether the session's only state is the values of `last_insert_rowid()` and `changes()`. */
   get hasOnlyCounters(): boolean {
     return !this.transaction.isBegun && this.foreignKeys.isInitial && this.timeout.isDefault &&
-      !this.temporary.hasDiscarded && this.#altersAsLegacy !== true;
+      !this.transaction.expectsRollback && !this.temporary.hasDiscarded && this.#altersAsLegacy !== true;
   }
 
   save(): SessionState {
@@ -292,9 +299,11 @@ export class Session {
     signal?: CancelSignal,
   ): MaybePromise<EncodedFields | undefined> {
     const { kind, keyword, text } = statement;
-    const { phase, isBegun } = this.transaction;
+    const { phase, isBegun, expectsRollback } = this.transaction;
     assert(phase !== "beginning", "A statement overlaps BEGIN");
     if (phase === "closed") return Promise.reject(sessionClosed());
+    this.transaction.expectsRollback = false;
+    if (kind === "rollback" && expectsRollback && !isBegun) return undefined;
     const verdict = this.temporary.check(text);
     if (verdict.kind === "drop") return this.#change({ ...statement, text: verdict.sql }, parameters, signal);
     const error = verdict.kind === "fail" ? rejection(verdict.message) : this.counters.rejectionOf(text);
@@ -631,6 +640,7 @@ export class Session {
     const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
     this.#observeIndex(0);
     this.#isolation = this.#running.isolation ?? this.#isolation;
+    this.#endsInRequest = this.#running.endsInRequest === true;
     await this.transaction.begin(options, this.#isolation);
   }
 
@@ -643,7 +653,8 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
-    const mayRehearse = needsWriter && (kind === "savepoint" || REHEARSED.test(keyword));
+    const mayRehearse = needsWriter && !this.#endsInRequest &&
+      (kind === "savepoint" || REHEARSED.test(keyword));
     const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;
     const plain = { rowShape: RESPONSE.rowShape, timeoutMs, format: this.#format, needsWriter, signal };
     const spooling = this.#spooling;

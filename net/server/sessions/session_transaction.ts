@@ -52,6 +52,11 @@ export class SessionTransaction {
    */
   #optimistic: { firstStatement?: Statement; isConcurrent?: true } | undefined;
   #state: TransactionState = IDLE;
+  /**
+   * Whether the previous statement was a COMMIT that conflicted. SQLite would have left the transaction open, so
+   * clients follow it with ROLLBACK, whose error would hide the conflict.
+   */
+  expectsRollback = false;
 
   constructor(deps: SessionTransactionDeps) {
     this.#deps = deps;
@@ -193,9 +198,7 @@ export class SessionTransaction {
   }
 
   #recordFailure(error: unknown): void {
-    if (error instanceof NodeError && error.code === "transaction_conflict") {
-      this.#recordOutcome("conflicted");
-    }
+    if (isConflict(error)) this.#recordOutcome("conflicted");
   }
 
   #recordOutcome(outcome: "wrote" | "conflicted" | "only_read"): void {
@@ -219,6 +222,7 @@ export class SessionTransaction {
       return (await state.transaction.commit(timeout.commitMs)).index;
     } catch (error) {
       if (error instanceof NodeError) mayHaveCommitted = error.mayHaveCommitted;
+      this.expectsRollback = isConflict(error);
       this.#recordFailure(error);
       return timeout.rethrow(error);
     } finally {
@@ -256,6 +260,10 @@ export class SessionTransaction {
     assertTransition(this.phase, next.phase);
     this.#state = next;
   }
+}
+
+function isConflict(error: unknown): boolean {
+  return error instanceof NodeError && error.code === "transaction_conflict";
 }
 
 const SQLITE_ERROR = 1;

@@ -492,7 +492,7 @@ export class ClientSession implements ServerFacts {
   ): Promise<Done> {
     const session = this.transactions.sessionFor(statement.database);
     const isInside = session.transaction.isBegun;
-    await session.run(isInside ? SAVEPOINT : BEGIN, []);
+    await session.run(isInside ? SAVEPOINT : BEGIN, [], undefined, { endsInRequest: true });
     let [changes, insertId]: [number | bigint, number | bigint] = [0, 0];
     let generated: number | bigint | undefined;
     try {

@@ -4,7 +4,7 @@ import { REQUIRE_SETTLED } from "../../sql_text/foreign_keys_switch.ts";
 import { CopyFinder } from "../../sql_text/rebuilds/copy_finder.ts";
 import { examineDrop } from "../../sql_text/rebuilds/dropped_parent.ts";
 import { evidenceOf } from "../../sql_text/rebuilds/filled_tables.ts";
-import { Lineage } from "../../sql_text/rebuilds/lineage.ts";
+import { type Lineage, NO_LINEAGE } from "../../sql_text/rebuilds/lineage.ts";
 import { keyOf, TableCatalog, type TableKey } from "../../sql_text/rebuilds/table_catalog.ts";
 import { SavepointStack } from "../../sql_text/savepoint_stack.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
@@ -35,7 +35,7 @@ export interface RebuildState {
   readonly effects: readonly DropEffect[];
 }
 
-export const NO_REBUILDS: RebuildState = { lineage: Lineage.EMPTY, drops: [], effects: [] };
+export const NO_REBUILDS: RebuildState = { lineage: NO_LINEAGE, drops: [], effects: [] };
 
 /** How the client expects foreign keys to behave during a statement. */
 export type Expectation = "on" | "guarded" | "off";

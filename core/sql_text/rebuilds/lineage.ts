@@ -34,8 +34,6 @@ const UNREAD_PER_TABLE_MAX = 8;
  * keep a reference. Writes are read just before the next schema change, which most transactions never make.
  */
 export class Lineage {
-  static readonly EMPTY: Lineage = new Lineage(new Map(), new Map(), 0);
-
   readonly #tables: ReadonlyMap<TableKey, Origin>;
   /** By SQL, in order of first use. */
   readonly #unread: ReadonlyMap<string, Write>;
@@ -165,6 +163,9 @@ export class Lineage {
     return new Lineage(new Map(this.#tables).set(table, origin), this.#unread, this.createdCount);
   }
 }
+
+/** This is not a static field, because TypeScript's output would construct it before the class is defined. */
+export const NO_LINEAGE: Lineage = new Lineage(new Map(), new Map(), 0);
 
 function newOrigin(id: TableId): Origin {
   return { id, sources: new Set(), inserts: new Map() };

@@ -14,7 +14,7 @@ import {
   outcomeOf,
 } from "../../../../core/sql_text/rebuilds/dropped_parent.ts";
 import { evidenceOf } from "../../../../core/sql_text/rebuilds/filled_tables.ts";
-import { Lineage } from "../../../../core/sql_text/rebuilds/lineage.ts";
+import { type Lineage, NO_LINEAGE } from "../../../../core/sql_text/rebuilds/lineage.ts";
 import {
   type Explain,
   keyOf,
@@ -35,7 +35,7 @@ export class LocalRebuilds {
   readonly #query: TextQuery;
   readonly #catalog: TableCatalog;
   #copies: CopiedTables;
-  #lineage = Lineage.EMPTY;
+  #lineage = NO_LINEAGE;
   readonly #written = new Set<TableKey>();
   /** The drops whose actions have run, although a node would have waited for their outcome. */
   #drops: { readonly drop: DroppedParent; readonly child: string }[] = [];
@@ -49,7 +49,7 @@ export class LocalRebuilds {
   /** Call this between transactions. */
   reset(): void {
     this.#copies = new CopiedTables(this.#query);
-    this.#lineage = Lineage.EMPTY;
+    this.#lineage = NO_LINEAGE;
     this.#written.clear();
     this.#drops = [];
   }

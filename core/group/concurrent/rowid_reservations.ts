@@ -59,8 +59,8 @@ export class RowidReservations {
     if (!hasInserted || last >= RESERVED_ROWID_MAX) return rowids;
     const [first, table] = [last + 1 - insert.rowCount, this.#tables.get(insert.table)];
     const exact = { ...rowids, first, isExact: true };
-    // The result says nothing about a table that has restarted since.
-    if (table?.series !== rowids.series) return exact;
+    // If the table has restarted since, it is unknown which of the rowids after the reserved ones are free.
+    if (table?.series !== rowids.series) return first > rowids.first ? "taken" : exact;
     const isTaken = first > rowids.first && first < table.next;
     table.next = Math.max(table.next, last + 1);
     return isTaken ? "taken" : exact;

@@ -89,3 +89,13 @@ Deno.test("RowidReservations learns nothing from a result that may not show the 
   );
   strictEqual(next(rowids), 1);
 });
+
+Deno.test("RowidReservations starts a new series when a table restarts, and distrusts earlier results", () => {
+  let series = 6;
+  const rowids = new RowidReservations(() => ++series);
+  const [first, second] = [rowids.reserve(ONE), rowids.reserve(ONE)];
+  deepStrictEqual(rowids.noteResult(first, outcome(1, 11)), exact(11));
+  rowids.reserve(statement("DELETE FROM t"));
+  strictEqual(rowids.noteResult(second, outcome(1, 11)), "taken");
+  deepStrictEqual(rowids.reserve(ONE).rowids, { first: 1, isExact: false, series: 8 });
+});

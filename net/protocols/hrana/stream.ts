@@ -325,7 +325,9 @@ export class Stream {
 
   async #runSteps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
     const outcomes: StepOutcome<T>[] = [];
-    const isEnd = ({ stmt }: Batch["steps"][number]): boolean => endsTransaction(this.#sqlOf(stmt));
+    // A ROLLBACK step usually runs only after an error.
+    const isEnd = ({ stmt }: Batch["steps"][number]): boolean =>
+      clientStatementsOf(this.#sqlOf(stmt)).some(({ kind }) => kind === "commit");
     let lastEnd: number | undefined;
     for (const { condition, stmt } of steps) {
       if (condition !== undefined && !isTrue(condition, outcomes, this.#session.isAutocommit)) {

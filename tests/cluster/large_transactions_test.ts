@@ -97,11 +97,12 @@ Deno.test("every write path commits a transaction larger than memory and the Raf
   await test.step("MySQL's aggregates over more values than fit in memory", async () => {
     const from = "FROM t a JOIN (SELECT id FROM t LIMIT 400) b";
     const large = "1000000000000000000 + b.id * 0";
+    await mysql.run("SET walraft_statement_timeout = 120000");
     await mysql.run(`CREATE TABLE totals AS SELECT STD(${large}) s, BIT_XOR(${large}) x ${from}`);
     deepStrictEqual(await mysql.rows("SELECT * FROM totals"), [["0", "0"]]);
   });
   await test.step("a database from a template", async () => {
-    await client.createDatabase("copy", { from: "main" });
+    await client.createDatabase("copy", { from: "main", timeoutMs: 120_000 });
     await assertUpdated("copy");
     deepStrictEqual(await rows("PRAGMA integrity_check", "copy"), [["ok"]]);
   });

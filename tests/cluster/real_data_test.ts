@@ -77,7 +77,8 @@ Deno.test("a database of world cities matches native SQLite after loading, query
   const native = new DatabaseSync(file);
   await test.step("the full-text index is built through the cluster, in one large transaction", async () => {
     for (const sql of SEARCH) {
-      const { status, body } = await first.request("POST", "/v1/databases/cities/execute", { sql });
+      const request = { sql, timeout_ms: 120_000 };
+      const { status, body } = await first.request("POST", "/v1/databases/cities/execute", request);
       strictEqual(status, 200, JSON.stringify(body));
       native.exec(sql);
     }

@@ -59,7 +59,8 @@ Deno.test("TenantCreation creates a missing database once for concurrent calls, 
     firstUse: FIRST_USE,
     timeoutMs: 30_000,
   }];
-  deepStrictEqual(spy.calls.splice(0), [...calls, branch, ["describeDatabase", "team-a"], ...calls]);
+  deepStrictEqual(spy.calls.splice(0, 2), calls);
+  deepStrictEqual(spy.calls.splice(0), [branch, ["describeDatabase", "team-a"], ...calls]);
   deepStrictEqual([await query(), names()], ["result", ["query"]]);
   state.exists = false;
   deepStrictEqual([await query(), names()], ["result", ["query", "branch", "describeDatabase", "query"]]);
@@ -102,7 +103,7 @@ Deno.test("TenantCreation reports a failed creation as safe to retry, and logs o
     await rejects(query(), { code: "disk_full" });
     deepStrictEqual(
       events,
-      Array(count).fill(["database_not_created", { database: "team-a", error: "full" }]),
+      Array.from({ length: count }, () => ["database_not_created", { database: "team-a", error: "full" }]),
     );
   }
 });

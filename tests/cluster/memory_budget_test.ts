@@ -1,11 +1,15 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { processMemory } from "../../bench/support/process_memory.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 /** Selects `count` rows of 100,000 bytes. */
 const rows = (count: number): string =>
   `WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${count}) SELECT zeroblob(100000) AS v, i FROM c`;
+
+/** A long statement runs at a low priority, so a busy machine can delay it beyond the default timeout. */
+const executeLong = (node: NodeProcess, sql: string) =>
+  node.request("POST", "/v1/databases/main/execute", { sql, timeout_ms: 120_000 });
 
 Deno.test("under --memory, a statement that does not fit gets an error that names the option, and others still run", async () => {
   await using cluster = await ProcessCluster.start(1, ["--memory", "512MiB", "--processes", "0"]);
@@ -21,7 +25,7 @@ Deno.test("under --memory, a statement that does not fit gets an error that name
   );
   for (const { message } of failures) match(message, /raise the node's --memory/);
   // These statements exceed the memory for changed pages and for temporary files, so they spill.
-  strictEqual((await node.execute(`CREATE TABLE t AS ${rows(700)}`)).status, 200);
+  strictEqual((await executeLong(node, `CREATE TABLE t AS ${rows(700)}`)).status, 200);
   const spilled = await node.query("SELECT count(v) FROM (SELECT v FROM t ORDER BY -i LIMIT -1 OFFSET 1)");
   deepStrictEqual(spilled.body.rows, [[699]]);
   // The temporary b-tree of this query outgrows its page cache, and must spill rather than exhaust the heap.
@@ -58,7 +62,7 @@ Deno.test(
       "0",
     ]);
     const node = await cluster.leader();
-    const execute = async (sql: string) => strictEqual((await node.execute(sql)).body.error, undefined);
+    const execute = async (sql: string) => strictEqual((await executeLong(node, sql)).body.error, undefined);
     const vector = (id: string): string => `vector32('[' || ${id} || '${",0".repeat(479)}]')`;
     await execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, e F32_BLOB(480))");
     await execute(`INSERT INTO doc SELECT i, ${vector("i")} FROM (${rows(20_000)})`);

@@ -16,12 +16,13 @@ const WORKERS = Math.min(availableParallelism(), 8);
 const SLOWEST_SHOWN = 10;
 
 /**
- * Runs one job per core. One more worker uses the CPU time that those leave idle while they wait for nodes. It runs
- * the background jobs first.
+ * Runs one job per core. One more worker uses the CPU time that those leave idle while they wait for nodes. If there
+ * are background jobs, it runs only those, because a third cluster would starve the others' long statements.
  */
 async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobResult[]> {
   const foreground = jobs.filter((job) => !job.isBackground);
   const background = jobs.filter((job) => job.isBackground);
+  const spare = background.length > 0 ? background : foreground;
   const results: JobResult[] = [];
   const work = async (next: () => Job | undefined): Promise<void> => {
     for (let job = next(); job !== undefined; job = next()) {
@@ -32,7 +33,7 @@ async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobRes
   };
   await Promise.all([
     ...Array.from({ length: WORKERS }, () => work(() => foreground.shift() ?? background.shift())),
-    work(() => background.shift() ?? foreground.shift()),
+    work(() => spare.shift()),
   ]);
   return results;
 }

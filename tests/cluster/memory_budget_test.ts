@@ -8,8 +8,9 @@ const rows = (count: number): string =>
   `WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${count}) SELECT zeroblob(100000) AS v, i FROM c`;
 
 /** A long statement runs at a low priority, so a busy machine can delay it beyond the default timeout. */
+const LONG = { timeout_ms: 120_000 };
 const executeLong = (node: NodeProcess, sql: string) =>
-  node.request("POST", "/v1/databases/main/execute", { sql, timeout_ms: 120_000 });
+  node.request("POST", "/v1/databases/main/execute", { sql, ...LONG });
 
 Deno.test("under --memory, a statement that does not fit gets an error that names the option, and others still run", async () => {
   await using cluster = await ProcessCluster.start(1, ["--memory", "512MiB", "--processes", "0"]);
@@ -26,14 +27,20 @@ Deno.test("under --memory, a statement that does not fit gets an error that name
   for (const { message } of failures) match(message, /raise the node's --memory/);
   // These statements exceed the memory for changed pages and for temporary files, so they spill.
   strictEqual((await executeLong(node, `CREATE TABLE t AS ${rows(700)}`)).status, 200);
-  const spilled = await node.query("SELECT count(v) FROM (SELECT v FROM t ORDER BY -i LIMIT -1 OFFSET 1)");
-  deepStrictEqual(spilled.body.rows, [[699]]);
+  const spilled = await node.query(
+    "SELECT count(v) FROM (SELECT v FROM t ORDER BY -i LIMIT -1 OFFSET 1)",
+    LONG,
+  );
+  deepStrictEqual(spilled.body.rows ?? spilled.body.error, [[699]]);
   // The temporary b-tree of this query outgrows its page cache, and must spill rather than exhaust the heap.
   const numbers = "WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 5000)";
   for (let i = 0; i < 4; i++) {
     await node.execute(`${numbers} INSERT INTO small SELECT hex(randomblob(490)) FROM c`);
   }
-  const sorted = await node.query("SELECT count(v) FROM (SELECT v FROM small ORDER BY v LIMIT -1 OFFSET 1)");
+  const sorted = await node.query(
+    "SELECT count(v) FROM (SELECT v FROM small ORDER BY v LIMIT -1 OFFSET 1)",
+    LONG,
+  );
   deepStrictEqual(sorted.body.rows, [[19_999]]);
   // There are more databases than sessions, so each session is closed and reopened.
   const names = Array.from({ length: 12 }, (_, i) => `d${i}`);

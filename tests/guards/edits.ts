@@ -93,7 +93,7 @@ export function withSwitches(file: string, source: string, all: readonly Edit[])
   return stripTypeScriptTypes(parts.join("") + source.slice(insertions.at(-1)?.at ?? 0), { mode });
 }
 
-/** Stripping replaces types with spaces, so the positions are those of the TypeScript source. */
+/** Stripping replaces types with spaces, so the positions match the TypeScript source. */
 function parseSource(source: string): AnyNode {
   const blank = (modifiers: string): string => " ".repeat(modifiers.length);
   return parse(stripTypeScriptTypes(source.replace(PARAMETER_PROPERTY, blank)), {

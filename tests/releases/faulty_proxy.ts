@@ -40,7 +40,7 @@ export class FaultyProxy implements AsyncDisposable {
     this.#faults = faults;
   }
 
-  /** Closes every open connection, including those of event streams. */
+  /** Closes every open connection, including event streams. */
   disconnect(): void {
     this.#server.closeAllConnections();
   }

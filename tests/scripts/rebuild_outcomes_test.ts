@@ -62,7 +62,7 @@ Deno.test("every entry point leaves the intended rows, or fails with the rows in
           await shop.state(),
           `${name}, ${entry}, ${isAtomic ? "" : "not "}atomic: ${error}`,
         ];
-        // The connection continued after the error, and these scripts then delete rows by themselves.
+        // The connection continued after the error, and these scripts then delete the rows explicitly.
         if (!isAtomic && /^(temporary|filtered_replace)_back$/.test(name) && error !== undefined) continue;
         // Rows with new keys cannot be told from unrelated ones when the DROP TABLE is a whole transaction.
         if (!isAtomic && name === "new_keys") continue;

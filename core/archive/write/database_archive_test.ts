@@ -412,7 +412,7 @@ Deno.test("DatabaseArchive.noteUnknownDrop() spares a database that exists or th
   }
 });
 
-Deno.test("DatabaseArchive repeats neither another cluster's state nor that of a dropped database", async () => {
+Deno.test("DatabaseArchive does not repeat the state of another cluster or a dropped database", async () => {
   const { node, objects, clock, database, state, archive, find } = start();
   objects.setHeaders("9:1-1", { index: node.create("other").id });
   state.standing = "inherited";

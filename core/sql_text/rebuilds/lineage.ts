@@ -93,7 +93,7 @@ export class Lineage {
     return new Lineage(this.#tables, new Map(this.#unread).set(sql, write), this.createdCount);
   }
 
-  /** Records that a table's rows are known to be those of another table. */
+  /** Records that a table is known to be a copy of another table. */
   withCopy(table: TableKey, of: TableId): Lineage {
     const origin = this.#originOf(table);
     return this.#with(table, {

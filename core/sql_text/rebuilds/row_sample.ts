@@ -85,7 +85,7 @@ export class RowSample {
     return new Set(rows.flatMap(([, { values }]) => columns.map((at) => values[at] ?? "")).filter(Boolean));
   }
 
-  /** Whether the table has only a key, which is not a number and therefore identifies a row by itself. */
+  /** Whether the table has only a key, which is not a number and is therefore enough to identify a row. */
   get hasOnlyNaturalKey(): boolean {
     return this.#width === 0 && [...this.#rows.values()].some(({ literal }) => literal.includes("'"));
   }

@@ -37,7 +37,8 @@ export async function findContent(
   const call = { timeoutMs: Math.min(timeoutMs, LOOK_MS_MAX), ...(signal && { signal }) };
   try {
     const { rows: [row], index } = await client.database(name).query<{ count: number }>(
-      `SELECT count(*) AS count FROM sqlite_schema WHERE ${IS_USER_OBJECT}`,
+      // MySQL's CREATE DATABASE records a collation in a hidden view.
+      `SELECT count(*) AS count FROM sqlite_schema WHERE ${IS_USER_OBJECT} AND name NOT LIKE 'walraft mysql %'`,
       [],
       call,
     );

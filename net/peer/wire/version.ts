@@ -12,6 +12,7 @@
  * - 8: The node has the SQL functions of release 0.5. detailed_failure replaces failure.
  * - 9: The node accepts the `urgent` channel, page patches and link probes.
  * - 10: The node reads fleet entries and obeys their fence.
+ * - 11: The node has the SQL functions and collations for declared text orders.
  */
 export interface VersionRange {
   /** The oldest supported version. */
@@ -20,7 +21,7 @@ export interface VersionRange {
   readonly max: number;
 }
 
-export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 10 };
+export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 11 };
 
 /** The first version that encrypts connections with the cluster secret. */
 export const SEALED_SINCE = 3;

@@ -8,6 +8,8 @@ export interface Options {
   readonly seeds: readonly number[];
   /** The number of statements per seed. */
   readonly statements: number;
+  /** The number of additional queries on declared collations per seed. Defaults to a fifth of `statements`. */
+  readonly orders?: number | undefined;
   readonly shrinksMax: number;
   /**
    * The loopback ports of running reference servers. If a port is omitted, that server is started from the
@@ -44,7 +46,10 @@ export async function compare(options: Options, print: (report: string) => void)
     const tester = new Tester({ walraft, mysql, mariadb, release }, options.shrinksMax);
     counts = tester.counts;
     try {
-      for (const seed of options.seeds) await tester.run(seed, options.statements);
+      for (const seed of options.seeds) {
+        await tester.run(seed, options.statements);
+        await tester.runOrders(seed, options.orders ?? options.statements / 5);
+      }
     } finally {
       print(reportOf(tester));
     }

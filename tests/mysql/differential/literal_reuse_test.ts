@@ -156,6 +156,7 @@ function translatorOf(node: WireNode["node"], variables: Map<string, string>) {
     database: "shop",
     isUpgraded: true,
     hasVersion8: true,
+    hasVersion11: true,
     countsFound: false,
     variable: (name) => variables.get(name),
     fact: () => undefined,

@@ -10,6 +10,11 @@ function integer(text: string): number {
 const { seed, shrink, statements, ...servers } = new Command("deno run -A tests/mysql/differential/main.ts")
   .option("--seed <n>", "random seed", integer, 1)
   .option("--statements <n>", "number of statements", integer, 2_000)
+  .option(
+    "--orders <n>",
+    "number of additional queries on declared collations (default: a fifth of --statements)",
+    integer,
+  )
   .option("--shrink <n>", "maximum number of failures to shrink and print", integer, 30)
   .option(
     "--mysql-port <port>",
@@ -30,6 +35,7 @@ const { seed, shrink, statements, ...servers } = new Command("deno run -A tests/
     {
       seed: number;
       statements: number;
+      orders?: number;
       shrink: number;
       mysqlPort?: number;
       mariadbPort?: number;

@@ -2,6 +2,7 @@
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { type Parameter, type Result } from "../packet_client.ts";
 import { documentedRow } from "./documented.ts";
+import { generateOrders, RESET_ORDERS } from "./orders.ts";
 import {
   CONCURRENCY_ROW,
   generateSchedule,
@@ -104,6 +105,28 @@ export class Tester {
         else await this.#test(generator.statement());
       }
     }
+  }
+
+  /** Runs at least this many queries that depend on a declared collation. */
+  async runOrders(seed: number, statements: number): Promise<void> {
+    const { walraft, mysql } = this.#servers;
+    const random = new SeededRandom(seed);
+    for (const end = this.total + statements; this.total < end;) {
+      const { setup, queries } = await generateOrders(random, mysql);
+      for (const server of [mysql, walraft]) await server.run(...setup);
+      for (const sql of queries) {
+        const [wanted, got] = [
+          describe({ result: await mysql.query(sql) }),
+          describe({ result: await walraft.query(sql) }),
+        ];
+        const reason = "wrong text order";
+        this.#count(wanted === got ? "equal" : "failed", reason);
+        if (wanted === got || this.#join(reason, [])) continue;
+        const script = `${[...setup, sql].join(";\n")};\n-- walraft: ${got}\n-- MySQL:   ${wanted}`;
+        this.groups.push({ reason, features: [], script, count: 1 });
+      }
+    }
+    for (const server of [mysql, walraft]) await server.run(...RESET_ORDERS);
   }
 
   async #test(statement: Statement): Promise<void> {

@@ -16,8 +16,14 @@ import { PATTERN_FUNCTIONS, REGEXP_OPERATOR } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 import { VALUE_FUNCTIONS } from "./value_functions.ts";
-import { compareAsUnicode, compareWithoutCase } from "../values/collation.ts";
+import {
+  compareAsGeneral,
+  compareAsLatin1,
+  compareAsUnicode,
+  compareWithoutCase,
+} from "../values/collation.ts";
 import { comparePrintedJson } from "../values/json.ts";
+import type { TextOrder } from "../values/types.ts";
 
 /** The prefix for these function names, which avoids collisions with names from a schema or another protocol. */
 export const PREFIX = "walraft_mysql_";
@@ -25,6 +31,11 @@ export const PREFIX = "walraft_mysql_";
 export const COLLATION = `${PREFIX}nocase`;
 /** Like `COLLATION`, but with MySQL's order of punctuation. It was added in release 0.5. */
 export const UNICODE_COLLATION = `${PREFIX}unicode`;
+/** The name of the collation for each declared order. */
+export const ORDER_COLLATIONS: Readonly<Record<TextOrder, string>> = {
+  general: `${PREFIX}general`,
+  latin1: `${PREFIX}latin1`,
+};
 /** The name of the collation that compares JSON values. */
 export const JSON_COLLATION = `${PREFIX}json`;
 /** The interval at which SLEEP() checks for cancellation. */
@@ -77,6 +88,8 @@ export const MYSQL_FUNCTIONS: AddedFunctions = new Map<
   ["regexp", REGEXP_OPERATOR],
   [COLLATION, { compare: compareWithoutCase }],
   [UNICODE_COLLATION, { compare: compareAsUnicode }],
+  [ORDER_COLLATIONS.general, { compare: compareAsGeneral }],
+  [ORDER_COLLATIONS.latin1, { compare: compareAsLatin1 }],
   [JSON_COLLATION, {
     compare: (bytes, a, aLength, b, bLength) =>
       comparePrintedJson(bytes.subarray(a, a + aLength), bytes.subarray(b, b + bLength)),

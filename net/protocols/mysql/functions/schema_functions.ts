@@ -4,7 +4,8 @@ import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
 import { keyNoteOf, noteOf, textAfter } from "../sql/definition/notes.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
-import { isHidden } from "../sql/definition/marker.ts";
+import { COLLATION_NAMES, collationOfColumn, isText, orderIn } from "../sql/definition/collations.ts";
+import { hasMarker, isHidden, markedCollation } from "../sql/definition/marker.ts";
 import { withNames } from "../sql/definition/names.ts";
 import { type ColumnText, type Part, type TableText, tableText } from "../sql/definition/table_text.ts";
 import { INVALID_MEMBER, isOfType } from "../sql/definition/implied_values.ts";
@@ -87,6 +88,20 @@ export const SCHEMA_FUNCTIONS: Functions = {
   type_name: strict(2, ([sql, name]) => {
     const column = columnOf(textOf(sql), textOf(name));
     return (column && mysqlTypeOf(column)) ?? null;
+  }),
+  /**
+   * Returns the collations that SHOW CREATE TABLE must name to preserve each `TextOrder`, as a JSON object. The key is a
+   * column name, or an empty string for the table.
+   */
+  declared_orders: strict(1, ([sql]) => {
+    const { columns, constraints } = tableOf(textOf(sql));
+    const table = markedCollation((marker) => hasMarker(constraints, marker));
+    const names = columns.filter(isText).flatMap((column) => {
+      const own = collationOfColumn(column);
+      return own !== table && (orderIn(own) ?? orderIn(table)) ? [[column.name, COLLATION_NAMES[own]]] : [];
+    });
+    if (orderIn(table)) names.push(["", COLLATION_NAMES[table]]);
+    return JSON.stringify(Object.fromEntries(names));
   }),
   table_comment: strict(1, ([sql]) => tableOf(textOf(sql)).comment ?? null),
   column_comment: strict(2, ([sql, name]) => columnOf(textOf(sql), textOf(name))?.comment ?? null),

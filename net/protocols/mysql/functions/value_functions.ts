@@ -26,7 +26,13 @@ import {
   textOf,
   wholeOf,
 } from "./arguments.ts";
-import { misplacedCode, nextSpellings, rangeStart } from "../values/collation.ts";
+import {
+  beforeLetter,
+  misplacedCode,
+  misplacedGeneralCode,
+  nextSpellings,
+  rangeStart,
+} from "../values/collation.ts";
 
 const TYPES_MAX = 200;
 /** Caches parsed type arguments, because a statement passes the same types for every row. */
@@ -187,6 +193,11 @@ export const VALUE_FUNCTIONS: Functions = {
   next_spellings: strict(2, ([text, done]) => JSON.stringify(nextSpellings(textOf(text), wholeOf(done)))),
   range_start: strict(2, ([low, high]) => rangeStart(textOf(low), textOf(high))),
   misplaced_code: strict(3, ([low, high, at]) => misplacedCode(textOf(low), textOf(high), wholeOf(at))),
+  before_letter: strict(3, ([low, high, count]) => beforeLetter(textOf(low), textOf(high), wholeOf(count))),
+  misplaced_general_code: strict(
+    3,
+    ([low, high, at]) => misplacedGeneralCode(textOf(low), textOf(high), wholeOf(at)),
+  ),
   reject_null: strict(1, ([column]) => {
     throw nullRejected(textOf(column));
   }),

@@ -134,6 +134,10 @@ export class ClientSession implements ServerFacts {
     return this.#deps.node.isUpgraded(8);
   }
 
+  get hasVersion11(): boolean {
+    return this.#deps.node.isUpgraded(11);
+  }
+
   variable(name: string): string | number | undefined {
     return name === "warning_count" ? this.#warnings.length : this.transactions.variables.get(name);
   }

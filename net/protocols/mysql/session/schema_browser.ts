@@ -147,12 +147,22 @@ export class SchemaBrowser {
       await hasCounters(node, database, schema);
     const server = await this.#facts(text, client, databases);
     const readsNotes = this.#options.node.isUpgraded(8);
+    const readsOrders = this.#options.node.isUpgraded(11);
     // A real database hides a system schema with the same name.
     const lists: SchemaFacts["lists"] = (schema, table) =>
       (schema === database.toLowerCase() || isRequested?.(schema, table) === true) &&
       !databases.includes(schema);
     return {
-      text: withSchema(text, { database, schema, hasCounters: counts, server, gathered, lists, readsNotes }),
+      text: withSchema(text, {
+        database,
+        schema,
+        hasCounters: counts,
+        server,
+        gathered,
+        lists,
+        readsNotes,
+        readsOrders,
+      }),
       database,
       parameters,
       readsSchema: databaseTablesIn(text).length > 0 || namesSchema(text),

@@ -5,8 +5,8 @@ import type { Sql } from "../../../../core/service/sql.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
-import { CASE_SENSITIVE } from "../sql/definition/marker.ts";
-import { isExact } from "../sql/forms/columns.ts";
+import { collationNamed } from "../sql/definition/collations.ts";
+import { COLLATION_MARKERS } from "../sql/definition/marker.ts";
 import { quotedName } from "../sql/literals.ts";
 import { hasTable } from "../tables/table_columns.ts";
 
@@ -17,8 +17,8 @@ const COLLATE = /\bCOLLATE[\s=]*[`']?(\w+)/i;
 const CHARSET = /\b(?:CHARSET|CHAR(?:ACTER)?\s+SET)[\s=]*[`']?(\w+)/i;
 
 /**
- * Runs CREATE, ALTER or DROP DATABASE. All text is UTF-8, so the options only determine whether the text columns of
- * new tables are case-sensitive.
+ * Runs CREATE, ALTER or DROP DATABASE. All text is UTF-8, so the options only determine the default
+ * collation of new tables.
  * @param current the client's current database
  * @returns false for any other statement
  */
@@ -34,18 +34,20 @@ export async function changeDatabases(
   return true;
 }
 
-/** A hidden view marks the database as case-sensitive, so that backups and branches keep the collation. */
+/** A hidden view records the database's collation, so that backups and branches keep it. */
 async function setCollation(node: Sql, database: string, options: string): Promise<void> {
-  const collation = (COLLATE.exec(options) ?? CHARSET.exec(options))?.[1];
-  if (collation === undefined || isExact(collation) === await hasTable(node, database, CASE_SENSITIVE)) {
-    return;
+  const name = (COLLATE.exec(options) ?? CHARSET.exec(options))?.[1];
+  if (name === undefined) return;
+  const statements: { sql: string; parameters: [] }[] = [];
+  for (const [collation, marker] of COLLATION_MARKERS) {
+    const isWanted = collation === collationNamed(name);
+    if (isWanted === await hasTable(node, database, marker)) continue;
+    const view = quotedName(marker);
+    const sql = isWanted ? `CREATE VIEW IF NOT EXISTS ${view} AS SELECT 1` : `DROP VIEW IF EXISTS ${view}`;
+    statements.push({ sql, parameters: [] });
   }
-  const view = quotedName(CASE_SENSITIVE);
-  const sql = isExact(collation)
-    ? `CREATE VIEW IF NOT EXISTS ${view} AS SELECT 1`
-    : `DROP VIEW IF EXISTS ${view}`;
-  const statements = [{ sql, parameters: [] }];
-  await node.write({ database, kind: "execute", statements, timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS });
+  if (statements.length === 0) return;
+  await node.write({ database, kind: "batch", statements, timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS });
 }
 
 async function changeAtLeader(node: Databases & Sql, text: string, current: string): Promise<boolean> {

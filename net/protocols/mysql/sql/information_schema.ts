@@ -102,6 +102,12 @@ function withFacts(sql: string): string {
 const PARSERS =
   `key_parsers AS (SELECT name, ${PREFIX}key_note(sql) ->> 'parser' AS parser FROM main.sqlite_schema WHERE type = 'index')`;
 
+/** It also needs the collations that these tables report as the default one. */
+const ordersText = (isAvailable: boolean): string =>
+  `declared_orders AS NOT MATERIALIZED (SELECT s.name AS of_table, c.key AS of_column, c.value AS name
+    FROM main.sqlite_schema s, json_each(${isAvailable ? `${PREFIX}declared_orders(s.sql)` : "NULL"}) c
+    WHERE s.type = 'table' AND instr(s.sql, ' order 1 '))`;
+
 /** A placeholder for the database name as a SQL literal. */
 const DATABASE = "$database";
 /** The arguments for functions that extract column details found only in the CREATE TABLE text. */
@@ -340,6 +346,8 @@ export interface SchemaFacts {
   readonly hasCounters: boolean;
   /** Whether every node has the functions that read comments. */
   readonly readsNotes: boolean;
+  /** Whether every node has the function that reads a `TextOrder`. */
+  readonly readsOrders: boolean;
   /** Whether TABLES and COLUMNS list a system table. */
   readonly lists: (schema: string, table: string) => boolean;
   /** The values of the placeholders in `server_tables.ts`, which are inserted as JSON. */
@@ -361,7 +369,7 @@ export function withSchema(text: string, facts: SchemaFacts): string {
     QUOTED_OR_TABLE,
     (found, table?: string) => table === undefined ? found : `"${table}"`,
   );
-  const queries = [PARSERS];
+  const queries = [PARSERS, ordersText(facts.readsOrders)];
   const materialized = materializedIn(text);
   for (const name of tablesIn(text)) {
     queries.push(

@@ -77,6 +77,7 @@ export class PreparedStatement {
       countsFound: facts.countsFound,
       isUpgraded: record("upgraded", () => facts.isUpgraded),
       hasVersion8: record("version 8", () => facts.hasVersion8 === true),
+      hasVersion11: record("version 11", () => facts.hasVersion11 === true),
       variable: (name) => record(`@@${name}`, () => facts.variable(name)),
       fact: (name) => facts.fact(name),
       own: (name) => record(`@ ${name}`, () => facts.own(name)),

@@ -1,6 +1,8 @@
 /** Translates SHOW and DESCRIBE into queries on `information_schema`. */
 import { unsupported } from "../failure.ts";
 import { PREFIX } from "../functions/mysql_functions.ts";
+import { COLLATION_NAMES } from "./definition/collations.ts";
+import { COLLATION_MARKERS } from "./definition/marker.ts";
 import { plainName, quoted, quotedName } from "./literals.ts";
 import { ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 import { SERVER_FORMS } from "./show_server.ts";
@@ -70,6 +72,14 @@ const IS_EXACT = ({ table }: Named): string =>
   `(SELECT TABLE_COLLATION = '${EXACT_COLLATION}' FROM information_schema.TABLES WHERE TABLE_NAME = ${
     quoted(table)
   })`;
+/** Selects an expression of the collation `name` that a column declares. An empty column name stands for the table. */
+const declared = ({ table }: Named, column: string, expression: string): string =>
+  `(SELECT ${expression} FROM declared_orders WHERE of_table = ${quoted(table)} AND of_column = ${column})`;
+const DATABASE_COLLATION = `CASE ${
+  [...COLLATION_MARKERS].map(([collation, marker]) =>
+    `WHEN '${marker}' IN (SELECT name FROM main.sqlite_schema) THEN ' COLLATE ${COLLATION_NAMES[collation]}'`
+  ).join(" ")
+} ELSE '' END`;
 const KEY_PARTS = `group_concat(coalesce(${inTicks("COLUMN_NAME")} || coalesce('(' || SUB_PART || ')', ''),
   '(' || EXPRESSION || ')') || iif(COLLATION = 'D', ' DESC', ''), ',' ORDER BY SEQ_IN_INDEX)`;
 
@@ -79,16 +89,21 @@ const CREATE_TABLE = (named: Named): string =>
     inTicks(quoted(named.table))
   } || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
       || char(10) || ') ENGINE=${ENGINE}' || coalesce((SELECT ' AUTO_INCREMENT=' || AUTO_INCREMENT FROM information_schema.TABLES
-        WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET=utf8mb4'
+        WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET='
+      || coalesce(${
+    declared(named, "''", "substr(name, 1, instr(name, '_') - 1) || ' COLLATE=' || name")
+  }, 'utf8mb4')
       || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '')
       || coalesce((SELECT ${commented(" COMMENT=", "TABLE_COMMENT")} FROM information_schema.TABLES
         WHERE TABLE_NAME = ${quoted(named.table)}), '') AS "Create Table"
   FROM (
     SELECT ORDINAL_POSITION AS rank, '  ' || ${inTicks("COLUMN_NAME")} || ' ' || ${
     escaped("COLUMN_TYPE")
-  } || iif(COLLATION_NAME = '${EXACT_COLLATION}' OR COLLATION_NAME NOT NULL AND ${
+  } || coalesce(${
+    declared(named, "COLUMN_NAME", "' COLLATE ' || name")
+  }, iif(COLLATION_NAME = '${EXACT_COLLATION}' OR COLLATION_NAME NOT NULL AND ${
     IS_EXACT(named)
-  }, ' COLLATE ' || COLLATION_NAME, '')
+  }, ' COLLATE ' || COLLATION_NAME, ''))
       || iif(GENERATION_EXPRESSION = '', '', ' GENERATED ALWAYS AS (' || GENERATION_EXPRESSION || ') ' || substr(EXTRA, 1, instr(EXTRA, ' ') - 1))
       || iif(IS_NULLABLE = 'NO', ' NOT NULL', '')
       || CASE WHEN COLUMN_DEFAULT IS NULL THEN
@@ -171,7 +186,7 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
     `CREATE\\s+(?:DATABASE|SCHEMA)(?:\\s+IF\\s+NOT\\s+EXISTS)?\\s+(?<database>${NAME})`,
     ({ database }) =>
       `SELECT SCHEMA_NAME AS "Database", 'CREATE DATABASE \`' || SCHEMA_NAME || '\`'
-        || iif(DEFAULT_COLLATION_NAME = '${EXACT_COLLATION}', ' COLLATE ${EXACT_COLLATION}', '') AS "Create Database"
+        || ${DATABASE_COLLATION} AS "Create Database"
         FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ${quoted(database)}`,
   ],
   [

@@ -45,6 +45,8 @@ export interface ServerFacts {
   readonly isUpgraded: boolean;
   /** Whether every node supports peer protocol version 8, and so has the SQL functions of release 0.5. */
   readonly hasVersion8?: boolean;
+  /** Whether every node supports peer protocol version 11, and so can sort in each `TextOrder`. */
+  readonly hasVersion11?: boolean;
   /** Whether an UPDATE also counts the rows that already have the new values. See `Capability.foundRows`. */
   readonly countsFound: boolean;
   /** Returns the value of `@@name`, or undefined for an unknown variable. */

@@ -7,6 +7,7 @@ import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
+import { collationOfColumn, orderIn } from "../sql/definition/collations.ts";
 import { keyNoteOf, noteOf, textAfter, type ViewColumn } from "../sql/definition/notes.ts";
 import { keyExpressionsOf } from "../sql/definition/key_expressions.ts";
 import { indexedExpressions, keyPartsOf } from "../sql/definition/prefix_keys.ts";
@@ -224,10 +225,11 @@ async function foreignKeysOf(
 /** Completes a view's column with the type that CREATE VIEW recorded. */
 function inView(column: Column, recorded: ViewColumn | undefined): Column {
   if (recorded === undefined) return column;
-  const { declared, collation, stored } = recorded;
+  const { declared, collation, order, stored } = recorded;
   const type = typeOfDeclared(
     declared,
     collation === "insensitive" || collation === "sensitive" ? collation : "sqlite",
+    order === "general" || order === "latin1" ? order : undefined,
   );
   const facts = { ...column, isMarked: stored?.isMarked !== false, isIndexed: stored?.isIndexed === true };
   // Prefer the type that SQLite reports, because ALTER TABLE may have changed it. If that type is generic,
@@ -247,7 +249,7 @@ function columnType(declared: string, text: ColumnText | undefined, isMarked: bo
     : named !== undefined || isMarked
     ? "sensitive"
     : "sqlite";
-  const type = typeOfDeclared(declared, collation);
+  const type = typeOfDeclared(declared, collation, text && orderIn(collationOfColumn(text)));
   if (text === undefined && (type.kind === "text" || type.kind === "binary")) return UNKNOWN;
   // Nothing has enforced the declared range in an unmarked table.
   if ((type.kind === "date" || type.kind === "datetime") && !isMarked) return { ...type, hasAnyForm: true };

@@ -45,8 +45,16 @@ const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 /** The ASCII characters that precede the digits in MySQL's Unicode collations, in order. */
 const PUNCTUATION = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$";
 
-/** Returns a comparison of UTF-8 strings that sorts the printable ASCII characters in `first` before the others. */
-function comparison(first: string): AddedCollation["compare"] {
+/** Defines the order of strings that differ in more than case and accents. */
+interface Weights {
+  /** The weight of each ASCII character. */
+  readonly ranks: Uint8Array;
+  /** Replaces each character of a case-folded string with its weights. */
+  keyOf(folded: string): string;
+}
+
+/** Returns the weights that sort the printable ASCII characters in `first` before the others. */
+function unicodeWeights(first: string): Weights {
   const ranks = Uint8Array.from(
     { length: 0x80 },
     (_, code) => code >= 0x41 && code <= 0x5a ? code + 0x20 : code,
@@ -57,6 +65,41 @@ function comparison(first: string): AddedCollation["compare"] {
       /[!-`{-~]/g,
       (each) => String.fromCharCode(ranks[each.charCodeAt(0)]!),
     );
+  return { ranks, keyOf };
+}
+
+/** Returns the weights of an order in which each character has one weight, and ASCII sorts as if in uppercase. */
+function simpleWeights(weightOf: (folded: string) => string): Weights {
+  return {
+    ranks: Uint8Array.from({ length: 0x80 }, (_, code) => code >= 0x61 && code <= 0x7a ? code - 0x20 : code),
+    keyOf: (folded) =>
+      folded.replace(/[a-z]+|[^\0-\x7f]/gu, (run) => run < "\x80" ? run.toUpperCase() : weightOf(run)),
+  };
+}
+
+/** A Latin, Greek or Cyrillic letter sorts as its uppercase form without accents. Other characters sort by code. */
+function generalWeight(folded: string): string {
+  if (folded.length > 1) return "\ufffd";
+  if (folded === "ß") return "S";
+  const isLetter = folded !== "й" && /(?=\p{L})[\xc0-\u04ff\u1e00-\u1fff]/u.test(folded);
+  const base = isLetter ? folded.normalize("NFD")[0]! : folded;
+  const upper = base.toUpperCase();
+  return upper.length === 1 ? upper : base;
+}
+
+/** MySQL's `latin1` has these characters at the codes from 0x80. */
+const LATIN1_SYMBOLS = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
+/** The weights of the characters from `à` to `ÿ` in the Swedish alphabet, which ends in Å, Ä and Ö. */
+const SWEDISH_WEIGHTS = "AAAA\\[\\CEEEEIIIIDNOOOO]÷ØUUUYYÞÿ";
+
+function latin1Weight(folded: string): string {
+  const symbol = LATIN1_SYMBOLS.indexOf(folded);
+  if (symbol >= 0) return String.fromCharCode(0x80 + symbol);
+  return SWEDISH_WEIGHTS[folded.charCodeAt(0) - 0xe0] ?? folded;
+}
+
+/** Returns a comparison of UTF-8 strings. */
+function comparison({ ranks, keyOf }: Weights): AddedCollation["compare"] {
   /** The first code unit of each character's key. It is 0 until it is needed, and for an accent. */
   const firstUnits = new Uint16Array(0x10000);
   const firstUnit = (code: number): number =>
@@ -86,9 +129,15 @@ function comparison(first: string): AddedCollation["compare"] {
 }
 
 /** Sorts ASCII strings like SQLite's NOCASE. */
-export const compareWithoutCase: AddedCollation["compare"] = comparison("");
+export const compareWithoutCase: AddedCollation["compare"] = comparison(unicodeWeights(""));
 /** Sorts punctuation like MySQL 8. */
-export const compareAsUnicode: AddedCollation["compare"] = comparison(`${PUNCTUATION}0123456789`);
+export const compareAsUnicode: AddedCollation["compare"] = comparison(
+  unicodeWeights(`${PUNCTUATION}0123456789`),
+);
+/** Sorts like `utf8mb4_general_ci`. */
+export const compareAsGeneral: AddedCollation["compare"] = comparison(simpleWeights(generalWeight));
+/** Sorts like `latin1_swedish_ci`. */
+export const compareAsLatin1: AddedCollation["compare"] = comparison(simpleWeights(latin1Weight));
 
 /** Decodes a UTF-8 character of up to three bytes. Returns 0 for anything else. */
 function codeAt(bytes: Uint8Array, at: number, end: number): number {
@@ -119,6 +168,23 @@ export function rangeStart(low: string, high: string): string {
 export function misplacedCode(low: string, high: string, at: number): number {
   if (at >= high.length || low.startsWith(high.slice(0, at + 1))) return 0x80;
   return (/[a-z]/i.test(high[at]!) ? "{" : /\d/.test(high[at]!) ? ":" : high[at]!).charCodeAt(0);
+}
+
+/**
+ * In each `TextOrder`, the characters from `[` to the backtick follow the letters, but in NOCASE they precede them. A
+ * string within two ASCII bounds can therefore precede `low` in NOCASE if it has such a character where `low` has a letter.
+ * @returns the part of `low` before such a letter, after skipping `count` of them, or null if there is none
+ */
+export function beforeLetter(low: string, high: string, count: number): string | null {
+  for (const { index } of low.matchAll(/[a-z]/gi)) {
+    if (!high.startsWith(low.slice(0, index + 1)) && count-- === 0) return low.slice(0, index);
+  }
+  return null;
+}
+
+/** Like `misplacedCode`, for a `TextOrder`. */
+export function misplacedGeneralCode(low: string, high: string, at: number): number {
+  return /[[-`]/.test(high[at] ?? "") && !low.startsWith(high.slice(0, at + 1)) ? 0x61 : 0x80;
 }
 
 /**

@@ -11,6 +11,12 @@ import type { SqlParameter } from "../../../../core/sql/values.ts";
 export type Collation = "insensitive" | "sensitive" | "sqlite";
 
 /**
+ * A case-insensitive order other than the default one, which follows MySQL's Unicode collations. `general` is the
+ * order of the `_general_ci` collations, and `latin1` is the order of `latin1_swedish_ci`.
+ */
+export type TextOrder = "general" | "latin1";
+
+/**
  * MySQL's coercibility levels. If strings have different collations, the string with the lowest level
  * determines the collation.
  */
@@ -42,6 +48,7 @@ interface DecimalType {
 export interface TextType {
   readonly kind: "text";
   readonly collation: Collation;
+  readonly order?: TextOrder | undefined;
   readonly coercibility: number;
   /** Whether the string is known to be ASCII. SQLite has built-in case-insensitive comparison for such strings. */
   readonly isAscii?: boolean;
@@ -160,9 +167,14 @@ export function membersOf(declared: string): readonly string[] {
  * Returns the type of a column. A type name that MySQL lacks follows SQLite's affinity rules.
  * @param declared the declared type in lowercase, except for the values of an ENUM
  */
-export function typeOfDeclared(declared: string, collation: Collation): MysqlType {
+export function typeOfDeclared(declared: string, collation: Collation, order?: TextOrder): MysqlType {
   const [, name = "", size, scale = "0"] = DECLARED.exec(declared)!;
-  const text: TextType = { kind: "text", collation, coercibility: Coercibility.column };
+  const text: TextType = {
+    kind: "text",
+    collation,
+    coercibility: Coercibility.column,
+    ...order && { order },
+  };
   switch (name) {
     case "dec":
     case "decimal":

@@ -10,6 +10,7 @@ import {
   UNKNOWN,
   UNSIGNED,
 } from "../../values/types.ts";
+import { collationNamed, orderIn } from "../definition/collations.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
 import { stringLiteral } from "../expressions/literal_values.ts";
@@ -54,7 +55,12 @@ export function translateCast(context: SqlWriter, given: Value, target: string):
     case "NCHAR":
     case "BINARY": {
       const isBinary = name === "BINARY" || / BINARY$/.test(target) && /CHARSET|SET/.test(target);
-      return toString(context, given, isBinary, size);
+      const charset = / (?:CHARSET|SET) (\S+)$/.exec(target)?.[1];
+      const string = toString(context, given, isBinary, size);
+      const order = charset === undefined ? undefined : orderIn(collationNamed(charset));
+      return order !== undefined && string.type.kind === "text"
+        ? { ...string, type: { ...string.type, order } }
+        : string;
     }
     case "JSON":
       return asDocument(context, given);

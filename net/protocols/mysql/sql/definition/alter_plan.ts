@@ -92,9 +92,9 @@ class Plan {
       case "set default":
         return draft.setDefault(change.name, change.value);
       case "convert":
-        return draft.convert(change.ignoresCase);
+        return draft.convert(change.collation);
       case "set collation":
-        return draft.setCollation(change.ignoresCase);
+        return draft.setCollation(change.collation);
       case "set comment":
         draft.comment = change.comment;
         return;

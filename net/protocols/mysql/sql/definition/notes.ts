@@ -29,6 +29,7 @@ export interface ViewColumn {
   readonly name: string;
   readonly declared: string;
   readonly collation?: string | undefined;
+  readonly order?: string | undefined;
   /** Set if the view selects a table column unchanged. */
   readonly stored?: { readonly isMarked: boolean; readonly isIndexed: boolean } | undefined;
 }

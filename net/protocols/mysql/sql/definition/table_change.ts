@@ -1,3 +1,5 @@
+import type { DeclaredCollation } from "./collations.ts";
+
 /** One change made by ALTER TABLE. SQL fragments use SQLite syntax, and names are unquoted. */
 export type TableChange =
   | { readonly kind: "add column"; readonly column: NewColumn; readonly isConditional: boolean }
@@ -13,9 +15,9 @@ export type TableChange =
   | { readonly kind: "add constraint"; readonly text: string }
   | { readonly kind: "drop key"; readonly name: string; readonly isConditional: boolean }
   /** Changes the collation of all text columns. */
-  | { readonly kind: "convert"; readonly ignoresCase: boolean }
+  | { readonly kind: "convert"; readonly collation: DeclaredCollation }
   /** Changes the default collation, which applies to columns that are defined later. */
-  | { readonly kind: "set collation"; readonly ignoresCase: boolean }
+  | { readonly kind: "set collation"; readonly collation: DeclaredCollation }
   | { readonly kind: "set comment"; readonly comment: string }
   | { readonly kind: "drop primary key" }
   /** `type` is FOREIGN, CHECK or CONSTRAINT. CONSTRAINT matches any kind of constraint. */

@@ -4,7 +4,8 @@ import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import { isSame, withoutTable } from "./definition_tokens.ts";
 import { fillOf, isOfType } from "./implied_values.ts";
-import { CASE_SENSITIVE, hasMarker, isHidden, markersOf } from "./marker.ts";
+import { collateClause, collationOfColumn, type DeclaredCollation, isText } from "./collations.ts";
+import { hasMarker, isHidden, markedCollation, markersOf } from "./marker.ts";
 import { withNames } from "./names.ts";
 import type { NewColumn } from "./table_change.ts";
 import {
@@ -61,7 +62,7 @@ export class TableDraft {
 
   add({ text, behind, isCollated }: NewColumn): ColumnText {
     const own = columnText(text);
-    const column = isCollated ? own : collated(own, this.#ignoresCase);
+    const column = isCollated ? own : collated(own, this.#collation);
     if (this.find(column.name) >= 0) {
       throw new MysqlFailure(1060, "42S21", `Duplicate column name '${column.name}'`);
     }
@@ -77,8 +78,8 @@ export class TableDraft {
     const at = this.#index(name);
     const old = this.columns[at]!;
     const own = columnText(text);
-    const ignoresCase = isText(old) && !hasMarker(this.constraints) ? hasNoCase(old) : this.#ignoresCase;
-    const column = isCollated ? own : collated(own, ignoresCase);
+    const collation = isText(old) && !hasMarker(this.constraints) ? collationOfColumn(old) : this.#collation;
+    const column = isCollated ? own : collated(own, collation);
     const isKey = column.parts.some(isPrimary);
     const isSole = this.constraints.some((each) =>
       isPrimary(each) && each.columns.length === 1 && isSame(each.columns[0]!, name)
@@ -101,24 +102,21 @@ export class TableDraft {
     return next;
   }
 
-  /**
-   * Whether the table's default collation is case-insensitive. An unmarked table does not record its collation, so
-   * the result is inferred from its text columns.
-   */
-  get #ignoresCase(): boolean {
-    if (hasMarker(this.constraints)) return !hasMarker(this.constraints, CASE_SENSITIVE);
-    const texts = this.columns.filter(isText);
-    return texts.length === 0 || texts.some(hasNoCase);
+  /** The table's default collation. An unmarked table does not record one, so it is inferred from the text columns. */
+  get #collation(): DeclaredCollation {
+    if (hasMarker(this.constraints)) return markedCollation((marker) => hasMarker(this.constraints, marker));
+    const all = this.columns.filter(isText).map(collationOfColumn);
+    return all.find((each) => each !== "binary") ?? all[0] ?? "unicode";
   }
 
-  setCollation(ignoresCase: boolean): void {
-    if (!hasMarker(this.constraints) || ignoresCase === this.#ignoresCase) return;
-    this.constraints = [...this.constraints.filter(({ name }) => !isHidden(name)), ...markersOf(ignoresCase)];
+  setCollation(collation: DeclaredCollation): void {
+    if (!hasMarker(this.constraints) || collation === this.#collation) return;
+    this.constraints = [...this.constraints.filter(({ name }) => !isHidden(name)), ...markersOf(collation)];
   }
 
-  convert(ignoresCase: boolean): void {
-    this.setCollation(ignoresCase);
-    this.columns = this.columns.map((column) => collated(column, ignoresCase));
+  convert(collation: DeclaredCollation): void {
+    this.setCollation(collation);
+    this.columns = this.columns.map((column) => collated(column, collation));
   }
 
   #place(column: ColumnText, behind: string | null | undefined, otherwise: number): void {
@@ -294,18 +292,12 @@ export class TableDraft {
   }
 }
 
-function isText({ type }: ColumnText): boolean {
-  return /CHAR|TEXT|CLOB/i.test(type);
-}
-
-function hasNoCase({ parts }: ColumnText): boolean {
-  return parts.some(({ kind, text }) => kind === "COLLATE" && /NOCASE/i.test(text));
-}
-
-function collated(column: ColumnText, ignoresCase: boolean): ColumnText {
-  if (!isText(column) || hasNoCase(column) === ignoresCase) return column;
+function collated(column: ColumnText, collation: DeclaredCollation): ColumnText {
+  if (!isText(column) || collationOfColumn(column) === collation) return column;
   const parts = column.parts.filter(({ kind }) => kind !== "COLLATE");
-  const own: Part[] = ignoresCase ? [{ kind: "COLLATE", name: undefined, text: "COLLATE NOCASE" }] : [];
+  const own: Part[] = collation === "binary"
+    ? []
+    : [{ kind: "COLLATE", name: undefined, text: collateClause(collation) }];
   return { ...column, parts: [...parts, ...own] };
 }
 

@@ -2,7 +2,7 @@
  * Translates comparisons, sorting and grouping. Wherever MySQL's rules allow it, a column is left as it is and
  * the other operand is converted, so that SQLite can use the column's indexes.
  */
-import { COLLATION, UNICODE_COLLATION } from "../../functions/mysql_functions.ts";
+import { COLLATION, ORDER_COLLATIONS, UNICODE_COLLATION } from "../../functions/mysql_functions.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { textOf } from "../../functions/arguments.ts";
 import { convertValue } from "../../values/convert.ts";
@@ -21,6 +21,7 @@ import {
   type MysqlType,
   type TemporalType,
   TEXT,
+  type TextOrder,
   type TextType,
   TIME,
   UNKNOWN,
@@ -337,8 +338,15 @@ function needsUnicode([subject, ...others]: readonly Value[]): boolean {
   return !values.some(({ column }) => column?.isIndexed === true);
 }
 
+/** Returns the type's order, unless the SQL may run where its collation does not exist. */
+function orderOf(context: Context, { order }: TextType): TextOrder | undefined {
+  return !context.isPortable && context.facts.hasVersion11 === true ? order : undefined;
+}
+
 function collationName(context: Context, type: TextType, foldsUnicode: boolean): string {
   if (type.collation !== "insensitive") return "BINARY";
+  const order = foldsUnicode ? orderOf(context, type) : undefined;
+  if (order !== undefined) return ORDER_COLLATIONS[order];
   if (foldsUnicode && hasRules05(context)) return UNICODE_COLLATION;
   return foldsUnicode && type.isAscii !== true && !context.isPortable ? COLLATION : "NOCASE";
 }
@@ -371,8 +379,9 @@ function withRange(
     );
   if (!isUsable) return exact;
   const [from, to] = [low, high].map((bound) => bound && operand(bound));
+  const type = textTypeOf([subject, ...bounds].map((value) => value.type));
   return {
-    sql: `(${foldedRange(context, subject.sql, from, to)}) AND ${exact.sql}`,
+    sql: `(${foldedRange(context, type, subject.sql, from, to)}) AND ${exact.sql}`,
     type: BOOLEAN,
     level: Level.and,
   };
@@ -405,8 +414,7 @@ function withTimeRange(
 }
 
 /**
- * The number of leading characters of an upper bound that each get an index lookup. A longer bound widens the
- * range.
+ * The number of characters of a bound that each get an index lookup. A longer bound widens the range.
  */
 const ACCENT_POSITIONS = 8;
 
@@ -414,22 +422,36 @@ const ACCENT_POSITIONS = 8;
  * Returns a condition that matches every string between two ASCII bounds and can use a NOCASE index. It may
  * match other strings too. The index sorts accented letters after `z`, so `Mélanie` is beyond the upper bound
  * `Mia`. The condition therefore also matches any prefix of the upper bound followed by a non-ASCII
- * character, or by punctuation that the index sorts too late.
+ * character, or by punctuation that the index sorts too late. See also `beforeLetter`.
+ * @param type the type in which the strings are compared
  */
 export function foldedRange(
   context: Context,
+  type: TextType,
   subject: string,
   low: string | undefined,
   high: string | undefined,
 ): string {
   const isReordered = hasRules05(context);
   const bounds = [low, high].map((bound) => `coalesce(${bound ?? "NULL"}, '')`);
-  const from = low === undefined
-    ? ""
-    : `${subject} >= ${isReordered ? added(TEXT, "range_start", ...bounds).sql : low}`;
+  const isGeneral = orderOf(context, type) !== undefined;
+  const before = (count: number): string => added(TEXT, "before_letter", ...bounds, count).sql;
+  const start = isGeneral
+    ? `coalesce(${before(ACCENT_POSITIONS)}, ${low})`
+    : isReordered
+    ? added(TEXT, "range_start", ...bounds).sql
+    : low;
+  const from = low === undefined ? "" : `${subject} >= ${start}`;
+  const early = Array.from(
+    { length: isGeneral && low !== undefined ? ACCENT_POSITIONS : 0 },
+    (_, at) =>
+      ` OR likelihood(${subject} >= ${before(at)} || '[', 0.01) AND ${subject} < ${before(at)} || 'a'`,
+  ).join("");
+  if (high === undefined) return early === "" ? from : `likelihood(${from}, 0.1)${early}`;
   const firstCode = (at: number): string | number =>
-    isReordered ? added(INT, "misplaced_code", ...bounds, at).sql : 0x80;
-  if (high === undefined) return from;
+    isGeneral || isReordered
+      ? added(INT, isGeneral ? "misplaced_general_code" : "misplaced_code", ...bounds, at).sql
+      : 0x80;
   const after = (length: number, code: string | number): string =>
     `substr(${high}, 1, ${length}) || char(${code})`;
   const end = `iif(length(${high}) > ${ACCENT_POSITIONS}, ${after(ACCENT_POSITIONS, 0x10ffff)}, ${high})`;
@@ -440,7 +462,7 @@ export function foldedRange(
         after(at, 0x10ffff)
       }`,
   );
-  return `${from && `${from} AND `}${subject} <= ${end}${accented.join("")}`;
+  return `${from && `${from} AND `}${subject} <= ${end}${early}${accented.join("")}`;
 }
 
 /**

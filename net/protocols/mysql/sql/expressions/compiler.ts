@@ -41,6 +41,7 @@ import {
   zoneOf,
 } from "./session_zone.ts";
 import { added, type Context, infix, isGiven, Level, operand, row, unrounded, type Value } from "./value.ts";
+import { collationNamed, orderIn } from "../definition/collations.ts";
 import { rowSpellings, spellingsIn } from "./spellings.ts";
 
 type Tokens = readonly Token[];
@@ -240,7 +241,7 @@ function collated(context: Context, given: Value, name: string): Value {
   const text = value.type.kind === "text" ? value.type : TEXT;
   const type: MysqlType = /^RTRIM$/i.test(name)
     ? UNKNOWN
-    : { ...text, collation, coercibility: Coercibility.explicit };
+    : { ...text, collation, order: orderIn(collationNamed(name)), coercibility: Coercibility.explicit };
   // Keep treating the value as a literal or parameter, so that a pattern can be converted before SQLite sees
   // it.
   const kept = isGiven(value) && type.kind === "text" ? value : {};

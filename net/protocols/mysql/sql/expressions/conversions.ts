@@ -22,6 +22,7 @@ import {
   TEMPORAL_SCALE_MAX,
   type TemporalType,
   TEXT,
+  type TextOrder,
   type TextType,
   UNKNOWN,
   UNSIGNED,
@@ -274,7 +275,7 @@ const UNKNOWN_TEXT: TextType = { kind: "text", collation: "sqlite", coercibility
 
 /** Returns the type of a string that is built from values of these types, ignoring any binary ones. */
 export function textTypeOf(types: readonly MysqlType[]): TextType {
-  let { collation, coercibility } = TEXT;
+  let { collation, coercibility, order } = TEXT;
   let isAscii = true;
   for (const type of types) {
     const own = type.kind === "text"
@@ -286,12 +287,18 @@ export function textTypeOf(types: readonly MysqlType[]): TextType {
       : undefined;
     isAscii &&= own === undefined ? type.kind !== "binary" : own.isAscii === true;
     if (own === undefined || own.coercibility > coercibility) continue;
+    order = own.coercibility < coercibility ? own.order : commonOrder(order, own.order);
     // Between equal coercibilities, the case-sensitive collation wins.
     if (own.coercibility < coercibility || own.collation !== "insensitive") {
       ({ collation, coercibility } = own);
     }
   }
-  return { kind: "text", collation, coercibility, isAscii };
+  return { kind: "text", collation, coercibility, isAscii, ...order && { order } };
+}
+
+/** As in MySQL, a Unicode character set wins over `latin1`. The default order wins over both. */
+function commonOrder(a: TextOrder | undefined, b: TextOrder | undefined): TextOrder | undefined {
+  return a && b && (a === b ? a : "general");
 }
 
 /** Like `textTypeOf`, but returns the binary type if any of the types is binary. */

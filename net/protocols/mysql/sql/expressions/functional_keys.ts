@@ -5,7 +5,7 @@
  * then filters them.
  */
 import { MysqlFailure } from "../../failure.ts";
-import { BOOLEAN, DOUBLE, isNumeric, isTemporal, scaleOf } from "../../values/types.ts";
+import { BOOLEAN, DOUBLE, isNumeric, isTemporal, scaleOf, type TextType } from "../../values/types.ts";
 import { type KeyExpression, normalForm, withColumns } from "../definition/key_expressions.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, keyOf, toBinary } from "../literals.ts";
@@ -96,15 +96,15 @@ function keyTest(
   if (type.kind === "json" && sign.startsWith(">")) {
     return `${test(own, sign, others.map((each) => each.sql))} OR ${own} < '' OR ${own} >= '['`;
   }
-  const ignoresCase = textTypeOf([type, ...others.map((each) => each.type)]).collation === "insensitive";
+  const compared = textTypeOf([type, ...others.map((each) => each.type)]);
   // A key ignores case only for ASCII letters, so searching for other letters needs a scan. Joins still use
   // the index.
-  const isFolded = ignoresCase || /\b(?:lower|upper) \(/.test(key.normal);
+  const isFolded = compared.collation === "insensitive" || /\b(?:lower|upper) \(/.test(key.normal);
   if (isFolded && others.some(isGivenUnicode)) return undefined;
   const texts = others.map((each, at) =>
     operand(asString(writer, isGiven(each) ? each : portable(writer, rest[at]!) ?? each))
   );
-  return textTest(writer, key, own, sign, texts, ignoresCase);
+  return textTest(writer, key, own, sign, texts, compared);
 }
 
 /** Returns a further test for `true`, `false` and `null`, which a key on JSON holds as 1, 0 and NULL. */
@@ -142,8 +142,9 @@ function textTest(
   own: string,
   sign: string,
   given: readonly string[],
-  ignoresCase: boolean,
+  type: TextType,
 ): string | undefined {
+  const ignoresCase = type.collation === "insensitive";
   const fold = ignoresCase ? /^(lower|upper) \(/.exec(key.normal)?.[1] : undefined;
   const isCall = fold !== undefined && !key.normal.includes("|");
   const texts = isCall ? given.map((text) => `${fold}(${text})`) : given;
@@ -156,7 +157,7 @@ function textTest(
       sign.startsWith(">") ? undefined : texts.at(-1),
     ];
     // Numbers precede all strings in the index.
-    return (ignoresCase ? foldedRange(writer, own, low, high) : test(own, sign, texts)) +
+    return (ignoresCase ? foldedRange(writer, type, own, low, high) : test(own, sign, texts)) +
       (isJson ? ` OR ${own} < '' OR ${own} IS NULL` : "");
   }
   if (ignoresCase && !key.ignoresCase && !isCall) {

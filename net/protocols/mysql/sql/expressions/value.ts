@@ -77,7 +77,7 @@ export interface Value {
 
 /** The circumstances in which an expression is translated. */
 export interface Context {
-  readonly facts: Pick<ServerFacts, "variable" | "hasVersion8">;
+  readonly facts: Pick<ServerFacts, "variable" | "hasVersion8" | "hasVersion11">;
   /** Whether a mode is set and applies. See `setting_effects.ts`. */
   hasMode(mode: EffectiveMode): boolean;
   /** Whether the SQL is stored in the schema, where it runs on behalf of every client. */

@@ -9,17 +9,11 @@ import { type ColumnDefinition, partOf } from "../grammar/column_definition.ts";
 import type { KeyDefinition } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
 import type { TableName } from "../grammar/tables.ts";
-import { CASE_SENSITIVE } from "../definition/marker.ts";
+import { collationNamed } from "../definition/collations.ts";
+import { markedCollation } from "../definition/marker.ts";
 import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import {
-  columnText,
-  defaultText,
-  isExact,
-  newSourceColumn,
-  optionsIgnoreCase,
-  type TableTraits,
-} from "./columns.ts";
+import { columnText, defaultText, newSourceColumn, optionsCollation, type TableTraits } from "./columns.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { cast } from "../expressions/conversions.ts";
 import { asRead } from "../expressions/session_zone.ts";
@@ -57,7 +51,7 @@ export function enterTable(
   const table = {
     name: plainName(name.table.text),
     key: [],
-    ignoresCase: schema[0]?.sql.includes(CASE_SENSITIVE) !== true,
+    collation: markedCollation((marker) => schema[0]?.sql.includes(marker) === true),
     isMarked: columns[0]?.isMarked === true,
   };
   const added = defined.map((column) => newSourceColumn(writer, column, table));
@@ -95,7 +89,7 @@ function changeOf(
     case "drop primary key":
       return [action];
     case "convert":
-      return [{ ...action, ignoresCase: !isExact(action.collation) }];
+      return [{ ...action, collation: collationNamed(action.collation) }];
     case "set default": {
       const { value } = action;
       const column = writer.scope.ownColumn(undefined, keyOf(action.name.text))?.column;
@@ -110,12 +104,12 @@ function changeOf(
       return [{ kind: "rename table", to: nameText(action.to.table) }];
     case "set options": {
       const next = action.options.findLast(({ name }) => name === "AUTO_INCREMENT");
-      const ignoresCase = optionsIgnoreCase(action.options);
+      const collation = optionsCollation(action.options);
       const comment = commentOf(action.options.findLast(({ name }) => name === "COMMENT")?.value);
       return [
         ...comment === undefined ? [] : [{ kind: "set comment", comment } as const],
         ...next === undefined ? [] : [{ kind: "count from", next: BigInt(next.value.text) } as const],
-        ...ignoresCase === undefined ? [] : [{ kind: "set collation", ignoresCase } as const],
+        ...collation === undefined ? [] : [{ kind: "set collation", collation } as const],
       ];
     }
   }

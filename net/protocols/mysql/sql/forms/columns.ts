@@ -5,7 +5,13 @@ import { assignerOf } from "../../values/assignment.ts";
 import { asNumber } from "../expressions/conversions.ts";
 import { constant, type Value } from "../expressions/value.ts";
 import { convertValue } from "../../values/convert.ts";
-import { digitsType, isNumeric, typeOfDeclared } from "../../values/types.ts";
+import { digitsType, isNumeric } from "../../values/types.ts";
+import {
+  collateClause,
+  collatedType,
+  collationNamed,
+  type DeclaredCollation,
+} from "../definition/collations.ts";
 import { NOW_WITH_FRACTION, nowFor } from "../definition/names.ts";
 import { columnText as parsedColumn } from "../definition/table_text.ts";
 import { INVALID_MEMBER } from "../definition/implied_values.ts";
@@ -39,8 +45,8 @@ export interface TableTraits {
   readonly name: string;
   /** The lowercase column names of a table-level PRIMARY KEY. */
   readonly key: readonly string[];
-  /** Whether the table's default collation is case-insensitive. */
-  readonly ignoresCase: boolean;
+  /** The table's default collation. */
+  readonly collation: DeclaredCollation;
   readonly isMarked: boolean;
 }
 
@@ -67,7 +73,7 @@ export function newSourceColumn(
     name: text.name,
     table: table.name,
     declared,
-    type: typeOfDeclared(declared, ignoresCase(definition, table) ? "insensitive" : "sensitive"),
+    type: collatedType(declared, collationOf(definition, table)),
     isId: false,
     isGenerated: false,
     isNullable: !definition.parts.some(({ kind }) => kind === "NOT NULL"),
@@ -126,7 +132,10 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
   }
   if ((isKey || isImplicit) && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
   const type = column.type === undefined ? [] : typeText(writer, quoted, column.type, table.isMarked);
-  if (!has("COLLATE") && !writer.isSqliteDialect && ignoresCase(column, table)) rest.push("COLLATE NOCASE");
+  const collation = collationOf(column, table);
+  if (!has("COLLATE") && !writer.isSqliteDialect && collation !== "binary") {
+    rest.push(collateClause(collation));
+  }
   return { name, text: [head, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
 }
 
@@ -144,23 +153,17 @@ function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): str
   return own === "int" ? "" : ` CONSTRAINT ${inBackticks(own)}`;
 }
 
-/** Text columns are case-insensitive unless the column or the table specifies otherwise. */
-function ignoresCase({ type, parts }: ColumnDefinition, table: TableTraits): boolean {
-  if (!IS_TEXT.test(type?.name ?? "") || type!.further.includes("BINARY")) return false;
+function collationOf({ type, parts }: ColumnDefinition, table: TableTraits): DeclaredCollation {
+  if (!IS_TEXT.test(type?.name ?? "") || type!.further.includes("BINARY")) return "binary";
   const named = parts.find(({ kind }) => kind === "COLLATE") ?? parts.find(({ kind }) => kind === "CHARSET");
-  return named === undefined ? table.ignoresCase : !isExact(named.value[0]?.text ?? "");
+  return named === undefined ? table.collation : collationNamed(named.value[0]?.text ?? "");
 }
 
-/** Returns whether the options choose a case-insensitive collation, or undefined if they choose none. */
-export function optionsIgnoreCase(options: readonly TableOption[]): boolean | undefined {
+/** Returns the collation that table options choose, if any. */
+export function optionsCollation(options: readonly TableOption[]): DeclaredCollation | undefined {
   const named = options.findLast(({ name }) => name === "COLLATE") ??
     options.findLast(({ name }) => name === "CHARSET");
-  return named && !isExact(named.value.text);
-}
-
-/** Whether the collation is case-sensitive, such as `utf8mb4_bin`, `utf8mb4_0900_as_cs` or `binary`. */
-export function isExact(collation: string): boolean {
-  return /(?:^binary|_bin|_cs)$/i.test(plainName(collation));
+  return named && collationNamed(named.value.text);
 }
 
 /** Translates a column attribute. Returns an empty list for attributes that SQLite does not need. */
@@ -183,7 +186,7 @@ function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart, column
     case "COLLATE": {
       const name = value[0]?.text ?? "";
       if (/^(?:NOCASE|RTRIM)$/i.test(name)) return [`COLLATE ${name}`];
-      return [`COLLATE ${isExact(name) ? "BINARY" : "NOCASE"}`];
+      return [collateClause(collationNamed(name))];
     }
     case "CONSTRAINT":
       return [rawText(tokens).trim()];

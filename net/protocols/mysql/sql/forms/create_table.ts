@@ -1,5 +1,6 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
-import { CASE_SENSITIVE, isHidden, markersOf } from "../definition/marker.ts";
+import { COLLATION_NAMES } from "../definition/collations.ts";
+import { isHidden, markedCollation, markersOf } from "../definition/marker.ts";
 import { columnText as parsedColumn, partText } from "../definition/table_text.ts";
 import { finds, freeName, nowFor, timestampTrigger } from "../definition/names.ts";
 import { clausesOf, NO_TOKENS } from "../grammar/clauses.ts";
@@ -12,12 +13,11 @@ import { commentOf, declaredOf, storedIn } from "./definitions.ts";
 import { type TableDefinition, tableOf } from "../grammar/table_definition.ts";
 import { inBackticks, keyOf, plainName, quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { COLLATION, EXACT_COLLATION } from "../system_variables.ts";
 import { nameText } from "./alter_table.ts";
 import {
   columnText,
   newSourceColumn,
-  optionsIgnoreCase,
+  optionsCollation,
   type SqliteColumn,
   type TableTraits,
 } from "./columns.ts";
@@ -71,7 +71,7 @@ export function createTable(
   const own = columns.map((column) => columnText(writer, column, traits));
   // A dump that was taken through an older node lists the markers as ordinary constraints.
   const named = withReferenceNames(table, keys.filter(({ name }) => !isHidden(name && plainName(name.text))));
-  const markers = traits.isMarked ? markersOf(traits.ignoresCase).map(partText) : [];
+  const markers = traits.isMarked ? markersOf(traits.collation).map(partText) : [];
   const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames), ...markers];
   writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})${rawText(definition.ownOptions)}`);
   const unique = own.flatMap(({ isUnique }, at) => isUnique ? [keyOfColumn(columns[at]!.name)] : []);
@@ -102,11 +102,12 @@ function traitsOf(
   { name: { database, table }, keys, options }: TableDefinition,
 ): TableTraits {
   const primary = keys.find(({ kind }) => kind === "PRIMARY");
-  const collation = { database, table: made("sqlite", inBackticks(CASE_SENSITIVE)) };
+  const hasView = (name: string): boolean =>
+    writer.tableFacts({ database, table: made("sqlite", inBackticks(name)) }).columns.length > 0;
   return {
     name: plainName(table.text),
     key: (primary?.columns ?? []).map(({ column }) => plainName(column?.text ?? "").toLowerCase()),
-    ignoresCase: optionsIgnoreCase(options) ?? writer.tableFacts(collation).columns.length === 0,
+    collation: optionsCollation(options) ?? markedCollation(hasView),
     // An older node would write values in other forms, so tables are marked only after the upgrade.
     isMarked: writer.facts.isUpgraded && !writer.isSqliteDialect,
   };
@@ -214,7 +215,7 @@ function filledTable(writer: SqlWriter, definition: TableDefinition, head: strin
     return columnText(writer, own, traits).text + (hasOuterRows || (isNullable && !isId) ? "" : " NOT NULL") +
       (defaultSql === undefined ? "" : ` DEFAULT (${toBinary(defaultSql)})`);
   });
-  for (const marker of markersOf(traits.ignoresCase)) parts.push(partText(marker));
+  for (const marker of markersOf(traits.collation)) parts.push(partText(marker));
   writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})`);
   writer.add(`INSERT INTO ${target} ${select}`);
 }
@@ -224,9 +225,7 @@ function copiedColumn({ name, type, column }: SourceColumn): string {
   const declared = toBinary(column?.declared ?? declaredOf(type)).replaceAll("\\", "\\\\");
   const collation = type.kind !== "text"
     ? ""
-    : type.collation === "insensitive"
-    ? COLLATION
-    : EXACT_COLLATION;
+    : COLLATION_NAMES[type.collation === "insensitive" ? type.order ?? "unicode" : "binary"];
   const comment = toBinary(column?.comment ?? "").replace(/['\\]/g, "$&$&");
   return `${inBackticks(name)} ${declared}${collation && ` COLLATE ${collation}`} COMMENT '${comment}'`;
 }

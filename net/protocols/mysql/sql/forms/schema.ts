@@ -82,6 +82,7 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     name: toText(name) ?? name,
     declared: column?.declared ?? declaredOf(type),
     collation: type.kind === "text" ? type.collation : undefined,
+    order: type.kind === "text" ? type.order : undefined,
     stored: column && { isMarked: column.isMarked, isIndexed: column.isIndexed },
   }));
   // Give each string result an explicit SQLite collation, so that it compares like a table column.

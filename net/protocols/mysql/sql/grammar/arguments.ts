@@ -61,7 +61,7 @@ function typeText(tokens: Tokens): string {
   }).join("").trim();
 }
 
-/** Parses `CONVERT(a, CHAR)` and `CONVERT(a USING utf8mb4)`. Every character set except `binary` is treated as UTF-8. */
+/** Parses `CONVERT(a, CHAR)` and `CONVERT(a USING utf8mb4)`. Every character set except `binary` only selects a collation. */
 function convert(parser: Parser, inner: Tokens): Expression {
   const [value, charset] = cutAt(inner, "USING");
   if (charset !== undefined) return inCharset(parser.whole(value), charset);
@@ -71,7 +71,8 @@ function convert(parser: Parser, inner: Tokens): Expression {
 }
 
 function inCharset(value: Expression, [charset]: Tokens): Expression {
-  return { kind: "cast", value, type: /^binary$/i.test(charset?.text ?? "") ? "BINARY" : "CHAR" };
+  const name = charset?.text.toUpperCase() ?? "";
+  return { kind: "cast", value, type: name === "BINARY" ? name : `CHAR CHARSET ${name}` };
 }
 
 /** Parses `CHAR(77, 121 USING utf8mb4)`, whose numbers are bytes. */

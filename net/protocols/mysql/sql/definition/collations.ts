@@ -1,0 +1,49 @@
+/** Classifies MySQL's collations, and records them in a column definition. */
+import { type MysqlType, type TextOrder, typeOfDeclared } from "../../values/types.ts";
+import { plainName } from "../literals.ts";
+import type { ColumnText } from "./table_text.ts";
+
+/** Collations that walraft does not distinguish from each other. */
+export type DeclaredCollation = "binary" | "unicode" | TextOrder;
+
+/** The name that SHOW CREATE prints for each collation. */
+export const COLLATION_NAMES: Readonly<Record<DeclaredCollation, string>> = {
+  binary: "utf8mb4_bin",
+  unicode: "utf8mb4_unicode_ci",
+  general: "utf8mb4_general_ci",
+  latin1: "latin1_swedish_ci",
+};
+
+/** @param given the name of a collation, or of a character set, which stands for its default collation in MySQL 8 */
+export function collationNamed(given: string): DeclaredCollation {
+  const name = plainName(given).toLowerCase();
+  if (/(?:^binary|_bin|_cs)$/.test(name)) return "binary";
+  if (/^latin1(?:_swedish_ci)?$/.test(name)) return "latin1";
+  return /^(?:ascii|utf8|utf8mb3)$|^latin1_|_general(?:_mysql500)?_ci$/.test(name) ? "general" : "unicode";
+}
+
+export function orderIn(collation: DeclaredCollation): TextOrder | undefined {
+  return collation === "binary" || collation === "unicode" ? undefined : collation;
+}
+
+/** Like `typeOfDeclared`. */
+export function collatedType(declared: string, collation: DeclaredCollation): MysqlType {
+  return typeOfDeclared(declared, collation === "binary" ? "sensitive" : "insensitive", orderIn(collation));
+}
+
+/** Returns the COLLATE clause of a column. A comment records the order. Older nodes keep it when they alter the table. */
+export function collateClause(collation: DeclaredCollation): string {
+  if (collation === "binary") return "COLLATE BINARY";
+  return collation === "unicode" ? "COLLATE NOCASE" : `COLLATE /* walraft order 1 ${collation} */ NOCASE`;
+}
+
+/** Returns the collation that `collateClause` recorded. */
+export function collationOfColumn({ parts }: ColumnText): DeclaredCollation {
+  const clause = parts.findLast(({ kind }) => kind === "COLLATE")?.text ?? "";
+  if (!/NOCASE/i.test(clause)) return "binary";
+  return /\* walraft order 1 (general|latin1) \*/.exec(clause)?.[1] as TextOrder | undefined ?? "unicode";
+}
+
+export function isText({ type }: ColumnText): boolean {
+  return /CHAR|TEXT|CLOB/i.test(type);
+}

@@ -1,0 +1,98 @@
+/** Tests that text sorts by its declared collation. The expected orders come from MySQL 8. */
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import type { PacketClient } from "./packet_client.ts";
+import { withClient } from "./with_server.ts";
+
+const GOLDEN = new URL("ordered_schema_1.sql", import.meta.url);
+const ROWS = "('web'), ('web#'), ('web-1'), ('web1'), ('webz'), ('web_'), ('webä')";
+const ORDERS = {
+  unicode: "web web_ web-1 web# web1 webä webz",
+  general: "web web# web-1 web1 webä webz web_",
+  latin1: "web web# web-1 web1 webz webä web_",
+};
+
+async function sorted(client: PacketClient, table: string, key = "k", condition = "true"): Promise<string> {
+  return (await client.rows(`SELECT k FROM ${table} WHERE ${condition} ORDER BY ${key}`)).join(" ");
+}
+
+Deno.test("a column, table or database declares the order of ranges, ORDER BY and MAX", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE DATABASE main");
+    const cases = [
+      ["utf8mb4", "", "", ORDERS.unicode],
+      ["utf8mb4", "COLLATE utf8mb4_general_ci", "", ORDERS.general],
+      ["utf8mb4", "", "DEFAULT CHARSET=latin1", ORDERS.latin1],
+      ["utf8", "", "", ORDERS.general],
+      ["latin1", "CHARACTER SET utf8mb4", "", ORDERS.unicode],
+      ["latin1", "CHARACTER SET utf8", "COLLATE utf8mb4_bin", ORDERS.general],
+    ];
+    for (const [database, column, table, expected] of cases) {
+      await client.run(
+        `ALTER DATABASE CHARACTER SET ${database}`,
+        `CREATE TABLE t (k VARCHAR(9) ${column} PRIMARY KEY) ${table}`,
+        `INSERT INTO t VALUES ${ROWS}`,
+        "ALTER DATABASE CHARACTER SET utf8mb4",
+      );
+      const keys = expected!.split(" ");
+      strictEqual(await client.value("SELECT MAX(k) FROM t"), keys.at(-1));
+      for (const bound of ["web#", "webz"]) {
+        strictEqual(
+          await sorted(client, "t", "k", `k >= '${bound}'`),
+          keys.slice(keys.indexOf(bound)).join(" "),
+        );
+      }
+      strictEqual(
+        await sorted(client, "t", "k", "k < 'web_'"),
+        keys.slice(0, keys.indexOf("web_")).join(" "),
+      );
+      // Dumps, copies and views keep the order.
+      const dump = (await client.rows("SHOW CREATE TABLE t"))[0]![1]!;
+      await client.run(
+        dump.replace("`t`", "dumped"),
+        "INSERT INTO dumped SELECT * FROM t",
+        "CREATE TABLE copied SELECT * FROM t",
+        "CREATE VIEW v AS SELECT k FROM t",
+      );
+      for (const name of ["t", "dumped", "copied", "v"]) {
+        strictEqual(await sorted(client, name), expected, name);
+      }
+      await client.run("DROP VIEW v", "DROP TABLE t, dumped, copied");
+    }
+    await client.run("CREATE DATABASE other CHARACTER SET latin1");
+    match((await client.rows("SHOW CREATE DATABASE other"))[0]![1]!, /COLLATE latin1_swedish_ci$/);
+  });
+});
+
+Deno.test("an expression or ALTER TABLE changes the order, but not equality", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (k VARCHAR(9), UNIQUE (k(5)))", `INSERT INTO t VALUES ${ROWS}`);
+    strictEqual(await sorted(client, "t", "k COLLATE utf8mb4_general_ci"), ORDERS.general);
+    strictEqual(await sorted(client, "t", "CAST(k AS CHAR CHARACTER SET latin1)"), ORDERS.latin1);
+    strictEqual(await sorted(client, "t", "k", "k > 'webz' COLLATE utf8mb4_general_ci"), "web_");
+    await client.run("ALTER TABLE t CONVERT TO CHARACTER SET latin1", "ALTER TABLE t MODIFY k VARCHAR(20)");
+    strictEqual(await sorted(client, "t", "LOWER(k)"), ORDERS.latin1);
+    strictEqual(await sorted(client, "t", "CONVERT(k USING utf8mb4)"), ORDERS.unicode);
+    strictEqual(await sorted(client, "t", "k", "k IN ('WEBÄ', 'web\\\\')"), "webä");
+    await client.run("ALTER TABLE t MODIFY k VARCHAR(20) COLLATE utf8mb4_general_ci", "RENAME TABLE t TO u");
+    strictEqual(await sorted(client, "u"), ORDERS.general);
+    const duplicate = await client.query("INSERT INTO u VALUES ('WEB-1x')");
+    strictEqual("error" in duplicate && duplicate.error, 1062);
+  });
+});
+
+Deno.test("the recorded order has a fixed format that stock SQLite accepts", async () => {
+  const golden = Deno.readTextFileSync(GOLDEN);
+  await withClient(async (client) => {
+    await client.run(
+      "CREATE DATABASE main CHARACTER SET latin1",
+      "CREATE TABLE t (a VARCHAR(9), b VARCHAR(9) CHARACTER SET ascii)",
+    );
+    const schema = await client.rows("SELECT sql FROM sqlite_schema ORDER BY name");
+    strictEqual(schema.map(([sql]) => `${sql};\n`).join(""), golden);
+    deepStrictEqual(await client.rows("SHOW TABLES"), [["t"]]);
+  });
+  using database = new DatabaseSync(":memory:");
+  database.exec(`${golden} INSERT INTO t VALUES ('a', 'b')`);
+  strictEqual(database.prepare("SELECT b FROM t WHERE a = 'A'").get()!.b, "b");
+});

@@ -76,7 +76,9 @@ async function switchOwner(plan: MovePlan, copy: Copy): Promise<MoveResult> {
     await source("settle", { name, abort: true }).catch(() => {});
     throw error;
   }
-  const { state } = await source("settle", { name, abort: true });
+  // The target has decided, so the source only has to read the record. Some stores delay a second write to one key.
+  let { state } = await source("settle", { name, abort: false });
+  if (state === "sealed") ({ state } = await source("settle", { name, abort: true }));
   const bytes = copy.pageCount * copy.pageSize;
   onProgress?.({ phase: "decided", bytes, totalBytes: bytes });
   return { isMoved: state === "away", bytes, rounds: copy.rounds };

@@ -14,6 +14,7 @@ import { SystemRandom } from "../../core/host/system_random.ts";
 import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
 import { openNode } from "../../core/node/open_node.ts";
 import { reportIgnoredOrigins } from "../server/http/cors.ts";
+import type { MountGuard } from "../server/mount_guard.ts";
 import { memorySharesOf } from "../server/node_memory.ts";
 import { openArchive } from "../server/open_archive.ts";
 import { openFleet } from "../server/open_fleet.ts";
@@ -70,7 +71,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const tlsOf = await openTls(options, clock, events);
   logWarnings(options, events);
   const stores = await openStores(options, { clock, random, events });
-  const lock = takeDataDirectory(options);
+  const lock = takeDataDirectory(options, stores.mounts);
   const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
   const { each, http: limits } = connectionsOfEach(options, events);
   const metrics = new HttpMetrics(clock.delays, clientMemoryOf(options));
@@ -133,9 +134,13 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   };
 }
 
-function takeDataDirectory({ dataDirectory, isOlderDirectory }: ServeOptions): DataDirLock {
+function takeDataDirectory(
+  { dataDirectory, isOlderDirectory }: ServeOptions,
+  mounts: readonly (MountGuard | undefined)[],
+): DataDirLock {
   const lock = DataDirLock.take(dataDirectory);
   if (isOlderDirectory) markOlderDirectory(dataDirectory);
+  for (const mount of mounts) mount?.remember();
   return lock;
 }
 
@@ -145,7 +150,7 @@ async function openStores(
 ) {
   const [archive, fleet] = [await openArchive(options, deps), await openFleet(options, deps)];
   const close = (): void => [archive, fleet].forEach((store) => store.close());
-  return { options: { ...archive.options, ...fleet.options }, close };
+  return { options: { ...archive.options, ...fleet.options }, mounts: [archive.mount, fleet.mount], close };
 }
 
 function openAccess(

@@ -69,7 +69,7 @@ export interface ServiceOptions {
 
 /** Returns a header comment that explains how to provide the bucket's access keys in `file`. */
 export const archiveKeysNote = (file: string): string =>
-  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
+  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, and for a store other than Amazon S3 also AWS_ENDPOINT_URL_S3=…`;
 
 /** A container is one network hop farther from the metadata service than its host is. */
 export const HOP_LIMIT_NOTE =

@@ -241,7 +241,7 @@ Deno.test("service relaxes the sandbox only for low ports and for directories in
   }
   deepStrictEqual(await exceptions("--data", "/usr/local/a b", "--archive", "/usr2/a", "--fleet", "/etc/f"), [
     'ReadWritePaths="/usr/local/a b"',
-    "ReadWritePaths=/etc/f",
+    "ReadWritePaths=-/etc/f",
   ]);
 });
 
@@ -288,7 +288,7 @@ Deno.test("service sets a memory limit that equals --memory, and none without th
   }
 });
 
-Deno.test("service resolves a config file's relative paths, and waits for the mounts", async () => {
+Deno.test("service resolves a config file's relative paths, and requires only the data's mount", async () => {
   const config = await Deno.makeTempFile();
   try {
     const secrets = { "token-file": relative(".", SECRET_FILE), "cluster-secret-file": SECRET_FILE };
@@ -296,7 +296,8 @@ Deno.test("service resolves a config file's relative paths, and waits for the mo
     const { unit } = await print(["--config", config]);
     ok(unit.includes(` "--data=${Deno.cwd()}/a b" `) && unit.includes(` --token-file=${SECRET_FILE} `), unit);
     ok(!unit.includes("--cluster-secret-file"), unit);
-    ok(unit.includes(`\nRequiresMountsFor="${Deno.cwd()}/a b" /mnt/$5%%\n`), unit);
+    ok(unit.includes(`\nRequiresMountsFor="${Deno.cwd()}/a b"\n`), unit);
+    ok(unit.includes("\nWantsMountsFor=/mnt/$5%%\n"), unit);
   } finally {
     await Deno.remove(config);
   }

@@ -45,6 +45,9 @@ SystemCallErrorNumber=EPERM`;
 /** Matches the paths that `ProtectSystem=full` makes read-only. */
 const SYSTEM_PATH = /^\/(boot|efi|etc|usr)\//;
 
+const MOUNTS_NOTE =
+  "# The node also starts without these mounts, and uses them once they appear. systemd before 256 ignores this line.";
+
 /** Listening on a lower port requires a capability. */
 const UNPRIVILEGED_PORT_MIN = 1024;
 
@@ -53,7 +56,11 @@ export function systemdUnit(
   { flags, node, directories: stores, hasBucket }: ServiceOptions,
   { installedCommand: program }: Pick<CommandContext, "installedCommand">,
 ): string {
-  const directories = [resolve(node.dataDirectory), ...stores];
+  const data = resolve(node.dataDirectory);
+  const directories = [data, ...stores];
+  const wantedMounts = stores.length === 0
+    ? ""
+    : `${MOUNTS_NOTE}\nWantsMountsFor=${stores.map(quote).join(" ")}\n`;
   const keysNote = node.archiveInstanceRole
     ? `# The archive uses the instance role. The optional file ${KEYS_FILE} can set AWS_REGION=…`
     : archiveKeysNote(`Unless the walraft user has an AWS profile, ${KEYS_FILE} (mode 600)`);
@@ -66,8 +73,8 @@ ${hasBucket ? `${keysNote}\n` : ""}[Unit]
 Description=walraft, a distributed SQLite
 Wants=network-online.target
 After=network-online.target
-RequiresMountsFor=${directories.map(quote).join(" ")}
-# Keep restarting, because a secret file or a network address may become available later.
+RequiresMountsFor=${quote(data)}
+${wantedMounts}# Keep restarting, because a secret file or a network address may become available later.
 StartLimitIntervalSec=0
 
 [Service]
@@ -99,7 +106,7 @@ KillMode=mixed
 TimeoutStopSec=${stopSeconds(node)}
 LimitNOFILE=65536
 
-${[SANDBOX, ...sandboxExceptions(node, directories)].join("\n")}
+${[SANDBOX, ...sandboxExceptions(node, data, stores)].join("\n")}
 
 [Install]
 WantedBy=multi-user.target
@@ -109,12 +116,16 @@ WantedBy=multi-user.target
 /** Returns the settings that allow the ports and directories that the sandbox would otherwise block. */
 function sandboxExceptions(
   { http, raft, listeners }: ServeOptions,
-  directories: readonly string[],
+  data: string,
+  stores: readonly string[],
 ): string[] {
   const hasLowPort = [http, raft, ...listeners].some(({ port }) => port > 0 && port < UNPRIVILEGED_PORT_MIN);
   return [
     ...(hasLowPort ? ["AmbientCapabilities=CAP_NET_BIND_SERVICE"] : []),
-    ...directories.filter((path) => SYSTEM_PATH.test(path)).map((path) => `ReadWritePaths=${quote(path)}`),
+    // The prefix "-" lets the node start without that directory.
+    ...[data, ...stores].filter((path) => SYSTEM_PATH.test(path)).map((path) =>
+      `ReadWritePaths=${quote(path === data ? path : `-${path}`)}`
+    ),
   ];
 }
 

@@ -10,7 +10,7 @@ import type {
   ObjectStore,
 } from "../../../core/archive/object_store.ts";
 import { DatabaseDirectories } from "./database_directories.ts";
-import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
+import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "./store_deps.ts";
 
 /** The directory for objects that are still being written. Listings skip it because its name starts with a dot. */
 const UNFINISHED = ".unfinished";
@@ -30,8 +30,10 @@ export class DirectoryStore implements ObjectStore {
   readonly #directories: DatabaseDirectories;
   /** The file system that held the archive at the first write. */
   #device: number | undefined;
+  readonly #mount: StoreDeps["mount"];
 
-  constructor(dir: string, clock: Pick<Clock, "wallMs">) {
+  constructor(dir: string, clock: Pick<Clock, "wallMs">, mount?: StoreDeps["mount"]) {
+    this.#mount = mount;
     this.#clock = clock;
     this.name = dir;
     this.#directories = new DatabaseDirectories(dir, clock);
@@ -47,6 +49,7 @@ export class DirectoryStore implements ObjectStore {
       stepMs = nowMs;
     };
     return await this.#run(`write ${name} to`, async () => {
+      await this.#requireMount(`write ${name} to`);
       if (this.#device === undefined || await this.#wasEmptied()) await this.#prepare();
       const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
       try {
@@ -61,6 +64,7 @@ export class DirectoryStore implements ObjectStore {
 
   async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {
     return await this.#run(`read ${name} from`, async () => {
+      await this.#requireMount(`read ${name} from`);
       using file = await unlessMissing(Deno.open(await this.#pathOf(name)));
       if (file === undefined) return undefined;
       const { size } = await file.stat();
@@ -104,6 +108,11 @@ export class DirectoryStore implements ObjectStore {
       await this.#run(`remove ${name} from`, () => unlessMissing(Deno.remove(path)));
       await this.#removeEmptyDirectories(path);
     }
+  }
+
+  async #requireMount(what: string): Promise<void> {
+    const problem = await this.#mount?.problem();
+    if (problem !== undefined) throw archiveFailed(`${what} ${this.name}`, problem);
   }
 
   /** Removes empty parent directories, since object stores do not have empty directories. */
@@ -188,6 +197,7 @@ export class DirectoryStore implements ObjectStore {
   /** Returns a directory's path and its sorted entries. Subdirectory names end with `/`. */
   async #entries(dir: string): Promise<{ path: string; names: string[] }> {
     const names: string[] = [];
+    await this.#run("list", () => this.#requireMount("list"));
     const path = await this.#run("list", () => this.#pathOf(dir));
     await this.#run("list", () => unlessMissing(addEntries(path, "", names)));
     const levels = names.indexOf(LEVELS);

@@ -22,9 +22,15 @@ export interface ObjectStore {
    * owns the result's whole buffer.
    */
   get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined>;
-  /** Lists the objects with a prefix in name order, starting after the name `after`. */
+  /**
+   * Lists the objects with a prefix, starting after the name `after`. Each directory's objects are consecutive and in
+   * name order. Stores differ in whether `a/` precedes `a-b/`.
+   */
   list(prefix: string, after?: string): AsyncIterable<ObjectInfo>;
-  /** Lists the distinct name segments between `prefix` and the next `/`, such as the databases in an archive. */
+  /**
+   * Lists the distinct name segments between `prefix` and the next `/`, such as the databases in an archive.
+   * SeaweedFS also lists a directory for a while after its last object was removed.
+   */
   listDirectories(prefix: string): AsyncIterable<string>;
   /** Deletes objects. Missing objects are ignored. */
   remove(names: readonly string[]): Promise<void>;

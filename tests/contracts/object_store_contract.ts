@@ -8,7 +8,7 @@ const MIB = 1024 * 1024;
 export function objectStoreContract(
   name: string,
   open: () => Promise<{ readonly store: ObjectStore; readonly close: () => Promise<void> }>,
-  { ignore = false }: { readonly ignore?: boolean } = {},
+  { ignore = false, keepsEmptyDirectories = false } = {},
 ): void {
   const test = (what: string, body: (store: ObjectStore) => Promise<void>) =>
     Deno.test({
@@ -89,9 +89,11 @@ export function objectStoreContract(
     const put = ["b/0000/2", "a/0001/1", "a/0000/1", "a/0000/2", "a/dropped/7", "a-b/0009/1", "a.b/0000/1"];
     const startMs = Date.now();
     for (const name of put) await store.put(name, [text(name)], startMs);
-    const sorted = [...put].sort();
     const found = await all(store.list(""));
-    assert.deepEqual(found.map((each) => each.name), sorted);
+    const listed = found.map((each) => each.name);
+    const bySegments = (name: string): string => name.replaceAll("/", "\0");
+    const orders = [put.toSorted(), put.toSorted((a, b) => bySegments(a) < bySegments(b) ? -1 : 1)];
+    assert.deepEqual(listed, orders.find(([first]) => first === listed[0]));
     for (const { name, bytes, writtenMs } of found) {
       assert.equal(bytes, name.length);
       // Object stores round timestamps to seconds.
@@ -120,7 +122,7 @@ export function objectStoreContract(
     await store.remove([]);
     assert.equal(await store.get("a/0000/1"), undefined);
     assert.deepEqual(await names(store.list("")), ["b/0000/1"]);
-    assert.deepEqual(await all(store.listDirectories("")), ["b"]);
+    if (!keepsEmptyDirectories) assert.deepEqual(await all(store.listDirectories("")), ["b"]);
     assert.equal(await store.put("a/0000/1", [text("again")], TIME_MS), true);
   });
 }

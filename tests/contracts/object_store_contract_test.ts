@@ -3,6 +3,7 @@ import { SystemRandom } from "../../core/host/system_random.ts";
 import { openStore } from "../../net/common/object_stores/open_store.ts";
 import { isMinioMissing, Minio } from "../support/minio.ts";
 import { MemoryObjectStore } from "../support/memory_object_store.ts";
+import { isSeaweedMissing, Seaweed } from "../support/seaweed.ts";
 import { objectStoreContract } from "./object_store_contract.ts";
 
 objectStoreContract("MemoryObjectStore", () => {
@@ -17,12 +18,17 @@ objectStoreContract("FolderStore", async () => {
   return { store: openStore(`file://${directory}/archive`, deps), close };
 });
 
-const minio = isMinioMissing ? undefined : await Minio.start();
-addEventListener("unload", () => minio?.[Symbol.dispose]());
+const servers = {
+  MinIO: isMinioMissing ? undefined : await Minio.start(),
+  SeaweedFS: isSeaweedMissing ? undefined : await Seaweed.start(),
+};
 let count = 0;
 
-objectStoreContract("S3Store on MinIO", () => {
-  const sources = { variable: (name: string) => minio?.environment[name], readFile: () => undefined };
-  const store = openStore(`${minio?.url}/some where/${++count}`, deps, sources);
-  return Promise.resolve({ store, close: () => Promise.resolve() });
-}, { ignore: isMinioMissing });
+for (const [product, server] of Object.entries(servers)) {
+  addEventListener("unload", () => server?.[Symbol.dispose]());
+  objectStoreContract(`S3Store on ${product}`, () => {
+    const sources = { variable: (name: string) => server?.environment[name], readFile: () => undefined };
+    const store = openStore(`${server?.url}/some where/${++count}`, deps, sources);
+    return Promise.resolve({ store, close: () => Promise.resolve() });
+  }, { ignore: server === undefined, keepsEmptyDirectories: server instanceof Seaweed });
+}

@@ -24,9 +24,11 @@ export function storeAdvice(
   if (isUnsupported && "if-none-match" in headers) {
     const encryption = hasKey ? " and SSE-C" : hasKms ? " and SSE-KMS" : "";
     return `; the archive needs a store that supports conditional writes (If-None-Match: *)${encryption}, ` +
-      "such as Amazon S3 or MinIO";
+      "such as Amazon S3 or SeaweedFS";
   }
-  if (isUnsupported) return "; the store lacks a required S3 feature, so use another store, such as MinIO";
+  if (isUnsupported) {
+    return "; the store lacks a required S3 feature, so use another store, such as SeaweedFS";
+  }
   if (method !== "GET") return undefined;
   if (!hasKey) {
     const isEncrypted = status === 400 && /server.side.encryption/i.test(message);

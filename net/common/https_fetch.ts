@@ -3,6 +3,7 @@ import { Buffer } from "node:buffer";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { pipeline, Readable } from "node:stream";
+import { Stalled } from "./proxy_bypass.ts";
 
 /** A `Response` with one of these statuses must not have a body. */
 const BODILESS_STATUSES: ReadonlySet<number | undefined> = new Set([204, 205, 304]);
@@ -18,6 +19,8 @@ export function httpsFetch(authority: string): (url: string | URL, init: Request
       const abort = () => {
         reject(signal?.reason);
         (incoming ?? outgoing).destroy(signal?.reason);
+        if (!(signal?.reason instanceof Stalled)) return;
+        for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
       };
       signal?.addEventListener("abort", abort);
       outgoing.on("close", () => signal?.removeEventListener("abort", abort));

@@ -1,7 +1,10 @@
 /** Deno's `fetch` sends even loopback requests to `HTTP_PROXY`, which would see their tokens. */
 import { isLoopback, isWildcard } from "./host_port.ts";
 
-type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
+export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
+
+/** The reason for aborting a request whose server sends nothing. Other connections to it may be dead too. */
+export class Stalled extends Error {}
 
 const PROXY_VARIABLES = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((
   name,
@@ -20,12 +23,24 @@ export function directClient(options: Deno.CreateHttpClientOptions = {}): Deno.H
   }
 }
 
-/** Returns a `fetch` that uses the environment's proxy only for other machines. */
+/**
+ * Returns a `fetch` that uses the environment's proxy only for other machines. After a request is aborted with
+ * `Stalled`, it opens new connections. Deno would keep using a dead HTTP/2 connection, and never pings it.
+ */
 export function createFetch(options?: Deno.CreateHttpClientOptions): Fetch {
-  const remote = options && Deno.createHttpClient({ ...options });
+  let remote = options && Deno.createHttpClient({ ...options });
   let local: Deno.HttpClient | undefined;
+  const discard = (client: Deno.HttpClient | undefined): void => {
+    if (client === remote) remote = Deno.createHttpClient({ ...options });
+    else if (client === local) local = undefined;
+    else return;
+    // Requests in flight keep their connections.
+    client?.close();
+  };
   return (url, init) => {
     const client = hasProxy() && isLocal(new URL(url)) ? local ??= directClient({ ...options }) : remote;
+    const { signal } = init;
+    signal?.addEventListener("abort", () => signal.reason instanceof Stalled && discard(client));
     return fetch(url, client === undefined ? init : { ...init, client });
   };
 }

@@ -126,7 +126,12 @@ export const CLUSTER_LIMITS = {
   archiveAttemptsMax: 5,
   /** Delay before the first retry of an object store request. The delay triples with each further retry. */
   archivePauseMsMin: 200,
-  /** Timeout for an object store response, in addition to the transfer time allowed for a slow link. The AWS tools wait 60 s. */
+  /**
+   * Time without a response, or within one, after which a request to a store or key provider is retried on a new
+   * connection. For a store, it grows with the upload's size, with each attempt, and while the store is slow.
+   */
+  storeSilenceMs: 2_000,
+  /** Time that an object store may send nothing while it completes a multipart upload. The AWS tools wait 60 s. */
   archiveAnswerMsMax: 30_000,
   /**
    * Maximum number of databases uploaded to the archive concurrently. Each upload uses a few MiB and mostly

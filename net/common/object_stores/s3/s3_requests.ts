@@ -6,12 +6,14 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { causeOf } from "../../../../core/base/thrown.ts";
 import { outgoingFetch } from "../../proxy_bypass.ts";
+import { timedFetch, type WholeResponse } from "../../timed_fetch.ts";
 import { type TrustingFetch, trustingFetch } from "../../trusting_fetch.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
 import type { AwsKeys } from "./credential_source.ts";
 import { isTransientFailure, KeyCache } from "./key_cache.ts";
 import { signForGoogle } from "./google_signature.ts";
+import { RequestLimits } from "./request_limits.ts";
 import { readError, textOf } from "./s3_responses.ts";
 import { certificateAdvice, storeAdvice } from "./store_advice.ts";
 
@@ -38,11 +40,7 @@ export interface S3Request {
   readonly accepts?: readonly number[];
 }
 
-export interface S3Response {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly body: Uint8Array;
-}
+export type S3Response = WholeResponse;
 
 /** The cause of an `archive_failed` error for a request that the store rejected. */
 export class Rejection extends Error {
@@ -67,13 +65,6 @@ const OLD_KEYS_CODES: ReadonlySet<string> = new Set([
 const REGION_DEFAULT = "us-east-1";
 /** Only this much of a response body is searched for an error. */
 const ERROR_BYTES_MAX = 64 * 1024;
-/** The slowest expected transfer rate, which is used to compute the request timeout. */
-const BYTES_PER_MS_MIN = 64;
-/**
- * S3 can take several minutes to complete a multipart upload, and sends whitespace meanwhile. For this long,
- * any data restarts the timeout of a POST. The limit keeps a faulty store from blocking the archive forever.
- */
-const SLOW_POST_MS_MAX = 30 * 60_000;
 
 const decoder = new TextDecoder();
 
@@ -83,6 +74,7 @@ export class S3Requests {
   readonly #deps: StoreDeps;
   readonly #fetch: TrustingFetch;
   readonly #settings: AwsSettings;
+  readonly #limits = new RequestLimits();
   #region: string;
 
   constructor(bucket: string, readSettings: () => AwsSettings, deps: StoreDeps) {
@@ -106,7 +98,7 @@ export class S3Requests {
     const checksum = body === undefined || omitsMd5 ? {} : { "content-md5": await contentMd5(body) };
     const complete = { ...request, headers: { ...request.headers, ...checksum } };
     for (let attempt = 1;; attempt++) {
-      const problem = await this.#attempt(complete);
+      const problem = await this.#attempt(complete, attempt);
       if ("status" in problem) return problem;
       const { reason, isTransient, cause } = problem;
       this.#deps.signal?.throwIfAborted();
@@ -115,7 +107,7 @@ export class S3Requests {
     }
   }
 
-  async #attempt(request: S3Request): Promise<S3Response | Problem> {
+  async #attempt(request: S3Request, attempt: number): Promise<S3Response | Problem> {
     let keys: AwsKeys;
     try {
       keys = await this.#keys.current();
@@ -125,7 +117,7 @@ export class S3Requests {
     const signedRegion = this.#region;
     let result: S3Response;
     try {
-      result = await this.#exchange(request, keys);
+      result = await this.#exchange(request, keys, attempt);
     } catch (cause) {
       const reason = `${this.#urlOf(undefined).host} cannot be reached (${causeOf(cause)})`;
       return { reason: reason + certificateAdvice(reason), isTransient: true, cause };
@@ -150,7 +142,7 @@ export class S3Requests {
     return { reason: reason + advice, isTransient, cause: new Rejection(status, reason) };
   }
 
-  async #exchange(request: S3Request, keys: AwsKeys): Promise<S3Response> {
+  async #exchange(request: S3Request, keys: AwsKeys, attempt: number): Promise<S3Response> {
     const { method, key, query = {}, headers = {}, body, signedMs } = request;
     const url = this.#urlOf(key);
     // `searchParams` would encode a space as `+`, which stores interpret inconsistently.
@@ -168,34 +160,20 @@ export class S3Requests {
         ...(sessionToken === undefined ? {} : { sessionToken }),
         service: "s3",
       }).sign();
-    const limit = new AbortController();
-    const bytesMax = Math.max(body?.length ?? 0, method === "GET" ? LIMITS.archivePieceBytesMax : 0);
-    const limitMs = LIMITS.archiveAnswerMsMax + bytesMax / BYTES_PER_MS_MIN;
-    const { clock, signal } = this.#deps;
-    const startTimer = () => clock.after(limitMs, () => limit.abort(new Error("the request timed out")));
-    const extendsUntilMs = clock.nowMs() + SLOW_POST_MS_MAX;
-    let forget = startTimer();
-    try {
-      const response = await this.#fetch(signed.url, {
-        method,
-        headers: signed.headers,
-        redirect: "manual",
-        signal: signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]),
-        ...(body === undefined ? {} : { body }),
+    const { clock, signal = null } = this.#deps;
+    const init = { method, headers: signed.headers, signal, ...(body === undefined ? {} : { body }) };
+    const startMs = clock.nowMs();
+    const record = (): void => this.#limits.record(request, clock.nowMs() - startMs);
+    const send: TrustingFetch = (url, init) =>
+      this.#fetch(url, init).then((response) => {
+        // The store rejects a retry quickly, however slow the first write was.
+        if (response.status !== 412) record();
+        return response;
+      }, (error) => {
+        if (init.signal?.aborted) record();
+        throw error;
       });
-      const received = { status: response.status, headers: response.headers };
-      if (method !== "POST") return { ...received, body: await response.bytes() };
-      const chunks: Uint8Array<ArrayBuffer>[] = [];
-      for await (const chunk of response.body ?? []) {
-        chunks.push(chunk);
-        if (clock.nowMs() >= extendsUntilMs) continue;
-        forget();
-        forget = startTimer();
-      }
-      return { ...received, body: await new Blob(chunks).bytes() };
-    } finally {
-      forget();
-    }
+    return await timedFetch(send, clock, new URL(signed.url), init, this.#limits.of(request, attempt));
   }
 
   #urlOf(key: string | undefined): URL {

@@ -30,7 +30,8 @@ class InstantClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): () => void {
-    if (delayMs >= LIMITS.archiveAnswerMsMax) {
+    // The longest backoff is the only one that exceeds the shortest limit, and its jitter leaves a fraction.
+    if (delayMs >= LIMITS.storeSilenceMs && Number.isInteger(delayMs * 1_024)) {
       this.limits.add(callback);
       return () => this.limits.delete(callback);
     }

@@ -3,8 +3,10 @@ import { execFile } from "node:child_process";
 import { AwsV4Signer } from "aws4fetch";
 import { z } from "zod";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
-import { directClient } from "../../proxy_bypass.ts";
+import { directClient, type Fetch, Stalled } from "../../proxy_bypass.ts";
+import { fetchWithRetry, type WholeResponse } from "../../timed_fetch.ts";
 import type { AwsKeys, CredentialSource, KeyProvider, Role } from "./credential_source.ts";
 import { readError, textOf } from "./s3_responses.ts";
 
@@ -17,7 +19,7 @@ export interface ProviderDeps {
   readonly clock: Clock;
   readonly signal?: AbortSignal;
   /** Sends a request, trusting the configured CA bundle if there is one. */
-  readonly fetch: (url: URL, init: RequestInit) => Promise<Response>;
+  readonly fetch: Fetch;
 }
 
 /** A provider did not issue keys. The message never contains keys or tokens. */
@@ -59,7 +61,7 @@ const KEYS = z.object({
 });
 const PROCESS_KEYS = KEYS.extend({ Version: z.literal(1) });
 
-type Call = ProviderDeps & { readonly signal: AbortSignal };
+type Call = ProviderDeps & { readonly signal: AbortSignal; readonly timeoutMs: Milliseconds };
 
 /** Returns the keys of a source. Rejects with a ProviderError. */
 export async function fetchKeys(source: CredentialSource, deps: ProviderDeps): Promise<ExpiringKeys> {
@@ -70,10 +72,12 @@ export async function fetchKeys(source: CredentialSource, deps: ProviderDeps): P
   const { provider } = source;
   const caller = provider.kind === "role" ? await fetchKeys(provider.source, deps) : undefined;
   const [timeout, timeoutMs] = [new AbortController(), TIMEOUTS_MS[provider.kind]];
-  const cancel = deps.clock.after(timeoutMs, () => timeout.abort());
+  // A request that is sent again still gets the provider's whole time.
+  const retryMs = provider.kind === "process" ? 0 : LIMITS.storeSilenceMs;
+  const cancel = deps.clock.after(timeoutMs + retryMs, () => timeout.abort(new Stalled()));
   const signal = AbortSignal.any([timeout.signal, ...deps.signal === undefined ? [] : [deps.signal]]);
   try {
-    const keys = await issue(provider, caller, { ...deps, signal });
+    const keys = await issue(provider, caller, { ...deps, signal, timeoutMs });
     if (keys.expiresMs > deps.clock.wallMs()) return keys;
     throw new Error(
       `its keys expired at ${new Date(keys.expiresMs).toISOString()}; check this machine's clock`,
@@ -195,23 +199,26 @@ async function assumeRole(
 /** Sends a request that bypasses `HTTP_PROXY`. A proxy would see the keys, or return its own machine's keys. */
 async function localRequest(url: string, init: RequestInit, call: Call): Promise<string> {
   if (new URL(url).protocol === "https:") return await request(url, init, call);
-  using client = directClient();
   return await request(url, init, {
     ...call,
-    fetch: (target, options) => fetch(target, { ...options, client }),
+    async fetch(target, options) {
+      using client = directClient();
+      return await fetch(target, { ...options, client });
+    },
   });
 }
 
 async function request(url: string, init: RequestInit, call: Call): Promise<string> {
-  let response: Response;
-  const chunks: Uint8Array<ArrayBuffer>[] = [];
-  let bytes = 0;
+  let response: WholeResponse;
   try {
-    response = await call.fetch(new URL(url), { ...init, redirect: "manual", signal: call.signal });
-    for await (const chunk of response.body ?? []) {
-      if ((bytes += chunk.length) > RESPONSE_BYTES_MAX) break;
-      chunks.push(chunk);
-    }
+    const limits = { totalMs: call.timeoutMs, bytesMax: RESPONSE_BYTES_MAX };
+    response = await fetchWithRetry(
+      call.fetch,
+      call.clock,
+      new URL(url),
+      { ...init, signal: call.signal },
+      limits,
+    );
   } catch (error) {
     const { cause, message } = error as Error;
     throw new ProviderError(
@@ -219,9 +226,12 @@ async function request(url: string, init: RequestInit, call: Call): Promise<stri
       true,
     );
   }
-  const { ok, status } = response;
-  if (ok && bytes > RESPONSE_BYTES_MAX) throw new Error(`it returned more than ${RESPONSE_BYTES_MAX} bytes`);
-  const text = await new Blob(chunks).text();
+  const { status, body } = response;
+  const ok = status >= 200 && status < 300;
+  if (ok && body.length > RESPONSE_BYTES_MAX) {
+    throw new Error(`it returned more than ${RESPONSE_BYTES_MAX} bytes`);
+  }
+  const text = new TextDecoder().decode(body);
   if (ok) return text;
   const error = readError(text);
   const reason = error === undefined ? detail(text) : ` ${error.code}${detail(error.message)}`;

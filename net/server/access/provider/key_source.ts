@@ -4,6 +4,7 @@ import type { Clock } from "../../../../core/base/ports.ts";
 import { causeOf } from "../../../../core/base/thrown.ts";
 import { outgoingFetch } from "../../../common/proxy_bypass.ts";
 import { readOptionFile, standardStreamOf } from "../../../common/special_files.ts";
+import { fetchWithRetry } from "../../../common/timed_fetch.ts";
 
 /** Returns the text of a JSON Web Key Set. */
 export type KeySource = () => Promise<string>;
@@ -15,30 +16,22 @@ export function keySource(location: URL | string, clock: Clock): KeySource {
     return async () => await readText((await Deno.open(location)).readable);
   }
   return async () => {
-    const stop = new AbortController();
-    const cancel = clock.after(
-      LIMITS.jwksFetchMsMax,
-      () => stop.abort(new Error(`the request timed out after ${LIMITS.jwksFetchMsMax} ms`)),
-    );
     try {
-      // A redirect could lead to an unencrypted URL.
-      const response = await outgoingFetch(location, { redirect: "manual", signal: stop.signal });
-      if (response.status === 200 && response.body !== null) return await readText(response.body);
-      await response.body?.cancel();
-      throw new Error(`the response has HTTP status ${response.status}`);
+      const limits = { totalMs: LIMITS.jwksFetchMsMax, bytesMax: LIMITS.jwksBytesMax };
+      const { status, body } = await fetchWithRetry(outgoingFetch, clock, location, {}, limits);
+      if (status === 200) return await readText([body]);
+      throw new Error(`the response has HTTP status ${status}`);
     } catch (cause) {
       const reason = causeOf(cause);
       const advice = reason.includes("UnknownIssuer")
         ? "; set DENO_CERT to the provider's CA certificate file"
         : "";
       throw new Error(reason + advice, { cause });
-    } finally {
-      cancel();
     }
   };
 }
 
-async function readText(stream: ReadableStream<Uint8Array>): Promise<string> {
+async function readText(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of stream) {

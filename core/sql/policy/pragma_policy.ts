@@ -142,6 +142,13 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   fullfsync: [SWITCH, "SELECT 0 AS fullfsync WHERE 0"],
   // This setting is irrelevant, because every function that a schema can call is harmless.
   trusted_schema: [SWITCH, "SELECT 0 AS trusted_schema WHERE 0"],
+  // These values are always in effect.
+  case_sensitive_like: [OFF, "SELECT 0 AS case_sensitive_like WHERE 0"],
+  count_changes: [OFF, "SELECT 0 AS count_changes WHERE 0"],
+  empty_result_callbacks: [OFF, "SELECT 0 AS empty_result_callbacks WHERE 0"],
+  full_column_names: [OFF, "SELECT 0 AS full_column_names WHERE 0"],
+  short_column_names: [/^(?:1|on|yes|true)$/i, "SELECT 0 AS short_column_names WHERE 0"],
+  legacy_file_format: [OFF, "SELECT 0 AS legacy_file_format WHERE 0"],
   ignore_check_constraints: [OFF, "SELECT 0 AS ignore_check_constraints WHERE 0"],
   legacy_alter_table: [OFF, "SELECT 0 AS legacy_alter_table WHERE 0"],
   query_only: [OFF, "SELECT 0 AS query_only WHERE 0"],
@@ -150,16 +157,49 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   writable_schema: [OFF, "SELECT 0 AS writable_schema WHERE 0"],
 };
 
+/**
+ * PRAGMAs that are no-ops if they ask for the value in effect, which depends on the database or the SQLite build. An
+ * entry has the words that stand for 0, 1 and so on, and whether SQLite returns the value.
+ */
+const FIXED: ReadonlyMap<string, readonly [words: readonly RegExp[], hasRow: boolean]> = new Map([
+  ["auto_vacuum", [[/^none$/i, /^full$/i, /^incremental$/i], false]],
+  ["page_size", [[], false]],
+  ["secure_delete", [[OFF], true]],
+  ["hard_heap_limit", [[], true]],
+  ["soft_heap_limit", [[], true]],
+  ["max_page_count", [[], true]],
+]);
+
+/** Returns the first value of an internal query. */
+type ReadValue = (sql: string) => string | undefined;
+
+function unchangedPragma(name: string, value: string, read: ReadValue): string | undefined {
+  if (name === "encoding") {
+    const [, query] = SETTLED.encoding!;
+    // Without a byte order, SQLite uses the machine's, and WebAssembly is little-endian.
+    const order = /^utf-?16(le|be)?$/i.exec(value);
+    return order !== null && read(query) === `UTF-16${order[1]?.toLowerCase() ?? "le"}` ? query : undefined;
+  }
+  const [words, hasRow] = FIXED.get(name) ?? [];
+  if (words === undefined) return undefined;
+  // SQLite reports the default page size until it has read the file.
+  read("SELECT 1 FROM sqlite_schema LIMIT 1");
+  const wanted = NUMBER.test(value) ? Number(value) : words.findIndex((word) => word.test(value));
+  return read(`PRAGMA main.${name}`) === String(wanted)
+    ? `SELECT ${wanted} AS ${name} WHERE ${hasRow}`
+    : undefined;
+}
+
 /** Returns the SQL that replaces a no-op PRAGMA or one of walraft's own, or undefined for any other SQL. */
-export function settledPragma(sql: string): string | undefined {
+export function settledPragma(sql: string, read: ReadValue): string | undefined {
   if (foreignKeysSwitch(sql) === "on") return "SELECT 1 AS foreign_keys WHERE 0";
   const { name = "", value = "" } = parsePragma(sql) ?? {};
   const concurrent = name === "concurrent_transactions" ? concurrentPragma(sql) : undefined;
   // The writer changes this setting itself, and never runs the statement that stands in for the change.
   if (concurrent !== undefined) return concurrent === "read" ? SELECT_CONCURRENT : "PRAGMA user_version = 0";
-  if (!Object.hasOwn(SETTLED, name)) return undefined;
-  const [values, response] = SETTLED[name]!;
-  return values.test(value) ? response.replace("$value", value) : undefined;
+  const [values, response] = Object.hasOwn(SETTLED, name) ? SETTLED[name]! : [];
+  if (values?.test(value)) return response!.replace("$value", value);
+  return value === "" ? undefined : unchangedPragma(name, value, read);
 }
 
 /** Returns the reason for rejecting the PRAGMA, or undefined if it is allowed. */

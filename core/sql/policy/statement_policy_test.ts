@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { ENGINE_NAMES } from "../engine.ts";
 import { settledPragma } from "./pragma_policy.ts";
+import { MemoryPages } from "../../../tests/support/memory_pages.ts";
 import { codeOf, errorOf, queryJson, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
 /**
@@ -257,10 +259,38 @@ Deno.test("readers and writers accept PRAGMAs that would have no effect", async 
 Deno.test("a PRAGMA with a million spaces is parsed quickly", () => {
   const spaces = " ".repeat(1_000_000);
   assert.equal(
-    settledPragma(`PRAGMA journal_mode${spaces}=${spaces}wal${spaces};${spaces}`)?.slice(0, 6),
+    settledPragma(`PRAGMA journal_mode${spaces}=${spaces}wal${spaces};${spaces}`, String)?.slice(0, 6),
     "SELECT",
   );
   for (const begin of ["PRAGMA journal_mode", "PRAGMA journal_mode = wal", "PRAGMA main"]) {
-    assert.equal(settledPragma(`${begin}${spaces}!`), undefined);
+    assert.equal(settledPragma(`${begin}${spaces}!`, String), undefined);
   }
+});
+
+Deno.test("a PRAGMA that asks for the value in effect returns SQLite's result", async () => {
+  using stack = new DisposableStack();
+  const path = stack.adopt(Deno.makeTempFileSync(), Deno.removeSync);
+  const native = stack.use(new DatabaseSync(path));
+  native.exec(
+    "PRAGMA page_size = 1024; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA encoding = 'UTF-16le'; CREATE TABLE t (a)",
+  );
+  const loaded = await SqlDatabase.open({
+    pages: MemoryPages.fromFile(Deno.readFileSync(path), 1),
+    engine: "wa-sqlite",
+  });
+  const fresh = await SqlDatabase.open();
+  const cases = [
+    [loaded, fresh, ["page_size = 1024", "auto_vacuum = INCREMENTAL", "main.auto_vacuum(2)"]],
+    [fresh, loaded, ["page_size = 4096", "auto_vacuum = NONE"]],
+    [fresh, undefined, ["case_sensitive_like = OFF", "secure_delete = OFF", "count_changes = false"]],
+  ] as const;
+  for (const [database, other, settings] of cases) {
+    for (const sql of settings.map((setting) => `PRAGMA ${setting}`)) {
+      const expected = native.prepare(sql).all().map(Object.values);
+      assert.deepEqual([await database.rows(sql), database.execute(sql).rows], [expected, expected], sql);
+      if (other !== undefined) assert.throws(() => other.execute(sql), { code: "statement_refused" });
+    }
+  }
+  assert.deepEqual(await loaded.rows("PRAGMA encoding = 'UTF-16'"), [["UTF-16le"]]);
+  assert.throws(() => fresh.execute("PRAGMA secure_delete = ON"), { code: "statement_refused" });
 });

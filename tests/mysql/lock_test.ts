@@ -1,7 +1,8 @@
 /** Tests named locks, which applications use to coordinate work. */
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
-import { withClient } from "./with_server.ts";
+import { AS_ROWS, SETTINGS_DATABASE } from "../../core/base/settings.ts";
+import { withClient, withServer } from "./with_server.ts";
 
 Deno.test("GET_LOCK is exclusive, and a waiter acquires the lock when its owner releases it or disconnects", async () => {
   await withClient(async (first, port) => {
@@ -30,5 +31,25 @@ Deno.test("GET_LOCK is exclusive, and a waiter acquires the lock when its owner 
       "1",
       null,
     ]]);
+  });
+});
+
+Deno.test("a holder that loses its lock loses its connection", async () => {
+  await withServer(undefined, async (port, _access, _events, node) => {
+    const [holder, other] = [await PacketClient.connect(port), await PacketClient.connect(port)];
+    for (const client of [holder, other]) await client.logIn("anyone");
+    strictEqual(await holder.value("SELECT GET_LOCK('a', 0)"), "1");
+    const statements = [{ sql: "UPDATE named_locks_1 SET node = 9, process = 'another'", parameters: [] }];
+    await node.write({
+      database: SETTINGS_DATABASE,
+      kind: "execute",
+      statements,
+      timeoutMs: 10_000,
+      ...AS_ROWS,
+    });
+    // This makes the node check all its locks immediately.
+    strictEqual(await other.value("SELECT GET_LOCK('b', 0)"), "1");
+    await rejects(holder.query("SELECT 1"));
+    for (const client of [holder, other]) client.close();
   });
 });

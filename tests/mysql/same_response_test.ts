@@ -11,6 +11,7 @@ import { NamedLocks } from "../../net/protocols/mysql/session/named_locks.ts";
 import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
 import { NodeCluster } from "../support/node_cluster.ts";
 import { openAccess } from "../support/open_access.ts";
+import { SeededRandom } from "../support/seeded_random.ts";
 
 type Request = readonly [sql: string, error?: number];
 
@@ -68,7 +69,7 @@ function connect(cluster: NodeCluster, id: number): Commands {
     snapshotIsolation: true,
     kill: () => Promise.resolve(false),
     login: { capabilities: 0, user: "admin", token: new Uint8Array(), database: "", plugin: "" },
-    locks: new NamedLocks(clock),
+    locks: new NamedLocks({ node, clock, random: new SeededRandom(1), onLost: () => {} }),
     memory: new ClientMemory(),
   });
 }

@@ -105,6 +105,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
 
   protected override serve(packet: Packet, signal: CancelSignal): Promise<boolean> {
     const { number, payload } = packet;
+    if (!this.#deps.locks.areValid(this.#deps.connectionId)) return Promise.resolve(false);
     if (payload[0] === Command.changeUser) {
       return this.#enter((payload) => readChangeUser(payload, this.#capabilities), packet);
     }

@@ -55,6 +55,14 @@ export class ConnectionTable {
     this.#connections.delete(id);
   }
 
+  /** Interrupts a connection of this node, and closes it without a response. */
+  abort(id: number): void {
+    const connection = this.#connections.get(id);
+    connection?.interrupt();
+    connection?.closeAfterResponse();
+    connection?.close();
+  }
+
   /**
    * Interrupts the statement that a connection is running, even if the connection is on another node. Clients
    * send KILL over a second connection, which a load balancer may route to a different node.

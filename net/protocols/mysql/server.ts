@@ -39,12 +39,14 @@ export class MysqlServer {
   static readonly addressName = "mysqlAddress";
   readonly port: number;
   readonly #acceptor: Acceptor;
+  readonly #locks: NamedLocks;
 
   constructor(options: MysqlServerOptions) {
     const { listener, node, access, createDatabases = true, tls, clock, random, events, limits } = options;
     const { memory = new ClientMemory(), mysqlSnapshotIsolation: snapshotIsolation = true } = options;
     this.port = listener.addr.port;
     const connections = new ConnectionTable(node);
+    this.#locks = new NamedLocks({ node, clock, random, onLost: (id) => connections.abort(id) });
     const shared = {
       access,
       createDatabases,
@@ -52,7 +54,7 @@ export class MysqlServer {
       tls,
       connections,
       memory,
-      locks: new NamedLocks(clock),
+      locks: this.#locks,
       clock,
       loginWarnings: new LoginWarnings(events),
       onFailure: (error: unknown) => events.event("mysql_command_failed", { error: stackOf(error) }),
@@ -85,5 +87,6 @@ export class MysqlServer {
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);
+    await this.#locks.stop();
   }
 }

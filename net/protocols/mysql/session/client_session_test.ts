@@ -2,6 +2,7 @@ import { ok, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../../tests/support/open_access.ts";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { ClientMemory } from "../../../server/sessions/client_memory.ts";
 import { Accounts } from "../accounts.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";
@@ -33,7 +34,7 @@ Deno.test("a transaction's short query returns synchronously, and still checks t
       countsFound: false,
       createDatabases: false,
       kill: () => Promise.resolve(false),
-      locks: new NamedLocks(clock),
+      locks: new NamedLocks({ node: cluster.node(1), clock, random: new SeededRandom(1), onLost: () => {} }),
       memory: new ClientMemory(),
       principal,
       snapshotIsolation,

@@ -20,6 +20,7 @@ import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Variables } from "../sql/settings.ts";
 import { shown } from "../sql/show.ts";
 import { factsOf, hasCounters } from "../tables/table_columns.ts";
+import { tableSizes } from "../tables/table_sizes.ts";
 import type { Translated } from "../sql/translate.ts";
 import type { Warning } from "../values/assignment.ts";
 import { namesSchema } from "./default_database.ts";
@@ -44,6 +45,8 @@ interface SchemaBrowserOptions {
   readonly nowMs: () => number;
 }
 
+/** Matches a query that may select a size, by name or with `*`. */
+const ASKS_FOR_SIZES = /TABLE_ROWS|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*/i;
 const LISTS_DATABASES = /\bSCHEMATA\b/i;
 const MAY_MATCH_SEVERAL = /\b(?:OR|(?:SCHEMA|SCHEMA_NAME)`?\s+(?:NOT|IN|LIKE))\b/i;
 
@@ -91,7 +94,7 @@ export class SchemaBrowser {
         show.database,
         client,
         databases,
-        { schema: show.isTemporary ? "temp" : "main" },
+        { schema: show.isTemporary ? "temp" : "main", hasSizes: show.text.includes("TABLE_ROWS") },
       );
       return LISTS_DATABASES.test(show.text) ? await this.#warnInFleet(query) : query;
     }
@@ -112,10 +115,16 @@ export class SchemaBrowser {
     const all = [...parameters];
     const gathered = new Map<string, string>();
     for (const table of tables) {
-      const rows = await this.#rowsOfAll(table, only, named ?? databases, databases);
+      const rows = await this.#rowsOfAll(
+        table,
+        only,
+        named ?? databases,
+        databases,
+        ASKS_FOR_SIZES.test(query),
+      );
       gathered.set(table, `?${all.push(JSON.stringify(rows))}`);
     }
-    const complete = await this.#complete(query, all, about, client, databases, { gathered, lists });
+    const complete = await this.#complete(query, all, about, client, databases, { gathered, lists, only });
     const isListing = LISTS_DATABASES.test(query) || databaseTablesIn(query).length > 0;
     const namesOwnDatabase = named?.length === 1 && !MAY_MATCH_SEVERAL.test(text);
     return isListing && !namesOwnDatabase ? await this.#warnInFleet(complete) : complete;
@@ -138,14 +147,21 @@ export class SchemaBrowser {
     database: string,
     client: string,
     databases: readonly string[],
-    given: Partial<Pick<SchemaFacts, "gathered" | "lists" | "schema">> = {},
+    given: Partial<
+      Pick<SchemaFacts, "gathered" | "lists" | "schema"> & { only: string | undefined; hasSizes: boolean }
+    > = {},
   ): Promise<Query> {
-    const { gathered, lists: isRequested, schema = "main" } = given;
+    const { gathered, lists: isRequested, schema = "main", only, hasSizes = ASKS_FOR_SIZES.test(text) } =
+      given;
     const { node } = schema === "temp" ? this.#options.temporary : this.#options;
-    const counts = !isSystemSchema(database) && gathered?.has("TABLES") !== true &&
-      /information_schema\.TABLES/i.test(text) &&
-      await hasCounters(node, database, schema);
+    const listsTables = !isSystemSchema(database) && gathered?.has("TABLES") !== true &&
+      /information_schema\.TABLES/i.test(text);
+    const counts = listsTables && await hasCounters(node, database, schema);
     const server = await this.#facts(text, client, databases);
+    server.set(
+      "$sizes",
+      listsTables && hasSizes && schema === "main" ? await tableSizes(node, database, only) : {},
+    );
     const readsNotes = this.#options.node.isUpgraded(8);
     const readsOrders = this.#options.node.isUpgraded(11);
     // A real database hides a system schema with the same name.
@@ -178,6 +194,7 @@ export class SchemaBrowser {
     only: string | undefined,
     from: readonly string[],
     databases: readonly string[],
+    hasSizes: boolean,
   ): Promise<readonly unknown[]> {
     const { node } = this.#options;
     const isFiltered = only !== undefined && table !== "TRIGGERS";
@@ -189,6 +206,7 @@ export class SchemaBrowser {
         database,
         database,
         databases,
+        { only, hasSizes },
       );
       const request = { database, sql: text, parameters, level: "linearizable", ...AS_ROWS } as const;
       try {
@@ -207,7 +225,7 @@ export class SchemaBrowser {
     text: string,
     client: string,
     databases: readonly string[],
-  ): Promise<ReadonlyMap<string, unknown>> {
+  ): Promise<Map<string, unknown>> {
     const { accounts, nowMs, variables } = this.#options;
     const facts = new Map<string, unknown>([["$all", databases]]);
     if (/_VARIABLES\b/i.test(text)) facts.set("$variables", Object.fromEntries(variables.entries));

@@ -65,7 +65,7 @@ export class SessionLocks {
     database: string,
     signal: CancelSignal,
   ): Promise<number | null> {
-    if (word === "RELEASE_ALL_LOCKS") return this.#locks.releaseAll(this.#owner);
+    if (word === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll(this.#owner);
     const name = String(given ?? "");
     if (name === "" || name.length > NAME_LENGTH_MAX) {
       throw new MysqlFailure(
@@ -80,15 +80,15 @@ export class SessionLocks {
       case "GET_LOCK":
         return await this.#locks.take(own, this.#owner, seconds, signal);
       case "RELEASE_LOCK":
-        return this.#locks.release(own, this.#owner);
+        return await this.#locks.release(own, this.#owner);
       case "IS_USED_LOCK":
-        return this.#locks.ownerOf(own);
+        return await this.#locks.ownerOf(own);
     }
-    return this.#locks.ownerOf(own) === null ? 1 : 0;
+    return await this.#locks.ownerOf(own) === null ? 1 : 0;
   }
 
   close(): void {
-    this.#locks.releaseAll(this.#owner);
+    void this.#locks.releaseAll(this.#owner);
   }
 }
 

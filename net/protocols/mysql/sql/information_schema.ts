@@ -128,6 +128,9 @@ const TRIGGER_PARTS = `${PREFIX}trigger_parts(sql, name, tbl_name)`;
 const IN_FIRING_ORDER = `(SELECT * FROM main.sqlite_schema k WHERE type = 'trigger'
   ORDER BY min(rowid) OVER (PARTITION BY tbl_name, ${TRIGGER_PARTS} ->> 'event'), rowid DESC LIMIT -1)`;
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
+/** Returns one of the figures of a `TableSize`. */
+const sizeAt = (at: number): string =>
+  `iif(type = 'view', NULL, coalesce($sizes ->> ('$.t' || hex(name) || '[${at}]'), 0))`;
 
 const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]>> = {
   TABLES: [{
@@ -138,7 +141,12 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     ENGINE: `iif(type = 'view', NULL, '${ENGINE}')`,
     VERSION: "iif(type = 'view', NULL, 10)",
     ROW_FORMAT: "iif(type = 'view', NULL, 'Dynamic')",
-    ...empty("TABLE_ROWS AVG_ROW_LENGTH DATA_LENGTH MAX_DATA_LENGTH INDEX_LENGTH DATA_FREE"),
+    TABLE_ROWS: sizeAt(0),
+    AVG_ROW_LENGTH: sizeAt(1),
+    DATA_LENGTH: sizeAt(2),
+    MAX_DATA_LENGTH: "iif(type = 'view', NULL, 0)",
+    INDEX_LENGTH: sizeAt(3),
+    DATA_FREE: "iif(type = 'view', NULL, 0)",
     AUTO_INCREMENT: "(SELECT c.seq + 1 FROM schema_counters c WHERE c.name = t.name)",
     ...empty("CREATE_TIME UPDATE_TIME CHECK_TIME"),
     TABLE_COLLATION:
@@ -350,7 +358,7 @@ export interface SchemaFacts {
   readonly readsOrders: boolean;
   /** Whether TABLES and COLUMNS list a system table. */
   readonly lists: (schema: string, table: string) => boolean;
-  /** The values of the placeholders in `server_tables.ts`, which are inserted as JSON. */
+  /** The values of `$sizes` and of the placeholders in `server_tables.ts`, which are inserted as JSON. */
   readonly server: ReadonlyMap<string, unknown>;
   /**
    * Maps each table name to a SQLite parameter. The parameter holds that table's rows from all databases, as
@@ -389,7 +397,8 @@ export function withSchema(text: string, facts: SchemaFacts): string {
 }
 
 /** These columns need integer affinity, because clients compare them with strings such as `'0'`. */
-const INTEGER_COLUMN = /^(?:NON_UNIQUE|SEQ_IN_INDEX|\w+_(?:POSITION|LENGTH|PRECISION|SCALE))$/;
+const INTEGER_COLUMN =
+  /^(?:NON_UNIQUE|SEQ_IN_INDEX|TABLE_ROWS|DATA_FREE|\w+_(?:POSITION|LENGTH|PRECISION|SCALE))$/;
 
 function tableText(name: string, facts: SchemaFacts): string {
   const [columns, from] = Object.hasOwn(ALL_TABLES, name) ? ALL_TABLES[name]! : [];
@@ -421,6 +430,11 @@ const SYSTEM_VALUES: Columns = {
   TABLE_TYPE: "iif(value ->> 0 = 'information_schema', 'SYSTEM VIEW', 'BASE TABLE')",
   ENGINE: `iif(value ->> 0 = 'information_schema', NULL, '${ENGINE}')`,
   VERSION: "10",
+  ...Object.fromEntries(
+    "TABLE_ROWS AVG_ROW_LENGTH DATA_LENGTH MAX_DATA_LENGTH INDEX_LENGTH DATA_FREE".split(" ").map((
+      name,
+    ) => [name, "0"]),
+  ),
   CREATE_OPTIONS: "''",
   TABLE_COMMENT: "''",
   COLUMN_NAME: "value ->> 2",

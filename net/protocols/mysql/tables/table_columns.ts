@@ -343,7 +343,7 @@ export async function requireUnreferenced(
     );
 }
 
-async function rowsOf(
+export async function rowsOf(
   node: Sql,
   database: string,
   sql: string,

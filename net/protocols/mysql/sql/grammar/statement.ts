@@ -1,5 +1,5 @@
 import { LIMITS } from "../../../../../core/base/limits.ts";
-import { syntaxFailure, tooLong } from "../../failure.ts";
+import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
 import { type MysqlToken, type MysqlTokens, NOTHING_INSIDE } from "../mysql_tokens.ts";
 
 export type Token = MysqlToken;
@@ -47,6 +47,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
     // heartbeats.
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
+      if (tokens.length < HEAD_LENGTH && open.length === 0) rejectRoutine(tokens, word);
       if (TAKES_HINTS.has(word)) hints += source.hintsAfter(token);
       if (blocks !== undefined && open.length === 0) trackBlocks(blocks, word, tokens.at(-1)!.word);
       else if (word === "TRIGGER" && tokens[0]?.word === "CREATE" && tokens.length < HEAD_LENGTH) blocks = [];
@@ -79,6 +80,14 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   if (open.length > 0) throw syntaxFailure('The statement has an unclosed "("');
   const textOf = (start: number, end: number): string => source.textOf(start, end);
   return { tokens, isPrepared, parameterCount, hints, textOf };
+}
+
+/** Rejects a stored routine before its body is read, which would cause a misleading syntax error. */
+function rejectRoutine(head: readonly Token[], word: string): void {
+  if (word !== "PROCEDURE" && word !== "FUNCTION" && word !== "EVENT") return;
+  const before = head.map((token) => token.word || "_").join(" ");
+  if (!/^(?:CREATE|ALTER|DROP)(?: OR REPLACE)?(?: DEFINER = \S+(?: _){0,2})?$/.test(before)) return;
+  throw unsupported(`${head[0]!.word} ${word} (send its statements from the application)`);
 }
 
 /** Opens or closes a block. BEGIN and END can also be column names, and IF can also be a function. */

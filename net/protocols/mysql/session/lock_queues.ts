@@ -1,0 +1,89 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../../core/base/settings.ts";
+import type { NodeService } from "../../../../core/service/node_service.ts";
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+
+/** A connection's place in the queue of a lock. */
+export interface QueueEntry {
+  /** Increases with each entry of a process. */
+  readonly ticket: number;
+  readonly name: string;
+  readonly connectionId: number;
+}
+
+/** The name includes the format version. The row with the lowest `position` for a name holds that lock. */
+const TABLE = "named_locks_1";
+const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (position INTEGER PRIMARY KEY, name TEXT NOT NULL,
+  node INTEGER NOT NULL, process TEXT NOT NULL, ticket INTEGER NOT NULL, connection INTEGER NOT NULL,
+  expires_ms INTEGER NOT NULL, UNIQUE (process, ticket)) STRICT`;
+const NOW = "CAST(unixepoch('subsec') * 1000 AS INTEGER)";
+const FIRST_TICKETS =
+  `SELECT ticket FROM (SELECT min(position), process, ticket FROM ${TABLE} GROUP BY name) WHERE process = ?`;
+const REQUEST = { database: SETTINGS_DATABASE, timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS } as const;
+
+/** How long an entry lasts after it was last stored, on the leader's clock. */
+export const ENTRY_MS: Milliseconds = 30_000;
+
+/** The queues of all named locks. They are stored in the settings database, so they survive a leader change. */
+export class LockQueues {
+  readonly #node: NodeService;
+  readonly #process: string;
+
+  /** @param process identifies this run of the node */
+  constructor(node: NodeService, process: string) {
+    this.#node = node;
+    this.#process = process;
+  }
+
+  /**
+   * Replaces this process's entries and renews them. Removes expired entries, and those from before a restart.
+   * @param lastTicket protects newer entries, because a write that timed out can commit after a later one
+   */
+  async store(entries: readonly QueueEntry[], lastTicket: number): Promise<void> {
+    const list = JSON.stringify(
+      entries.map(({ ticket, name, connectionId }) => [ticket, name, connectionId]),
+    );
+    const own = [this.#node.nodeId, this.#process, list];
+    const statements = [{ sql: CREATE, parameters: [] }, {
+      sql: `DELETE FROM ${TABLE} WHERE expires_ms < ${NOW} OR node = ?1 AND
+        (process <> ?2 OR ticket <= ?4 AND ticket NOT IN (SELECT value ->> 0 FROM json_each(?3)))`,
+      parameters: [...own, lastTicket],
+    }, {
+      sql:
+        `INSERT INTO ${TABLE} SELECT NULL, value ->> 1, ?1, ?2, value ->> 0, value ->> 2, ${NOW} + ${ENTRY_MS}
+        FROM json_each(?3) WHERE true ON CONFLICT DO UPDATE SET expires_ms = excluded.expires_ms`,
+      parameters: own,
+    }];
+    const write = async (): Promise<void> =>
+      void await this.#node.write({ ...REQUEST, kind: "batch", statements });
+    await write().catch(async (error) => {
+      if (!(error instanceof NodeError) || error.code !== "database_not_found") throw error;
+      await this.#node.createDatabase(SETTINGS_DATABASE, false, REQUEST.timeoutMs);
+      await write();
+    });
+  }
+
+  /** Returns this process's tickets that are first in their queues. */
+  async firstTickets(): Promise<ReadonlySet<number>> {
+    return new Set(await this.#read(FIRST_TICKETS, [this.#process]));
+  }
+
+  /** Returns the ID of the connection that holds the lock. */
+  async ownerOf(name: string): Promise<number | null> {
+    const sql = `SELECT connection FROM ${TABLE} WHERE name = ? AND expires_ms >= ${NOW}
+      AND (node <> ? OR process = ?) ORDER BY position LIMIT 1`;
+    return (await this.#read(sql, [name, this.#node.nodeId, this.#process]))[0] ?? null;
+  }
+
+  async #read(sql: string, parameters: readonly SqlParameter[]): Promise<readonly number[]> {
+    try {
+      const { fields } = await this.#node.query({ ...REQUEST, sql, parameters, level: "linearizable" });
+      return toRows<[number]>(fields.bytes).map(([value]) => value);
+    } catch (error) {
+      if (isNothingSet(error)) return [];
+      throw error;
+    }
+  }
+}

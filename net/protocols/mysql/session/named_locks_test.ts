@@ -1,0 +1,75 @@
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { NamedLocks } from "./named_locks.ts";
+
+const { signal } = new AbortController();
+const STEP_MS = 50;
+let seed = 0;
+
+function locksOf(cluster: NodeCluster, id: number, lost: number[] = []): NamedLocks {
+  const [node, clock] = [cluster.node(id), cluster.network.clock];
+  return new NamedLocks({ node, clock, random: new SeededRandom(++seed), onLost: (id) => lost.push(id) });
+}
+
+Deno.test("a named lock excludes other nodes, survives a failover, and passes on in order", async () => {
+  const cluster = await NodeCluster.start(3);
+  const { leaderId } = cluster;
+  const lost: number[] = [];
+  const [a, b] = [1, 2, 3].filter((id) => id !== leaderId).map((id) => locksOf(cluster, id, lost)) as [
+    NamedLocks,
+    NamedLocks,
+  ];
+  strictEqual(await cluster.finish(a.take("main/x", 1, 0, signal)), 1);
+  strictEqual(await cluster.finish(b.take("main/x", 2, 0, signal)), 0);
+  strictEqual(await cluster.finish(b.take("main/x", 2, 0.1, signal)), 0);
+  strictEqual(await cluster.finish(b.take("other/x", 2, 0, signal)), 1);
+  const order: number[] = [];
+  for (const [locks, id] of [[b, 3], [a, 4]] as const) {
+    void locks.take("main/x", id, -1, signal).then(() => order.push(id));
+    await cluster.advance(200);
+  }
+  cluster.crash(leaderId);
+  await cluster.advance(35_000, STEP_MS);
+  deepStrictEqual([order, lost, await cluster.finish(b.ownerOf("main/x"))], [[], [], 1]);
+  strictEqual(await cluster.finish(a.release("main/x", 1)), 1);
+  await cluster.until(() => order.length === 1);
+  await cluster.finish(b.releaseAll(3));
+  await cluster.until(() => order.length === 2);
+  deepStrictEqual(order, [3, 4]);
+  await cluster.finish(Promise.all([a.releaseAll(4), b.releaseAll(2)]));
+  deepStrictEqual(
+    await cluster.rows(cluster.leaderId, "SELECT * FROM named_locks_1", { database: SETTINGS_DATABASE }),
+    [],
+  );
+  await cluster.close();
+});
+
+Deno.test("the holder on an isolated node is disconnected before another node grants its lock", async () => {
+  const cluster = await NodeCluster.start(3);
+  const [isolated, other] = [cluster.leaderId, cluster.leaderId % 3 + 1];
+  const events: number[] = [];
+  const [a, b] = [locksOf(cluster, isolated, events), locksOf(cluster, other)];
+  strictEqual(await cluster.finish(a.take("main/x", 1, 0, signal)), 1);
+  cluster.network.partition([isolated], [other, other % 3 + 1]);
+  void b.take("main/x", 2, 60, signal).then((result) => events.push(2 * result));
+  await cluster.advance(25_000, STEP_MS);
+  deepStrictEqual(events, [1]);
+  await cluster.advance(10_000, STEP_MS);
+  deepStrictEqual(events, [1, 2]);
+  await cluster.close();
+});
+
+Deno.test("v11/named_locks.sql: a stored lock is respected, unless it is from before the node's restart", async () => {
+  const cluster = await NodeCluster.start(1);
+  const golden = Deno.readTextFileSync(
+    new URL("../../../../tests/formats/v11/named_locks.sql", import.meta.url),
+  );
+  for (const sql of golden.trim().split("\n")) await cluster.execute(sql, SETTINGS_DATABASE);
+  const locks = locksOf(cluster, 1);
+  strictEqual(await cluster.finish(locks.ownerOf("main/held")), 2097153);
+  strictEqual(await cluster.finish(locks.take("main/held", 1, 0.05, signal)), 0);
+  strictEqual(await cluster.finish(locks.take("main/restarted", 1, 0, signal)), 1);
+  await cluster.close();
+});

@@ -83,6 +83,12 @@ export const ERROR_CODES = {
   procedure_failed: never("The procedure threw an error, and its changes were rolled back."),
   /** The idempotency key was already used for a different request. Use a new key for each distinct request. */
   idempotency_mismatch: never("The idempotency key was already used for a different request."),
+  /** An earlier request with this idempotency key committed. Do not repeat the write; query for the rows that it returned. */
+  response_not_stored: {
+    retry: "never",
+    mayHaveCommitted: true,
+    meaning: "The write has already committed, but its response was too large to store.",
+  },
   // Database errors.
   /** The database does not exist. Check the name, or create the database. */
   database_not_found: never("The database does not exist."),

@@ -265,7 +265,7 @@ function ageMetrics({ reads, quorum }: Group): Metric[] {
   ];
 }
 
-function callMetrics({ calls }: SqlPool): Metric[] {
+function callMetrics({ calls, longestJobRunMs }: SqlPool): Metric[] {
   return [
     counter("procedure_calls_total", "Procedure calls run on this node", calls.get("calls")),
     counter(
@@ -297,6 +297,11 @@ function callMetrics({ calls }: SqlPool): Metric[] {
       calls.get("failedJobs"),
     ),
     counter("jobs_given_up_total", "Jobs that failed their last attempt", calls.get("givenUpJobs")),
+    gauge(
+      "job_oldest_running_seconds",
+      "Run time of the oldest job whose lease this node renewed in the last minute",
+      longestJobRunMs / 1_000,
+    ),
   ];
 }
 

@@ -80,6 +80,13 @@ export const PROCEDURE_LIMITS = {
   cacheSizeMax: 64 * MIB,
   /** Maximum length of a cached value as JSON. The whole value is written to the Raft log of every node. */
   cacheValueLengthMax: 512 * KIB,
+  /**
+   * Maximum time that workers get to renew their leases after the database could not accept writes. It bounds the delay
+   * for the jobs of a crashed worker.
+   */
+  leaseGraceMsMax: 30_000,
+  /** Maximum length of the error that a job can record in a database that has reached its size quota. */
+  jobErrorOverQuotaLengthMax: 100,
   /** Maximum length of a cache key. Keys are stored in indexes. */
   cacheKeyLengthMax: 500,
   /** Maximum number of long polls for jobs on one node. It matches the connection limit. */

@@ -6,8 +6,8 @@ export const PROTOCOL_LIMITS = {
   dqliteFrameBytesMax: 69 * MIB,
   /** Maximum number of dqlite protocol connections per node. An idle connection uses about 20 KiB. */
   dqliteConnectionCountMax: 4_096,
-  /** Maximum number of prepared statements per connection, which bounds the memory that one client can hold. */
-  preparedStatementsMax: 4_096,
+  /** Maximum number of prepared statements per connection. It is MySQL's default, which driver caches rely on. */
+  preparedStatementsMax: 16_382,
   /**
    * Maximum number of databases that a MySQL schema query reads, at a few milliseconds each. If there are
    * more, it reads only the current database.
@@ -27,7 +27,7 @@ export const PROTOCOL_LIMITS = {
    */
   lineBytesMax: 1 * MIB,
 
-  /** Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Each uses a few KiB. */
+  /** Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Idle ones that their baton can revive make room for new ones. Each uses a few KiB. */
   hranaStreamsMax: 4_096,
   /** Idle time after which a libSQL (Hrana) stream over HTTP is considered abandoned and closed. */
   hranaStreamIdleMsMax: 60_000,

@@ -11,7 +11,7 @@ import type {
   UnpackMessage,
   WriteResults,
 } from "../messages.ts";
-import { CallCounts } from "../../sql/procedures/call_counts.ts";
+import { CallCounts, LongestRun } from "../../sql/procedures/call_counts.ts";
 import { CodeDelivery } from "./code_delivery.ts";
 import { QueryCosts } from "../scheduling/costs.ts";
 import type { FilePool } from "./file_pool.ts";
@@ -58,6 +58,7 @@ export class SqlPool {
   readonly code: CodeDelivery;
   /** The procedure counters of all executors combined. */
   readonly calls = new CallCounts();
+  readonly #longestRun = new LongestRun();
   readonly #files: FilePool;
   readonly #local: LocalExecutor | undefined;
   #cancelCheck: (() => void) | undefined;
@@ -105,6 +106,11 @@ export class SqlPool {
     this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts(memory !== undefined));
     this.#writers = new WriterPool(deps, this.#executors, new QueryCosts(memory !== undefined));
     this.code = new CodeDelivery(this.#executors, options.findCode);
+  }
+
+  /** See `LongestRun`. */
+  get longestJobRunMs(): number {
+    return this.#longestRun.at(this.#options.clock.nowMs());
   }
 
   /** The number of queries run inline. */
@@ -366,6 +372,7 @@ export class SqlPool {
   #onMessage(slot: ExecutorSlot, message: MessageFromExecutor): void {
     if (this.supervisor.isStopped || slot.isLost) return;
     if (message.calls !== undefined) this.calls.addAll(message.calls);
+    if (message.calls?.jobRunMs) this.#longestRun.note(message.calls.jobRunMs, this.#options.clock.nowMs());
     if (message.evicted !== undefined) this.#writers.onEvicted(slot, message.evicted);
     if (message.kind === "read_results" || message.kind === "write_results") this.#executors.onResults(slot);
     switch (message.kind) {

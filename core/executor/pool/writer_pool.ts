@@ -313,8 +313,16 @@ export class WriterPool {
     const isNew = known === undefined;
     const schemaCookie = isNew ? session.schemaCookie : undefined;
     const unreserved = isNew ? work.unreserved : undefined;
-    const { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection } = work;
-    const forSession = { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection };
+    const { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection, stalls } =
+      work;
+    const forSession = {
+      batchNumber,
+      sizeBytesMax,
+      systemTablesRejection,
+      moduleRejection,
+      partsRejection,
+      stalls,
+    };
     const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, unreserved, ...forSession };
     if (work.kind === "write") slot.post({ kind: "write", requests: work.requests, ...message });
     else slot.post({ kind: "transaction", step: work.step, replay: job.replay, ...message });

@@ -167,19 +167,22 @@ export class OpenWriters {
 
   /** Sets the session's size quota, its WAL size and whether it may create system tables. */
   limit(
-    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection, unreserved }: Pick<
-      WriteMessage,
-      | "databaseId"
-      | "sizeBytesMax"
-      | "systemTablesRejection"
-      | "moduleRejection"
-      | "partsRejection"
-      | "unreserved"
-    >,
+    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection, partsRejection, stalls, unreserved }:
+      Pick<
+        WriteMessage,
+        | "databaseId"
+        | "sizeBytesMax"
+        | "systemTablesRejection"
+        | "moduleRejection"
+        | "partsRejection"
+        | "stalls"
+        | "unreserved"
+      >,
   ): void {
     const { session } = this.#writer(databaseId);
     if (unreserved !== undefined) session.continueFrom(unreserved);
     session.limitSize(sizeBytesMax);
+    session.noteStalls(stalls);
     session.allowSpills(partsRejection);
     session.limitWal(this.#options.sessions.walBytesMax(this.#writers.size));
     session.rejectSystemTables(systemTablesRejection, moduleRejection);

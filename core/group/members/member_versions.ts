@@ -23,6 +23,8 @@ const INTERLEAVES_PARTS = 8;
 const RECORDS_DROPS = 8;
 /** The first protocol version that reads fleet entries and obeys their fence. */
 export const KNOWS_FLEETS = 10;
+/** The first protocol version that recognizes an idempotency key whose response was too large to store. */
+const OMITS_RESPONSES = 11;
 /** The peer protocol version that `version7Rejection` requires. */
 const VERSION_7 = 7;
 
@@ -113,6 +115,11 @@ export class MemberVersions {
   /** Returns the reason why a transaction's parts must be consecutive, or undefined if they need not be. */
   partsRejection(): string | undefined {
     return this.#rejection("larger transactions", INTERLEAVES_PARTS, false);
+  }
+
+  /** Whether a key may be stored without its response. An older node that is down now would only reject the retry. */
+  get mayOmitResponse(): boolean {
+    return this.haveSqlAdditions(true, OMITS_RESPONSES);
   }
 
   /**

@@ -14,7 +14,6 @@ import { ExecutorLost } from "../../executor/pool/job.ts";
 import type { SlowStatements } from "../../executor/monitoring/slow_statements.ts";
 import { SpillQuotaError } from "../../executor/scheduling/spilled_bytes.ts";
 import type { EncodedFields } from "../../sql/values.ts";
-import type { KeyTableName } from "../../sql/writer/key_table.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";
 import type { BatchTimes, Committed, CommitWaiter, EntryAt } from "./commit_queue.ts";
 import {
@@ -75,7 +74,7 @@ export class Batch implements WriteLockHolder {
 
   async #run(): Promise<void> {
     const { database, deps: { pool, versions } } = this.#writer;
-    const requests = this.#writes.map((write) => toWriteJob(write, this.#startedMs, versions.keyTable));
+    const requests = this.#writes.map((write) => toWriteJob(write, this.#startedMs, versions));
     const work = this.#writer.sessionWork();
     let results: WriteResults;
     try {
@@ -286,12 +285,13 @@ function onlyDeletes({ request }: PendingWrite): boolean {
 function toWriteJob(
   { request, deadlineMs }: PendingWrite,
   nowMs: Milliseconds,
-  keyTable: KeyTableName | undefined,
+  versions: HeldWriter["deps"]["versions"],
 ): WriteJob {
   const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape } = request;
   const runMsMax = Math.min(LIMITS.adminRequestMsMax, deadlineMs - nowMs);
   const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };
-  return idempotencyKey === undefined ? data : { ...data, idempotencyKey, keyTable };
+  if (idempotencyKey === undefined) return data;
+  return { ...data, idempotencyKey, keyTable: versions.keyTable, mayOmitResponse: versions.mayOmitResponse };
 }
 
 /** Reports the slow writes of a finished batch to the server log. */

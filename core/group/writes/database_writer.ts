@@ -8,6 +8,7 @@ import {
   type Progress,
 } from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
+import type { Stall } from "../../sql/procedures/built_in/built_in.ts";
 import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { MountedWriter } from "./mounted_writer.ts";
@@ -105,11 +106,15 @@ export class DatabaseWriter implements HeldWriter {
   #unreserved: ToNote["unreserved"];
   /** Set from the start of a spilled commit until its last part is proposed or the lock is released. */
   #sender: PartSender | undefined;
+  /** The recent periods in which workers could not renew their leases, oldest first. */
+  #stalls: readonly Stall[];
 
   constructor(database: Database, deps: WriterDeps) {
     this.database = database;
     this.deps = deps;
     this.#queue = new WaitingWrites(database.name);
+    // A new writer cannot know how long the database was unavailable, as in an outage or a move.
+    this.#stalls = [{ fromMs: 0, untilMs: deps.clock.wallMs() }];
   }
 
   get isIdle(): boolean {
@@ -252,10 +257,17 @@ export class DatabaseWriter implements HeldWriter {
       moduleRejection: systemTables.moduleRejection(),
       partsRejection: this.deps.versions.partsRejection(),
       unreserved: this.#unreserved,
+      stalls: this.#recentStalls(),
       // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
       // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,
     };
+  }
+
+  #recentStalls(): readonly Stall[] | undefined {
+    if (this.#stalls.length === 0) return undefined;
+    const sinceMs = this.deps.clock.wallMs() - LIMITS.leaseGraceMsMax;
+    return this.#stalls = this.#stalls.filter(({ untilMs }) => untilMs > sinceMs);
   }
 
   noted<R extends ToNote>(results: R, options: () => PartOptions): R | Promise<R> {
@@ -330,6 +342,14 @@ export class DatabaseWriter implements HeldWriter {
       "The write lock was released by a request that does not hold it",
     );
     if (this.isSendingParts) this.#stopSender(new NodeError("cancelled", "The write lock was released"));
+    const { clock } = this.deps;
+    const heldMs = clock.nowMs() - this.#lockedMs;
+    if (heldMs >= LONG_WRITE_MS) {
+      this.#stalls = [...this.#recentStalls() ?? [], {
+        fromMs: clock.wallMs() - heldMs,
+        untilMs: clock.wallMs(),
+      }];
+    }
     this.#lockHolder = undefined;
     this.#queue.putBack(again, oneByOne);
     this.pump();

@@ -11,6 +11,7 @@ import type { Quarantine } from "../../executor/scheduling/quarantine.ts";
 import type { Database } from "../../pages/database.ts";
 import type { ConcurrentDatabases } from "../concurrent/concurrent_databases.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
+import type { Stall } from "../../sql/procedures/built_in/built_in.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { CommitQueue, EntryAt } from "./commit_queue.ts";
@@ -52,7 +53,7 @@ export interface WriterDeps {
   readonly events: EventSink;
   readonly endOfTurn: EndOfTurn;
   readonly commits: Pick<CommitQueue, "add">;
-  readonly versions: Pick<MemberVersions, "keyTable" | "partsRejection">;
+  readonly versions: Pick<MemberVersions, "keyTable" | "mayOmitResponse" | "partsRejection">;
   readonly largeCommits: Pick<LargeCommits, "enter" | "leave" | "requireSpaceOnOthers">;
   readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota" | "requireFit">;
   readonly systemTables: Pick<SystemTableList, "rejection" | "moduleRejection" | "add" | "addFrom" | "keep">;
@@ -94,6 +95,7 @@ export interface HeldWriter {
     readonly moduleRejection: ReturnType<SystemTableList["moduleRejection"]>;
     readonly partsRejection: string | undefined;
     readonly unreserved: WriteResults["unreserved"];
+    readonly stalls: readonly Stall[] | undefined;
     readonly beforeOpen: () => NodeError | undefined;
   };
   /**

@@ -158,7 +158,8 @@ export class QueuedWrites {
       await response;
       this.#failed.delete(database, key);
     } catch (error) {
-      const isOpen = error instanceof NodeError && (error.code === "not_leader" || error.mayHaveCommitted);
+      const isOpen = error instanceof NodeError &&
+        (error.code === "not_leader" || error.retry === "with_key");
       if (isOpen) {
         this.#failed.delete(database, key);
         await this.#moveOn(request, deadlineMs);

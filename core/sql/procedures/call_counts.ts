@@ -1,3 +1,5 @@
+import type { Milliseconds } from "../../base/ids.ts";
+
 /** Procedure and job counters for the node's metrics. */
 export interface CallTotals {
   /** Counts calls to user procedures only. */
@@ -15,6 +17,8 @@ export interface CallTotals {
   failedJobs: number;
   /** Counts jobs whose final attempt failed. */
   givenUpJobs: number;
+  /** How long the oldest job whose lease was renewed had been running. This is a maximum, not a sum. */
+  jobRunMs: number;
 }
 
 export type JobCount = Exclude<keyof CallTotals, "calls" | "failedCalls" | "unexpectedErrors" | "callMs">;
@@ -25,7 +29,8 @@ export class CallCounts {
 
   add(name: keyof CallTotals, amount: number): void {
     const totals = this.#totals ??= {};
-    totals[name] = (totals[name] ?? 0) + amount;
+    const before = totals[name] ?? 0;
+    totals[name] = name === "jobRunMs" ? Math.max(before, amount) : before + amount;
   }
 
   addAll(totals: Partial<CallTotals>): void {
@@ -41,5 +46,24 @@ export class CallCounts {
     const totals = this.#totals;
     this.#totals = undefined;
     return totals;
+  }
+}
+
+/** Workers renew the default lease three times in this period. */
+const PERIOD_MS = 30_000;
+
+/** Holds the largest `jobRunMs` of the current and the previous period. */
+export class LongestRun {
+  readonly #byPeriod = new Map<number, Milliseconds>();
+
+  note(runMs: Milliseconds, nowMs: Milliseconds): void {
+    const period = Math.floor(nowMs / PERIOD_MS);
+    for (const each of this.#byPeriod.keys()) if (each < period - 1) this.#byPeriod.delete(each);
+    this.#byPeriod.set(period, Math.max(runMs, this.#byPeriod.get(period) ?? 0));
+  }
+
+  at(nowMs: Milliseconds): Milliseconds {
+    const period = Math.floor(nowMs / PERIOD_MS);
+    return Math.max(this.#byPeriod.get(period) ?? 0, this.#byPeriod.get(period - 1) ?? 0);
   }
 }

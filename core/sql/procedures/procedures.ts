@@ -69,6 +69,7 @@ const TIME_LIMIT = { name: "procedure_ms", value: LIMITS.procedureMsMax };
 
 /** Runs one session's procedures, both built-in ones and those in the database's modules. */
 export class Procedures {
+  stalls: SessionTables["stalls"];
   readonly #session: SqlSession;
   readonly #clock: Clock;
   readonly #modules: LoadedModules;
@@ -273,7 +274,10 @@ export class Procedures {
     const count = (what: JobCount, amount = 1) => void this.#uncommitted.push([what, amount]);
     if (found.reads !== true && found.isRetryable !== true) this.beforeWrite();
     const forbid = (error: NodeError) => this.#fence.forbid(error);
-    const tables = new SessionTables(this.#session, this.#clock, onWrite, count, forbid);
+    const { value } = readCallInput(call, input, false);
+    const notify: OnSystemTableWrite = (what) => onWrite?.(what, found.drains?.(value));
+    const tables = new SessionTables(this.#session, this.#clock, notify, count, forbid);
+    tables.stalls = this.stalls;
     const host = {
       rejection: moduleRejection?.(),
       pack: (code: string, name: string) => this.#pack(tables, code, name),
@@ -282,7 +286,7 @@ export class Procedures {
       inspect: (name: string, code: string, map: string | null) => this.#modules.inspect(name, code, map),
       batch: (statements: readonly UserStatement[]) => rowsOfBatch(statements, runBatch),
     };
-    const result = JSON.stringify(found.run(tables, readCallInput(call, input, false).value, host) ?? null);
+    const result = JSON.stringify(found.run(tables, value, host) ?? null);
     // Escape malformed JSON tags in cached values. A module that was deployed by an older version would throw
     // on such tags.
     const escapes = this.#modules.isRunning && call.module === "cache";

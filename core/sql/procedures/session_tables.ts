@@ -13,8 +13,12 @@ const RENAME =
 /**
  * Called for each write to a system table. The call normally precedes the write, and may throw to reject it.
  * For `rows_for_leader`, the call follows the write.
+ * @param isExempt whether the write may exceed the size quota
  */
-export type OnSystemTableWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
+export type OnSystemTableWrite = (
+  what: "rows" | "rows_for_leader" | "new_table" | "old_table",
+  isExempt?: boolean,
+) => void;
 
 /** Keeps the response short if many jobs in one call have unknown fields. */
 const WARNINGS_MAX = 10;
@@ -25,6 +29,7 @@ export class SessionTables implements SystemTables {
   readonly #clock: Clock;
   readonly #onWrite: OnSystemTableWrite;
   readonly warnings = new Set<string>();
+  stalls: SystemTables["stalls"];
   readonly count: SystemTables["count"];
   readonly forbidOtherWrites: SystemTables["forbidOtherWrites"];
 

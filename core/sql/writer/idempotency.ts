@@ -19,6 +19,14 @@ const TRANSACTION = {
   response: Uint8Array.of(0x81, 0xa7, ...new TextEncoder().encode("results"), 0x90),
 };
 
+/**
+ * Returns what is stored in place of a response that is too large. Its outcome looks like a transaction's. The hash has an
+ * extra byte, so that an older release rejects a retry instead of replaying an empty response.
+ */
+export function omittedResponse(requestHash: Uint8Array): readonly [hash: Uint8Array, response: Uint8Array] {
+  return [Uint8Array.of(...requestHash, 1), TRANSACTION.response];
+}
+
 const FIND_TABLE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?`;
 
 /**
@@ -49,7 +57,7 @@ export class IdempotencyStore {
   /**
    * Returns the response stored for the key, or undefined if the key is new.
    *
-   * @throws NodeError idempotency_mismatch
+   * @throws NodeError idempotency_mismatch or response_not_stored
    */
   find(key: string, requestHash: Uint8Array): Uint8Array | undefined {
     const { length } = key;
@@ -68,6 +76,13 @@ export class IdempotencyStore {
       }));
       if (stored === undefined) continue;
       if (equals(stored.hash, requestHash)) return stored.answer;
+      if (equals(stored.hash, omittedResponse(requestHash)[0])) {
+        throw new NodeError(
+          "response_not_stored",
+          `The write with the idempotency key ${key} has already committed, but its response was too large to store; ` +
+            "query for the rows that it returned",
+        );
+      }
       throw new NodeError(
         "idempotency_mismatch",
         `Cannot use the idempotency key ${key} again: it belongs to a different request`,

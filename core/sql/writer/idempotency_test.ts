@@ -352,7 +352,24 @@ Deno.test("expired keys are deleted in bounded batches", async () => {
   assert.equal(knownOld(), LIMITS.idempotencyWritesPerRemoval);
 });
 
-Deno.test("a response that is too large to store rolls back the write", async () => {
+Deno.test("a write whose response is too large to store commits once (promise 5)", async () => {
+  const database = await openTable({ limits: { idempotencyAnswerBytesMax: 1_000 } });
+  const options = { idempotencyKey: "k", mayOmitResponse: true };
+  const value = "x".repeat(2_000);
+  assert.deepEqual(database.execute(INSERT, [value], options).rows, [[1, value, 2]]);
+  await database.reopenWriter();
+  assert.equal(codeOf(() => database.execute(INSERT, [value], options)), "response_not_stored");
+  assert.equal(codeOf(() => database.execute(INSERT, ["other"], options)), "idempotency_mismatch");
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual(database.execute("SELECT v FROM t", [], { ...options, idempotencyKey: "read" }).rows, [[
+      value,
+    ]]);
+  }
+  const stored = database.execute("CALL writes.answer(?)", ['{"key":"k"}']).rows![0]![0] as string;
+  assert.deepEqual(decode(Uint8Array.fromBase64(JSON.parse(stored).answer)), { results: [] });
+});
+
+Deno.test("while an older node runs, a response that is too large to store rolls back the write", async () => {
   const database = await openTable({ limits: { idempotencyAnswerBytesMax: 1_000 } });
   const error = errorOf(() => database.execute(INSERT, ["x".repeat(2_000)], { idempotencyKey: "k" }));
   assert.deepEqual([error.code, error.details.limit?.name], ["result_too_large", "idempotency_answer_bytes"]);

@@ -18,7 +18,7 @@ import { ChangeTotal } from "./change_total.ts";
 import { setConcurrent } from "./concurrent_setting.ts";
 import { DryRun } from "./dry_run.ts";
 import { ForeignKeys } from "./foreign_keys.ts";
-import type { IdempotencyStore } from "./idempotency.ts";
+import { type IdempotencyStore, omittedResponse } from "./idempotency.ts";
 import { LegacyAlterTable } from "./legacy_alter_table.ts";
 import { bindParameters } from "../parameters.ts";
 import { SystemTableChanges } from "../procedures/system_table_changes.ts";
@@ -352,10 +352,11 @@ export class WriteRunner {
 
   readonly #procedureContext: ProcedureContext = {
     moduleRejection: () => this.systemTables.moduleRejection,
-    onWrite: (what) => {
+    onWrite: (what, isExempt = false) => {
       this.systemTables.onWrite(what);
       this.#changedSchema ||= what !== "rows";
-      this.#isReadOnly = this.#wal.onlyDeletes = false;
+      this.#isReadOnly = false;
+      this.#wal.onlyDeletes &&= isExempt;
     },
     run: (statement, target) => {
       const { sql, parameters } = statement;
@@ -669,13 +670,15 @@ export class WriteRunner {
   }
 
   #runAndStore(job: WriteJob, key: string, hash: Uint8Array): Uint8Array {
+    const { idempotencyAnswerBytesMax: storedBytesMax, resultBytesMax } = this.#limits;
+    const mayOmit = job.mayOmitResponse === true && resultBytesMax > storedBytesMax;
     const target: ResponseTarget = {
       writer: this.#writers.get("msgpack", "arrays"),
       format: "msgpack",
       limits: {
         rowsMax: this.#limits.resultRowsMax,
-        bytesMax: this.#limits.idempotencyAnswerBytesMax,
-        bytesName: "idempotency_answer_bytes",
+        bytesMax: mayOmit ? resultBytesMax : storedBytesMax,
+        bytesName: mayOmit ? "result_bytes" : "idempotency_answer_bytes",
       },
     };
     const totalBefore = this.#wal.commits;
@@ -688,7 +691,10 @@ export class WriteRunner {
     response.set(bytes, 1);
     // Responses to read-only requests are not stored, because rerunning such a request is harmless and
     // returns fresher data.
-    if (!this.#isReadOnly) this.#quota.addKey(key, hash, response, job.keyTable);
+    const stored = mayOmit && bytes.length > storedBytesMax
+      ? omittedResponse(hash)
+      : [hash, response] as const;
+    if (!this.#isReadOnly) this.#quota.addKey(key, ...stored, job.keyTable);
     return response;
   }
 

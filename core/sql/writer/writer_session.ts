@@ -12,7 +12,7 @@ import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
 import { type PageSource, sqliteVersionIn } from "../page_source.ts";
 import type { ParsedSchemas } from "../parsed_schemas.ts";
-import type { ModuleRejection } from "../procedures/built_in/built_in.ts";
+import type { ModuleRejection, Stall } from "../procedures/built_in/built_in.ts";
 import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
 import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
@@ -20,6 +20,7 @@ import { canRunInline } from "../policy/inline_program.ts";
 import { type CancelFlag, finishing, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
 import { type DropEffect, withDropWarnings } from "./drop_effects.ts";
+import { ExpiredEntries } from "./expired_entries.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage, SpilledPages } from "./wal_memory.ts";
 import { WriteRunner } from "./write_runner.ts";
@@ -64,6 +65,8 @@ export interface WriteJob {
   readonly idempotencyKey?: string;
   /** The key table name that all nodes support. If absent, the table keeps its current name. */
   readonly keyTable?: KeyTableName | undefined;
+  /** Whether a response that is too large to store is left out. Otherwise, it fails the request. */
+  readonly mayOmitResponse?: boolean;
   readonly client?: ClientState | undefined;
   /** If true, the request is rolled back, and the response reports what it would have changed. */
   readonly isDry?: boolean | undefined;
@@ -142,6 +145,7 @@ export class WriterSession {
   readonly #session: SqlSession;
   readonly #files: WriterFiles;
   readonly #runner: WriteRunner;
+  readonly #expired: ExpiredEntries;
   readonly #limits: SessionLimits;
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
@@ -189,6 +193,7 @@ export class WriterSession {
     const keys = new IdempotencyStore(session, clock);
     const procedures = new Procedures(session, options);
     this.#runner = new WriteRunner(session, files, keys, limits, clock, formats, procedures);
+    this.#expired = new ExpiredEntries(session, files.wal, clock);
     session.exceededByWrite = () => this.#exceeded();
     files.onCommit = () => session.clearDeadline();
     if (stopsAtPages) files.shouldStop = () => !session.isStopped && session.shouldStop();
@@ -253,6 +258,11 @@ export class WriterSession {
     this.#files.wal.pageCountMax = Math.floor(bytes / this.#files.wal.pageSize);
   }
 
+  /** See `SystemTables.stalls`. */
+  noteStalls(stalls: readonly Stall[] | undefined): void {
+    this.#runner.procedures.stalls = stalls;
+  }
+
   /**
    * Copies shared module code into this database. See `Procedures.embedCode`.
    * @throws NodeError
@@ -299,7 +309,7 @@ export class WriterSession {
    *
    * The batch ends early, without results for the remaining requests, in four cases:
    * - A transaction spilled.
-   * - `isResponse` returns false for an error.
+   * - `isResponse` returns false for an error, or only an executor may make room for a request.
    * - A CALL needs script memory, but an earlier procedure exhausted it. `prepareCalls` replaces the memory.
    * - The code for a CALL is missing. That CALL must be retried before any later request runs.
    * @param batchNumber must be greater than the previous batch's number
@@ -325,13 +335,18 @@ export class WriterSession {
       if (this.#files.wal.hasSpilledCommit) break;
       // An earlier request has exhausted the script memory.
       if (results.length > 0 && !this.#runner.procedures.isReady && runsScripts(job)) break;
-      const result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
+      let result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
+      const mayFitLater = result?.ok === false && result.error.code === "database_full" &&
+        this.#expired.exist();
+      if (mayFitLater && !this.#stopsAtPages && this.#expired.remove()) {
+        result = this.#runJob(job, responseBytes);
+      }
       const ran = this.meter.takeWritten(result?.ok === false ? result.error : undefined);
       if (result === undefined || this.#session.isDead) {
         return { ...this.#died(jobs, results.length, result), tallies: ran };
       }
       if (result.ok) responseBytes += result.fields.bytes.length;
-      else if (!isResponse(result.error)) break;
+      else if (!isResponse(result.error) || (mayFitLater && this.#stopsAtPages)) break;
       results.push(result);
       for (const tally of ran ?? []) collect(tallies, tally);
       if (!result.ok && result.error.details.module_code !== undefined) break;
@@ -397,7 +412,14 @@ export class WriterSession {
     // A checkpoint draws a random salt for the WAL, which affects no result.
     if (this.#stopsAtPages) this.resetRandom();
     if (this.#stopsAtPages && this.#leavesIndexes()) throw new Error("An executor must rebuild the indexes");
-    const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
+    // A transaction cannot be repeated here if it exceeds the quota, so make room first.
+    const { pageCount, pageCountMax } = this.#files.wal;
+    const makesRoom = 2 * pageCount > pageCountMax && this.#expired.exist();
+    if (makesRoom && this.#stopsAtPages) throw new Error("An executor must remove the expired cache entries");
+    const begin = (): void => {
+      this.#session.guard(() => this.#runner.begin(client));
+      if (makesRoom) this.#expired.removeInTransaction();
+    };
     begin();
     // Rebuild the indexes inside the transaction, so that a rollback undoes the rebuild too. A separately
     // committed rebuild would survive the rollback, but its pages would never reach the Raft log.

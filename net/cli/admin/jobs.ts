@@ -24,13 +24,19 @@ export const JOBS = clientCommand({
       choices: ["waiting", "running", "failed"],
       help: "select only jobs in this state",
     },
-    { kind: "boolean", name: "retry", default: false, help: "retry the selected failed jobs" },
+    {
+      kind: "boolean",
+      name: "retry",
+      default: false,
+      help: "retry the selected failed jobs, or release a running job",
+    },
     { kind: "boolean", name: "remove", default: false, help: "remove the selected jobs" },
     JSON_OPTION,
   ],
   examples: [
     "walraft jobs shop --state failed",
     "walraft jobs shop 'mail.*' --retry",
+    "walraft jobs shop 42 --retry --state running",
     "walraft jobs 'team-*'",
   ],
   notes: `Pass a job ID to see the job's data and last error. Applications add jobs with db.jobs.add().
@@ -42,9 +48,14 @@ The database may be a pattern such as 'team-*', which skips the copies that roll
       );
     }
     if (given.retry && given.remove) throw new UsageError("Cannot combine --retry with --remove; choose one");
-    if (given.retry && (given.state ?? "failed") !== "failed") {
+    const releases = given.state === "running" && ID.test(given.jobs ?? "");
+    if (given.retry && (given.state ?? "failed") !== "failed" && !releases) {
       throw new UsageError(
-        `Cannot combine --retry with --state ${given.state}; remove --state, and specify an ID to retry a waiting job`,
+        `Cannot combine --retry with --state ${given.state}; ${
+          given.state === "running"
+            ? "specify the ID of the job to release"
+            : "remove --state, and specify an ID to retry a waiting job"
+        }`,
       );
     }
     if (given.jobs !== undefined || !(given.retry || given.remove)) return given;
@@ -67,6 +78,11 @@ The database may be a pattern such as 'team-*', which skips the copies that roll
       output.stdout(
         json ? formatJson({ [done]: count }) : `${done} ${count} ${count === 1 ? "job" : "jobs"}\n`,
       );
+      if (
+        retry && count === 0 && id !== undefined && (await databases[0]!.jobs.show(id))?.state === "running"
+      ) {
+        output.stderr(`Job ${id} is running; to take it from its worker, add --state running\n`);
+      }
       return count === 0 ? EXIT.failure : EXIT.ok;
     }
     if (id !== undefined) {

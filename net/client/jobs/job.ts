@@ -1,5 +1,6 @@
 import type { Transaction } from "../transactions/transaction.ts";
 import { knownOptions } from "../values/option_checks.ts";
+import { isWalraftError } from "../walraft_error.ts";
 
 /** A job as returned by `jobs.take`. */
 export interface TakenJob {
@@ -19,6 +20,9 @@ export interface JobCalls {
   /** Runs `work` and removes the job in one transaction. */
   doneWith(work: (tx: Transaction) => Promise<unknown>, job: HeldJob): Promise<void>;
 }
+
+/** The server's limit on the length of a job's error in a database that has reached its size quota. */
+const OVER_QUOTA_LENGTH_MAX = 100;
 
 /** Identifies a job and the lease held on it. */
 export interface HeldJob {
@@ -98,7 +102,15 @@ export class Job<Data = unknown> {
   ): Promise<void> {
     knownOptions("job.fail", options, ["delayMs", "final"]);
     const input = { ...this.held, error: errorText(error), delay_ms: options.delayMs, final: options.final };
-    await this.#end(() => this.#calls.call("jobs.fail", input));
+    await this.#end(() =>
+      this.#calls.call("jobs.fail", input).catch((failure) => {
+        if (!isWalraftError(failure, "database_full")) throw failure;
+        return this.#calls.call("jobs.fail", {
+          ...input,
+          error: input.error?.slice(0, OVER_QUOTA_LENGTH_MAX),
+        });
+      })
+    );
   }
 
   /** Returns the job to the queue without counting this attempt. */

@@ -23,6 +23,8 @@ export interface WorkerSettings {
   readonly signal: AbortSignal;
 }
 
+/** The server's limit on both the jobs in one take and the databases in one round. */
+export const COUNT_MAX = 100;
 /** The pause after a call failed despite its retries. */
 export const TROUBLE_PAUSE_MS = 1_000;
 /** The initial backoff after a worker finds that other workers took the available jobs first. */
@@ -70,7 +72,11 @@ export class JobTaker<Data> {
   }
 
   #input(count: number): object {
-    return { names: this.#settings.names, count, lease_ms: this.#settings.leaseMs };
+    return {
+      names: this.#settings.names,
+      count: Math.min(count, COUNT_MAX),
+      lease_ms: this.#settings.leaseMs,
+    };
   }
 
   /**

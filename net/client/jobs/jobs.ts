@@ -87,9 +87,12 @@ export interface Jobs extends JobAdder {
   show(id: number): Promise<JobInfo & { readonly data: unknown } | undefined>;
   /**
    * Requeues the selected jobs. Failed jobs get a new set of attempts, and jobs that are waiting between
-   * attempts become due immediately. Returns the number of jobs affected.
+   * attempts become due immediately. With `state: "running"`, a job is taken from its worker. Returns the number of
+   * jobs affected.
    */
-  retry(which: number | { readonly names: string } | { readonly id: number }): Promise<number>;
+  retry(
+    which: number | { readonly names: string } | { readonly id: number; readonly state?: JobState },
+  ): Promise<number>;
   /** Removes the selected jobs and returns how many were removed. */
   remove(which: number | JobFilter & ({ readonly names: string } | { readonly id: number })): Promise<number>;
 }

@@ -1,4 +1,5 @@
 import type { Runtime } from "../calls/runtime.ts";
+import { isWalraftError } from "../walraft_error.ts";
 import type { Job, JobCalls } from "./job.ts";
 
 /**
@@ -6,6 +7,8 @@ import type { Job, JobCalls } from "./job.ts";
  * failed renewal to be retried.
  */
 const EXTENDED_AFTER = 1 / 3;
+/** The same for the pause after a failed renewal. It must end within the grace period that follows a long write. */
+const RETRIED_AFTER = 1 / 30;
 
 /** Renews the leases on all of a worker's jobs with a single call. */
 export class Leases {
@@ -36,37 +39,45 @@ export class Leases {
     this.#stopTimer = undefined;
   }
 
-  #schedule(): void {
+  #schedule(fraction = EXTENDED_AFTER): void {
     if (this.#stopTimer !== undefined || this.#isExtending || this.#jobs.size === 0) return;
-    this.#stopTimer = this.#runtime.startTimer(this.#leaseMs * EXTENDED_AFTER, async () => {
+    this.#stopTimer = this.#runtime.startTimer(this.#leaseMs * fraction, async () => {
       this.#stopTimer = undefined;
       this.#isExtending = true;
-      await this.#extend();
+      const isDone = await this.#extend();
       this.#isExtending = false;
-      this.#schedule();
+      this.#schedule(isDone ? EXTENDED_AFTER : RETRIED_AFTER);
     });
   }
 
-  async #extend(): Promise<void> {
+  /** Returns whether the node responded with the state of the leases. */
+  async #extend(): Promise<boolean> {
     const sinceMs = this.#runtime.nowMs();
     const jobs = [...this.#jobs.keys()].filter((job) => !job.isEnded);
-    const lost = await this.#lostOf(jobs);
+    const result = await this.#lostOf(jobs);
     for (const job of jobs) {
-      if (!this.#jobs.has(job)) continue;
-      if (lost === undefined ? this.#jobs.get(job)! <= this.#runtime.nowMs() : lost.has(job.id)) job.lose();
-      else if (lost !== undefined) this.#jobs.set(job, sinceMs + this.#leaseMs);
+      const validMs = this.#jobs.get(job);
+      if (validMs === undefined) continue;
+      if (typeof result === "object") {
+        if (result.has(job.id)) job.lose();
+        else this.#jobs.set(job, sinceMs + this.#leaseMs);
+      } else if (result === "blocked" && validMs > sinceMs) {
+        // The leader allows half a lease for the renewal once the database accepts writes again.
+        this.#jobs.set(job, Math.max(validMs, this.#runtime.nowMs() + this.#leaseMs / 2));
+      } else if (validMs <= this.#runtime.nowMs()) job.lose();
     }
+    return typeof result === "object";
   }
 
-  /** Renews the leases and returns the IDs of lost jobs, or undefined if the call failed. */
-  async #lostOf(jobs: readonly Job[]): Promise<ReadonlySet<number> | undefined> {
+  /** Renews the leases and returns the IDs of lost jobs. The call is `blocked` if it timed out at the leader. */
+  async #lostOf(jobs: readonly Job[]): Promise<ReadonlySet<number> | "blocked" | "failed"> {
     if (jobs.length === 0) return new Set();
     try {
       const input = { jobs: jobs.map(({ held }) => held), lease_ms: this.#leaseMs };
       const response = await this.#calls.call("jobs.extend", input, this.#leaseMs * EXTENDED_AFTER);
       return new Set((response as { lost: number[] }).lost);
-    } catch {
-      return undefined;
+    } catch (error) {
+      return isWalraftError(error, "timeout") && error.status !== undefined ? "blocked" : "failed";
     }
   }
 }

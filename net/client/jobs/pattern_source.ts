@@ -2,6 +2,7 @@ import { positive } from "../values/call_arguments.ts";
 import { isWalraftError, type WalraftError } from "../walraft_error.ts";
 import type { Job, JobCalls } from "./job.ts";
 import {
+  COUNT_MAX,
   ignoreFailure,
   type JobSource,
   JobTaker,
@@ -33,8 +34,6 @@ const SLOW_TAKE_MS = 250;
 const SKIP_MS_MAX = 16_000;
 /** The length of a round, per free slot. Short rounds give different databases to different workers. */
 const DATABASES_PER_SLOT = 4;
-/** The server's limit on both the jobs in one take and the databases in one round. */
-const COUNT_MAX = 100;
 /** The errors that concern the worker itself. Any other error from a take affects only one database. */
 const WORKER_ERRORS: ReadonlySet<string> = new Set(["unauthorized", "bad_request", "invalid_argument"]);
 

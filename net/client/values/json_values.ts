@@ -66,7 +66,9 @@ function encodeBigint(value: bigint, path: string): JsonValue {
 
 /** Encodes one parameter. Throws an `invalid_argument` error that names `path` if the value is unsupported. */
 export function encodeParameter(value: SqlParameter, path: string): JsonValue {
-  if (value === null || typeof value === "string" || typeof value === "boolean") return value;
+  if (value === null || typeof value === "boolean") return value;
+  // Like other SQLite drivers, store half of a surrogate pair as U+FFFD.
+  if (typeof value === "string") return value.replace(/\p{Surrogate}/gu, "\ufffd");
   if (typeof value === "number") return encodeNumber(value, path);
   if (typeof value === "bigint") return encodeBigint(value, path);
   if (value instanceof Uint8Array) return { base64: toBase64(value) };

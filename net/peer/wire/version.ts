@@ -12,7 +12,7 @@
  * - 8: The node has the SQL functions of release 0.5. detailed_failure replaces failure.
  * - 9: The node accepts the `urgent` channel, page patches and link probes.
  * - 10: The node reads fleet entries and obeys their fence.
- * - 11: The node has the SQL functions and collations for declared text orders.
+ * - 11: The node has the SQL functions and collations for declared text orders, and knows `response_not_stored`.
  */
 export interface VersionRange {
   /** The oldest supported version. */

@@ -30,7 +30,7 @@ Deno.test("HranaService rejects a new stream before running anything if too many
   };
   const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
   await ask(execute("CREATE TABLE t (a)"), { type: "close" });
-  for (let i = 0; i < LIMITS.hranaStreamsMax / 2; i++) await ask({ type: "get_autocommit" });
+  for (let i = 0; i < LIMITS.hranaStreamsMax / 2; i++) await ask(execute("BEGIN"));
   await rejects(ask(execute("INSERT INTO t VALUES (1)")), { code: "queue_full" });
   // A stream that is opened and closed in a single request does not need a slot in the stream table.
   const counted = await ask(execute("SELECT count(*) FROM t"), { type: "close" });
@@ -44,6 +44,31 @@ Deno.test("HranaService rejects a new stream before running anything if too many
   const streams = await Promise.all(Array.from({ length: 100 }, () => open()));
   for (const stream of streams) await stream.closeForClient();
   for (let i = 0; i < LIMITS.hranaStreamsMax / 4 - 2; i++) await open();
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("idle streams make room for new ones, and their batons revive them", async () => {
+  const cluster = await NodeCluster.start(1);
+  const [node, { clock }] = [cluster.node(1), cluster.network];
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const ask = async (baton: string | null, ...texts: string[]) => {
+    const request = PipelineRequest.parse({
+      baton,
+      requests: texts.map((sql) => ({ type: "execute", stmt: { sql } })),
+    });
+    const result = service.handle(
+      { database: "main", kind: "pipeline", request },
+      new AbortController().signal,
+    );
+    return JSON.parse(new TextDecoder().decode(joinJson(await cluster.finish(result))));
+  };
+  const idle = await ask(null, "CREATE TABLE t (a)", "INSERT INTO t VALUES (1)");
+  const busy = await ask(null, "BEGIN IMMEDIATE", "INSERT INTO t VALUES (2)");
+  for (let i = 0; i < LIMITS.hranaStreamsMax / 2 + 10; i++) await ask(null);
+  equal((await ask(busy.baton, "COMMIT")).results[0].type, "ok");
+  await ask(idle.baton, "INSERT INTO t VALUES (10 + last_insert_rowid())");
+  deepStrictEqual(await cluster.rows(1, "SELECT a FROM t"), [[1], [2], [11]]);
   await cluster.finish(service.close());
   await cluster.close();
 });

@@ -7,12 +7,16 @@ import type { Stream } from "./stream.ts";
 
 const TICK_MS = 1_000;
 const KEY_BYTES = 32;
+/** The number of closed streams whose batons can still be used for a write. Each ID takes about 40 bytes. */
+const RELEASED_MAX = 16 * LIMITS.hranaStreamsMax;
 
 interface Waiting {
   readonly stream: Stream;
   readonly sequence: number;
   readonly owner: string;
   readonly expiresMs: Milliseconds;
+  /** Whether the stream has no transaction, and its baton can revive it. */
+  readonly isDisposable: boolean;
 }
 
 /**
@@ -41,7 +45,8 @@ export class StreamTable {
   /**
    * Checks that `owner` may open another stream. Call this before the new stream runs any statement. A client
    * may open a stream only while the free slots outnumber the client's own streams. One client can therefore
-   * occupy at most half of the slots.
+   * occupy at most half of the slots. To make room, this method closes the oldest disposable stream, preferably the
+   * client's own.
    * @throws NodeError if too many streams are open
    */
   requireFreeSpace(owner: string): void {
@@ -49,6 +54,13 @@ export class StreamTable {
     if (free > this.#waiting.size) return;
     const own = this.#waiting.values().reduce((count, each) => count + (each.owner === owner ? 1 : 0), 0);
     if (free > own) return;
+    const find = (isOwn: boolean) =>
+      this.#waiting.entries().find(([, each]) => each.isDisposable && (each.owner === owner) === isOwn);
+    const [id] = find(true) ?? find(false) ?? [];
+    if (id !== undefined) {
+      this.#release(id).catch(() => {});
+      return this.requireFreeSpace(owner);
+    }
     const limit = { name: "hranaStreamsMax", value: LIMITS.hranaStreamsMax };
     throw new NodeError(
       "queue_full",
@@ -65,7 +77,7 @@ export class StreamTable {
   attach(stream: Stream, owner: string): void {
     this.requireFreeSpace(owner);
     const id = ++this.#lastId;
-    this.#waiting.set(id, { stream, sequence: 0, owner, expiresMs: Infinity });
+    this.#waiting.set(id, { stream, sequence: 0, owner, expiresMs: Infinity, isDisposable: false });
     stream.onClose = () => this.#waiting.delete(id);
   }
 
@@ -81,6 +93,7 @@ export class StreamTable {
       sequence,
       owner,
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
+      isDisposable: state !== undefined && !stream.transaction.isBegun,
     });
     this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
     const { isInTransaction, isReplaceable, hasOwnTimeout } = stream;
@@ -142,7 +155,7 @@ export class StreamTable {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
     const [oldest] = this.#released.add(id);
-    if (this.#released.size > LIMITS.hranaStreamsMax) this.#released.delete(oldest!);
+    if (this.#released.size > RELEASED_MAX) this.#released.delete(oldest!);
     await waiting?.stream.close();
   }
 

@@ -111,6 +111,7 @@ function codeOf(record: ErrorRecord): Code {
   const { code, message, details: { sqlite_code: sqliteCode } } = record;
   const known = sqliteCode === undefined ? undefined : SQLITE_CODES.get(sqliteCode);
   if (known !== undefined) return known;
+  if (record.details.limit?.name === "preparedStatementsMax") return [1461, "42000"];
   if (isRestricted(record)) return [1451, "23000"];
   if (code === "sql_error") {
     const found = SQLITE_WORDS.find(([words]) => words.test(message));

@@ -35,6 +35,7 @@ export const WRITE: readonly ErrorCode[] = [
   "rate_limited",
   "transaction_too_large",
   "idempotency_mismatch",
+  "response_not_stored",
 ];
 
 /** The errors of operations that read a database's history. */

@@ -2,7 +2,8 @@ import type { NodeError } from "../../../base/errors.ts";
 import type { SqlParameter, SqlValue } from "../../values.ts";
 import type { JobCount } from "../call_counts.ts";
 import { JOB_TABLE } from "./job_table.ts";
-import { CACHE, CACHE_TABLE } from "./cache.ts";
+import { CACHE } from "./cache.ts";
+import { CACHE_TABLE } from "./cache_table.ts";
 import { CRON_TABLE } from "./cron_timers.ts";
 import { fieldsOf } from "./job_input.ts";
 import { JOBS } from "./jobs.ts";
@@ -29,6 +30,8 @@ export interface BuiltInProcedure {
    * call to `SystemTables.forbidOtherWrites`.
    */
   readonly isRetryable?: true;
+  /** Whether the call leads to less data. Like a DELETE, such a call may exceed the size quota. */
+  drains?(input: unknown): boolean;
   /**
    * @param input the caller's unvalidated JSON input
    * @returns a JSON-serializable value
@@ -54,12 +57,20 @@ export interface SystemTables {
    * @throws `error` immediately if the transaction has already written
    */
   forbidOtherWrites(error: NodeError): void;
-  /** Increments a job metric. The increment takes effect only if the transaction commits. */
+  /** Increments a job metric, or reports a `jobRunMs`. This takes effect only if the transaction commits. */
   count(what: JobCount, amount?: number): void;
   /** Adds a warning to the call's printed output. */
   warn(message: string): void;
   /** The current wall clock time. */
   readonly nowMs: number;
+  /** The recent periods in which the database accepted no other writes. */
+  readonly stalls?: readonly Stall[] | undefined;
+}
+
+/** A period of wall clock time. */
+export interface Stall {
+  readonly fromMs: number;
+  readonly untilMs: number;
 }
 
 export interface OwnRow {

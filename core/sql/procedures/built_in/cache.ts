@@ -1,17 +1,10 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { BuiltInModule, SystemTable, SystemTables } from "./built_in.ts";
+import type { BuiltInModule, SystemTables } from "./built_in.ts";
+import { hasExpired, noteExpiry, removeExpired } from "./cache_expiry.ts";
+import { CACHE_TABLE } from "./cache_table.ts";
 import { type Fields, fieldsOf, numberOf, wrong } from "./job_input.ts";
 
-/**
- * The per-database cache. The row with the empty key stores the total size of all entries and the size limit.
- * Expired entries remain until their space is needed.
- */
-export const CACHE_TABLE: SystemTable = {
-  name: "sqlite_walraft_cache",
-  definition: `(key TEXT PRIMARY KEY, size INTEGER NOT NULL, used_ms INTEGER NOT NULL, expires_ms INTEGER,
-    value TEXT, UNIQUE (used_ms, key)) WITHOUT ROWID`,
-};
 const { name: TABLE } = CACHE_TABLE;
 
 /** The bytes that an entry occupies in the table and its index, excluding the key and value. */
@@ -28,7 +21,9 @@ export const CACHE: BuiltInModule = {
     summary: "Returns a value, or null if it is missing or expired",
     reads: true,
     run(tables, input) {
-      const key = parseKey(fieldsOf(tables, input, ["key"]));
+      const fields = fieldsOf(tables, input, ["key"]);
+      if (typeof fields.key === "string" && !isKey(fields.key)) return null;
+      const key = parseKey(fields);
       const [entry] = tables.all(`SELECT value, expires_ms FROM ${TABLE} WHERE key = ?`, key);
       // Read the time only for a value that expires, because a live query cannot depend on the time.
       if (entry === undefined || (entry.expires_ms !== null && Number(entry.expires_ms) <= tables.nowMs)) {
@@ -48,6 +43,7 @@ export const CACHE: BuiltInModule = {
       const hasEnd = (fields.ttl_ms ?? null) !== null;
       const expiresMs = hasEnd ? tables.nowMs + numberOf(fields, "ttl_ms", undefined, 1, TTL_MS_MAX) : null;
       tables.open(CACHE_TABLE);
+      if (hasExpired(tables, true)) removeExpired(tables);
       const [before] = tables.all(`SELECT size FROM ${TABLE} WHERE key = ?`, key);
       tables.run(
         `INSERT INTO ${TABLE}(key, size, used_ms, expires_ms, value) VALUES (?, ?, ?, ?, ?) ON CONFLICT (key) DO UPDATE
@@ -59,11 +55,13 @@ export const CACHE: BuiltInModule = {
         value,
       );
       grow(tables, size - Number(before?.size ?? 0));
+      if (expiresMs !== null) noteExpiry(tables, expiresMs);
       return null;
     },
   },
   delete: {
     summary: "Removes a key, the keys with a prefix such as `user:*`, or all keys (`*`)",
+    drains: () => true,
     run(tables, input) {
       const { keys } = fieldsOf(tables, input, ["keys"]);
       if (typeof keys !== "string" || keys.slice(0, -1).includes("*")) {
@@ -109,6 +107,7 @@ export const CACHE: BuiltInModule = {
       const bytes = numberOf(fieldsOf(tables, input, ["bytes"]), "bytes", undefined, 1);
       tables.open(CACHE_TABLE);
       grow(tables, 0);
+      removeExpired(tables);
       tables.run(`UPDATE ${TABLE} SET value = ? WHERE key = ''`, String(bytes));
       grow(tables, 0);
       return null;
@@ -146,10 +145,12 @@ function grow(tables: SystemTables, by: number): void {
   }
 }
 
+function isKey(key: string): boolean {
+  return key !== "" && key.length <= LIMITS.cacheKeyLengthMax && !key.includes("*");
+}
+
 function parseKey({ key }: Fields): string {
-  if (typeof key === "string" && key !== "" && key.length <= LIMITS.cacheKeyLengthMax && !key.includes("*")) {
-    return key;
-  }
+  if (typeof key === "string" && isKey(key)) return key;
   throw wrong("key", `must be a string of 1 to ${LIMITS.cacheKeyLengthMax} characters without *`);
 }
 

@@ -73,3 +73,21 @@ Deno.test("a full cache evicts the least recently used entries first", async () 
   const sizes = await cache.database.rows("SELECT key, size FROM sqlite_walraft_cache ORDER BY key");
   assert.equal(sizes[0]![1], sizes[1]![1], "the first row stores the total size of all entries");
 });
+
+Deno.test("expired entries are removed before live ones are evicted", async () => {
+  const cache = await Cache.open();
+  cache.call("limit", { bytes: 3_500 });
+  cache.call("set", { key: "session", value: "ann", ttl_ms: 86_400_000 });
+  for (let page = 0; page < 6; page++) {
+    cache.call("set", { key: `page:${page}`, value: "x".repeat(1_000), ttl_ms: 1_000 });
+    cache.database.clock.advance(1_000);
+  }
+  const sizes = await cache.database.rows("SELECT key, size FROM sqlite_walraft_cache ORDER BY key");
+  assert.deepEqual(sizes, [["", 1_148], ["page:5", 1_072], ["session", 76]]);
+});
+
+Deno.test("a key that cannot be stored is a miss", async () => {
+  const cache = await Cache.open();
+  cache.call("set", { key: "a", value: 1 });
+  assert.deepEqual(cache.having("a", "/search?q=lamp*", "x".repeat(501), ""), ["a"]);
+});

@@ -71,6 +71,7 @@ export const JOBS: BuiltInModule = {
   take: {
     summary: "Leases due jobs, each with an `id` and a `lease`",
     isRetryable: true,
+    drains: () => true,
     run: takeJobs,
   },
   next: {
@@ -95,26 +96,37 @@ export const JOBS: BuiltInModule = {
   extend: {
     summary: "Renews the leases of one job or a list in `jobs`, and reports those that were lost",
     isRetryable: true,
+    drains: () => true,
     run(tables, input) {
       const jobs = jobsOf(tables, input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
       const dueMs = tables.nowMs + leaseMsOf(input as Fields);
       const lost = jobs.filter((job) => !changeHeld(tables, job, "due_ms = ?", dueMs));
+      const held = JSON.stringify(jobs.filter((job) => !lost.includes(job)).map(({ id }) => id));
+      const [oldest] = tables.all(
+        `SELECT min(taken_ms) AS ms FROM ${TABLE} WHERE id IN (SELECT value FROM json_each(?))`,
+        held,
+      );
+      tables.count("jobRunMs", tables.nowMs - Number(oldest?.ms ?? tables.nowMs));
       return { lost: lost.map(({ id }) => id) };
     },
   },
   done: {
     summary: "Completes and removes a job",
     isRetryable: true,
+    drains: () => true,
     run: finishJob,
   },
   fail: {
     summary: "Records a failed attempt",
     isRetryable: true,
+    drains: (input) => (errorText(input as Fields)?.length ?? 0) <= LIMITS.jobErrorOverQuotaLengthMax,
     run: failJob,
   },
   retry: {
-    summary: "Returns a leased job or, without `lease`, requeues failed jobs by `id` or `names`",
+    summary:
+      "Returns a leased job. Without `lease`, requeues failed jobs by `id` or `names`, or releases the job `id` if `state` is `running`",
     isRetryable: true,
+    drains: () => true,
     run(tables, input) {
       const isHandedBack = (input as Fields | null)?.lease !== undefined;
       const fields = fieldsOf(tables, input, [
@@ -127,6 +139,11 @@ export const JOBS: BuiltInModule = {
         const isHeld = changeHeld(tables, job, `${RELEASE}, attempt = attempt - 1`, dueMs);
         if (!isHeld) checkIsRetry(tables, job);
         return { count: 1, has_more: false };
+      }
+      if (fields.state === "running" && (fields.id ?? null) !== null) {
+        // Without the lease, the old worker can no longer end the job.
+        const release = `UPDATE ${TABLE} SET taken_ms = NULL, due_ms = ?, is_new = 1, lease = 0 WHERE id = ?`;
+        return changeEach(tables, fields, (id) => tables.run(release, dueMs, id));
       }
       const change = `UPDATE ${TABLE} SET is_new = 1, due_ms = ? WHERE id = ? AND taken_ms IS NULL`;
       if (fields.id === undefined && (fields.state ?? "failed") !== "failed") {
@@ -141,6 +158,7 @@ export const JOBS: BuiltInModule = {
   },
   remove: {
     summary: "Removes the jobs that match all given filters",
+    drains: () => true,
     run(tables, input) {
       const removed = changeEach(
         tables,
@@ -242,6 +260,11 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
     for (const job of dueJobs(tables, scope, count - jobs.length)) {
       const { id, name, is_new: isNew, attempt, retries, lease, data, due_ms: dueMs, taken_ms: takenMs } =
         job as unknown as TakenRow;
+      const graceEndMs = takenMs === null ? 0 : graceEndOf(tables, takenMs, dueMs, leaseMs);
+      if (graceEndMs > tables.nowMs) {
+        tables.run(`UPDATE ${TABLE} SET due_ms = ? WHERE id = ?`, graceEndMs, id);
+        continue;
+      }
       if (isNew === 0 && attempt > retries) {
         giveUp(tables, id, LOST_WORKER);
         continue;
@@ -281,6 +304,20 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
     if (jobs.length === count) return { jobs, next_ms: 0 };
   }
   return { jobs, next_ms: nextMs(tables, scopes) };
+}
+
+/**
+ * Returns the time until which a worker may still renew an expired lease, because the database was stalled. A stall of less
+ * than a third of a lease does not count, because workers renew earlier.
+ * @param leaseMs the caller's lease duration, which stands in for the unknown one of the job's worker
+ */
+function graceEndOf({ stalls = [] }: SystemTables, takenMs: number, dueMs: number, leaseMs: number): number {
+  const ends = stalls
+    .filter(({ fromMs, untilMs }) =>
+      takenMs < Math.floor(untilMs) && dueMs > fromMs && untilMs - fromMs >= leaseMs / 3
+    )
+    .map(({ fromMs, untilMs }) => untilMs + Math.min(untilMs - fromMs, leaseMs / 2, LIMITS.leaseGraceMsMax));
+  return Math.floor(ends.reduce((a, b) => Math.max(a, b), 0));
 }
 
 /**
@@ -378,12 +415,15 @@ function finishJob(tables: SystemTables, input: unknown): null {
   return null;
 }
 
+function errorText({ error = null }: Fields): string | null {
+  return error === null || typeof error === "string" ? error : JSON.stringify(error);
+}
+
 function failJob(tables: SystemTables, input: unknown): unknown {
   const fields = fieldsOf(tables, input, [...HELD_JOB, "error", "delay_ms", "final"]);
   const job = toHeldJob(fields);
-  const { error = null } = fields;
   const final = flagOf(fields, "final");
-  const text = error === null || typeof error === "string" ? error : JSON.stringify(error);
+  const text = errorText(fields);
   const [known] = tables.all(`SELECT attempt, retries, is_new FROM ${TABLE} WHERE id = ?`, job.id);
   if (known === undefined) throw lostLease(job);
   const attempt = Number(known.attempt);

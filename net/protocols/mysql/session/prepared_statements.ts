@@ -25,11 +25,14 @@ interface Prepared {
 
 /** The memory overhead per chunk. */
 const CHUNK_BYTES = 100;
+/** Only this many statements keep their translation, which takes several KiB. */
+const TRANSLATED_MAX = 4_096;
 
 /** Holds one connection's prepared statements and their parameters. */
 export class PreparedStatements {
   readonly #table: StatementTable<Prepared>;
   readonly #kept: Kept;
+  readonly #translated = new Set<PreparedStatement>();
   #sentBytes = 0;
 
   /** @param kept the connection's memory accounting */
@@ -43,8 +46,22 @@ export class PreparedStatements {
     if (parameterCount > LIMITS.parametersPerStatementMax) {
       throw new MysqlFailure(1390, "HY000", "Prepared statement contains too many placeholders");
     }
-    return this.#table.add({ text: statement.text, statement, parameterCount, types: [], sent: new Map() }) +
-      1;
+    const id = this.#table.add({
+      text: statement.text,
+      statement,
+      parameterCount,
+      types: [],
+      sent: new Map(),
+    });
+    this.#keepTranslation(statement);
+    return id + 1;
+  }
+
+  #keepTranslation(statement: PreparedStatement): void {
+    if (this.#translated.add(statement).size <= TRANSLATED_MAX) return;
+    const [oldest] = this.#translated;
+    this.#translated.delete(oldest!);
+    oldest!.forget();
   }
 
   /** @param reader positioned at the statement id, after the command byte */
@@ -61,6 +78,7 @@ export class PreparedStatements {
     }
     const { values, types } = readParameters(reader, parameterCount, prepared.types, prepared.sent);
     prepared.types = types;
+    this.#keepTranslation(prepared.statement);
     this.#drop(prepared);
     return { statement: prepared.statement, values };
   }
@@ -96,7 +114,9 @@ export class PreparedStatements {
 
   remove(id: number): void {
     const prepared = this.#table.remove(id - 1);
-    if (prepared !== undefined) this.#drop(prepared);
+    if (prepared === undefined) return;
+    this.#drop(prepared);
+    this.#translated.delete(prepared.statement);
   }
 
   #drop(prepared: Prepared): void {

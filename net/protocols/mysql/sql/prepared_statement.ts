@@ -55,6 +55,11 @@ export class PreparedStatement {
     return statement;
   }
 
+  /** Frees the memory of the translation. */
+  forget(): void {
+    this.#last = undefined;
+  }
+
   /** NULL is valid for every type, so it does not force a new translation. */
   #typesOf(values: readonly SqlParameter[]): readonly MysqlType[] {
     return values.map((value, at) =>

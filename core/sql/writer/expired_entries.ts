@@ -1,0 +1,57 @@
+import type { Clock } from "../../base/ports.ts";
+import { hasExpired, removeExpired } from "../procedures/built_in/cache_expiry.ts";
+import { SessionTables } from "../procedures/session_tables.ts";
+import type { SqlSession } from "../sql_session.ts";
+import type { WalMemory } from "./wal_memory.ts";
+
+/** Removes expired cache entries when a client's write needs their space. */
+export class ExpiredEntries {
+  readonly #session: SqlSession;
+  readonly #wal: WalMemory;
+  readonly #tables: SessionTables;
+
+  constructor(session: SqlSession, wal: WalMemory, clock: Clock) {
+    this.#session = session;
+    this.#wal = wal;
+    this.#tables = new SessionTables(session, clock);
+  }
+
+  exist(): boolean {
+    return this.#attempt(() => hasExpired(this.#tables));
+  }
+
+  /** Commits the removal, and returns whether the session can run another request. */
+  remove(): boolean {
+    const [session, wal] = [this.#session, this.#wal];
+    [wal.onlyDeletes, wal.isWithinQuota] = [true, undefined];
+    const isDone = this.#attempt(() => {
+      session.internal("BEGIN IMMEDIATE");
+      removeExpired(this.#tables);
+      session.internal("COMMIT");
+      return true;
+    });
+    if (!session.isDead && !session.connection.isAutocommit()) {
+      session.guard(() => session.internal("ROLLBACK"));
+    }
+    return isDone && !wal.hasSpilledCommit;
+  }
+
+  /** @throws NodeError */
+  removeInTransaction(): void {
+    const { connection } = this.#session;
+    this.#session.guard(() => {
+      const changes = connection.changes();
+      removeExpired(this.#tables);
+      connection.setChanges(changes);
+    });
+  }
+
+  /** A failure must not replace the result of the client's request. */
+  #attempt(work: () => boolean): boolean {
+    try {
+      return !this.#session.isDead && this.#session.guard(work);
+    } catch {
+      return false;
+    }
+  }
+}

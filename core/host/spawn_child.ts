@@ -2,6 +2,7 @@ import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { FIRST_TO_END } from "./child_command.ts";
+import { childEnvironment } from "./child_environment.ts";
 import { isServerLogQueued, writeLogLine } from "./server_log.ts";
 
 export type ChildProcess = ChildProcessByStdio<Writable, Readable, Readable | null>;
@@ -15,7 +16,7 @@ export function spawnChild(command: readonly string[], variables?: Record<string
   const start = ([program = "", ...words]: readonly string[]): ChildProcess => {
     const child = spawn(program, words, {
       cwd: workingDirectory(),
-      env: variables && { ...Deno.env.toObject(), ...variables },
+      env: { ...childEnvironment(), ...variables },
       stdio: ["pipe", "pipe", isServerLogQueued() ? "pipe" : "inherit"],
     }) as ChildProcess;
     if (child.pid !== undefined && child.stderr !== null) {

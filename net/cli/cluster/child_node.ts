@@ -1,4 +1,5 @@
 /** Runs a development node as a child process. */
+import { childEnvironment } from "../../../core/host/child_environment.ts";
 
 /** Longer lines of a node's output are split at this length, which exceeds any log event. */
 const LINE_CHARACTERS_MAX = 128 * 1024;
@@ -23,7 +24,7 @@ export class ChildNode {
     const [program, ...args] = command as [string, ...string[]];
     this.#process = new Deno.Command(program, {
       args,
-      env: environment,
+      env: childEnvironment(environment),
       clearEnv: true,
       stdin: "piped",
       stdout: "piped",

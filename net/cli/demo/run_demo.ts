@@ -9,6 +9,7 @@ import { type DemoOptions, NODE_COUNT } from "./demo.ts";
 import { Keyboard } from "./keyboard.ts";
 import { killLeader, Outage } from "./leader_loss.ts";
 import { runSteadyLoad } from "./steady_load.ts";
+import { upload } from "./upload.ts";
 
 const DATABASE = "cities";
 /** How long a killed node stays down. This is long enough for the web console to show the outage. */
@@ -85,7 +86,10 @@ class Demo {
     const count = writeCitiesDatabase(path);
     const startMs = performance.now();
     const { size } = await Deno.stat(path);
-    await connect(this.#cluster.urls, { fetch: outgoingFetch }).database(DATABASE).restore(openStream(path));
+    await upload(
+      connect(this.#cluster.urls, { fetch: outgoingFetch }).database(DATABASE),
+      () => openStream(path),
+    );
     await Deno.remove(path);
     const [megabytes, seconds] = [size / 1e6, (performance.now() - startMs) / 1_000];
     this.#print(

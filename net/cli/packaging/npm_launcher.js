@@ -29,6 +29,12 @@ const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", 
  */
 const [DENO_CACHE, NPM_CACHE] = ["deno_dir", "npm"];
 
+/** Deno obeys these variables, but they are meant for other programs. */
+const RUNTIME_VARIABLES = ["NODE_OPTIONS", "DENO_V8_FLAGS", "OTEL_DENO", "COMPLETE"];
+/** npm runs on Node.js, and may need its options for certificates or proxies. */
+const NPM_OPTIONS = process.env.NODE_OPTIONS?.match(/--use-(?:openssl-ca|system-ca|env-proxy)\b/g)?.join(" ");
+for (const name of RUNTIME_VARIABLES) delete process.env[name];
+
 /**
  * @param {string} text
  * @returns {never}
@@ -153,7 +159,7 @@ function installDeno(version, folder) {
   const installed = spawnSync(
     fs.existsSync(npmBeside) ? npmBeside : "npm",
     ["install", ...flags.split(" "), "--prefix", folder, `deno@${version}`],
-    options,
+    { ...options, env: { ...options.env, NODE_OPTIONS: NPM_OPTIONS } },
   );
   const findPath = ["eval", "--no-config", "console.log(Deno.execPath())"];
   const { status, stdout, stderr, error } = installed.status === 0

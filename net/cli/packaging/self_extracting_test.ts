@@ -10,6 +10,7 @@ import { ownTarget } from "./targets.ts";
 const REPORTER = `#!/bin/sh
 printf 'self=%s\\n' "$WALRAFT_SELF_COMMAND"
 printf 'cache=%s\\n' "$DENO_DIR"
+[ -z "\${NODE_OPTIONS-}" ] || echo "options=$NODE_OPTIONS"
 for argument in "$@"; do printf 'argument=%s\\n' "$argument"; done
 exit 7
 `;
@@ -101,7 +102,13 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
   await withMachine(async (machine) => {
     await machine.install();
     const cache = `${machine.directory}/cache`;
-    const run = await machine.run({ XDG_CACHE_HOME: cache }, ["serve", "--data", "a b", "$HOME", ""]);
+    const run = await machine.run({ XDG_CACHE_HOME: cache, NODE_OPTIONS: "--inspect" }, [
+      "serve",
+      "--data",
+      "a b",
+      "$HOME",
+      "",
+    ]);
     const home = onlyDirectory(`${cache}/walraft`);
     assert.deepEqual(run.out, [
       `self=["${machine.directory}/walraft"]`,

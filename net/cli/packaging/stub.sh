@@ -97,6 +97,8 @@ start() {
   # The user's Deno cache, which holds the packages of projects that `walraft deploy` bundles.
   export WALRAFT_USER_DENO_DIR="${DENO_DIR-}"
   export DENO_DIR="$home/deno_dir" DENO_NO_UPDATE_CHECK=1
+  # Deno obeys these, but they are meant for other programs.
+  unset NODE_OPTIONS DENO_V8_FLAGS OTEL_DENO COMPLETE
   exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm "$home/$program" "$@"
 }
 

@@ -1,4 +1,5 @@
 /** Runs Deno subcommands. A compiled binary has none, so it uses the `deno` on the PATH. */
+import { childEnvironment } from "../../../core/host/child_environment.ts";
 import { IS_COMPILED } from "../../../core/host/compiled.ts";
 
 interface DenoResponse {
@@ -22,7 +23,9 @@ export async function runDeno(
 ): Promise<DenoResponse> {
   const command = new Deno.Command(IS_COMPILED ? "deno" : Deno.execPath(), {
     args: [...args],
+    clearEnv: true,
     env: {
+      ...childEnvironment(),
       NO_COLOR: "1",
       RUST_BACKTRACE: "0",
       DENO_NO_UPDATE_CHECK: "1",

@@ -29,6 +29,8 @@ const COMMENT_OR_QUOTED = new RegExp(`(${COMMENT})|${QUOTED}`, "g");
 const HEADER = /^(?:--|\/\*)\s*name\s*:\s*(.*?)\s*(?:\*\/)?$/i;
 /** sqlc's suffixes, such as `:one`, need no counterpart, because the caller chooses the method. */
 const NAME = /^([\p{ID_Start}_$][\p{ID_Continue}$]*)(?:\s+:\w+)?$/u;
+/** sqlc lets query files hold the schema too, and skips these statements. */
+const SCHEMA_KEYWORD = /^(?:CREATE|ALTER|DROP|PRAGMA)$/i;
 const RESERVED: ReadonlySet<string> = new Set(
   `arguments await break case catch class const continue debugger default delete do else enum eval export extends
   false finally for function if implements import in instanceof interface let new null package private protected
@@ -113,7 +115,8 @@ function reportUnnamed(file: QueryFile, from: number, to: number | undefined, re
   const problem = 'this statement has no name; put a line such as "-- name: openTasks" before it';
   let start = from;
   for (const { end } of statementsOf(file.text.slice(from, to))) {
-    report.error(located(file, tokensIn(file, start, from + end)[0]!.start, problem));
+    const [first] = tokensIn(file, start, from + end);
+    if (!SCHEMA_KEYWORD.test(first!.text)) report.error(located(file, first!.start, problem));
     start = from + end;
   }
 }

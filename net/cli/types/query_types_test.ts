@@ -225,6 +225,16 @@ Deno.test("an invalid query's error has its line and column", async () => {
   assert.deepEqual(schema.inFile(text).map(({ name }) => name), ["a", "c"]);
 });
 
+Deno.test("schema statements in a query file need no name, as in sqlc", async () => {
+  using schema = await open(SCHEMA);
+  const trigger = "create trigger r after insert on task begin delete from tag; end";
+  const text = `PRAGMA foreign_keys = ON; DROP TABLE IF EXISTS user; ${
+    SCHEMA.join(";")
+  };\n-- name: a\nSELECT 1; ${trigger};`;
+  assert.deepEqual(schema.inFile(text).map(({ name }) => name), ["a"]);
+  assert.deepEqual(schema.inFile(SCHEMA.join(";")), []);
+});
+
 Deno.test("with bigint integers, RETURNING may report a whole REAL as an integer", async () => {
   using schema = await open(SCHEMA, "bigint");
   const { columns } = schema.type("UPDATE task SET hours = 2 RETURNING id, hours, iif(id, hours, NULL)");

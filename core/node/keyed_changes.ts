@@ -175,7 +175,8 @@ export class KeyedChanges {
     // The calls handled above cannot succeed twice. The remaining calls need the `expectedId` precondition to
     // get the same guarantee.
     if (before === undefined) throw notFound(name);
-    const conditional = { ...call, request: { ...call.request, expectedId: before.id } } as FinalCall;
+    const { expectedId = before.id } = call.request as { readonly expectedId?: DatabaseId };
+    const conditional = { ...call, request: { ...call.request, expectedId } } as FinalCall;
     const to = call.method === "rollback" ? call.request.to : undefined;
     return {
       ...plan,

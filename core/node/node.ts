@@ -30,6 +30,7 @@ import { diffDatabases } from "./diffs.ts";
 import { FeedConsumers } from "./changes/feed_consumers.ts";
 import { readHeldChanges } from "./changes/held_feed.ts";
 import { FleetCalls } from "./fleet/fleet_calls.ts";
+import { idInEpoch } from "./fleet/id_in_epoch.ts";
 import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { scrapeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
@@ -414,11 +415,21 @@ export class Node implements NodeService {
     );
   }
 
-  dropDatabase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<{ index: LogIndex }> {
+  dropDatabase(
+    name: string,
+    timeoutMs: Milliseconds,
+    idempotencyKey?: string,
+    epoch?: number,
+  ): Promise<{ index: LogIndex }> {
     this.member.ticker.watch();
     return this.#keyed.run(
       { database: name, idempotencyKey, request: ["drop"], timeoutMs },
-      (commit) => commit({ method: "drop_database", request: { name } }, {}),
+      async (commit) => {
+        const fence = epoch === undefined
+          ? {}
+          : { expectedId: idInEpoch(await this.describeDatabase(name), epoch) };
+        return await commit({ method: "drop_database", request: { name, ...fence } }, {});
+      },
     );
   }
 

@@ -54,7 +54,13 @@ export interface Databases {
     timeoutMs: Milliseconds,
     idempotencyKey?: string,
   ): Promise<{ index: LogIndex; created: boolean }>;
-  dropDatabase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<{ index: LogIndex }>;
+  /** @param epoch drops the database only if its `DatabaseDescription` still has this epoch */
+  dropDatabase(
+    name: string,
+    timeoutMs: Milliseconds,
+    idempotencyKey?: string,
+    epoch?: number,
+  ): Promise<{ index: LogIndex }>;
   /**
    * Returns a consistent `.db` file in chunks. Ending the iteration early releases the view.
    *
@@ -257,6 +263,8 @@ export interface DatabaseDescription {
   readonly uploadedIndex?: LogIndex;
   /** Set if a rollback replaced this database and kept it under another name. */
   readonly isUndone?: true;
+  /** In a fleet, the number of the name's current owner record. Every move raises it. Older versions omit it. */
+  readonly epoch?: number;
   /** The oldest point in time that the responding node can read. Older versions omit it. */
   readonly history?: { readonly index: LogIndex; readonly wallMs: Milliseconds | undefined };
 }

@@ -286,18 +286,33 @@ export class Client {
   }
 
   /**
-   * Drops a database. In a fleet, the client must be connected to the database's cluster, and `movedFrom` names a
-   * former cluster, whose archive may still have its data.
+   * Drops a database. In a fleet, the client must be connected to the database's cluster unless `followMove` is
+   * set. `movedFrom` names a former cluster, whose archive may still have its data.
    */
   async dropDatabase(
     name: string,
-    options: CallOptions = {},
+    options: CallOptions & { readonly followMove?: boolean | undefined } = {},
   ): Promise<{ index: number; movedFrom?: string }> {
     checkOptions("dropDatabase", options);
     const path = `/v1/databases/${encodeURIComponent(name)}`;
-    const response = await this.#change("DELETE", path, undefined, options, "if_refused", { destroys: true });
+    const owner: Pick<Call, "path" | "cluster"> = options.followMove === true
+      ? await this.#ownerAt(path, options)
+      : { path };
+    const response = await this.#change("DELETE", owner.path, undefined, options, "if_refused", {
+      destroys: true,
+      cluster: owner.cluster,
+    });
     const { index = 0, moved_from: movedFrom } = response;
     return { index: Number(index), ...(typeof movedFrom === "string" ? { movedFrom } : {}) };
+  }
+
+  /** Finds a database's cluster. The path has the epoch, so that a delayed drop fails after another move. */
+  async #ownerAt(path: string, options: CallOptions): Promise<Pick<Call, "path" | "cluster">> {
+    let cluster: Call["cluster"];
+    const onNode: Call["onNode"] = (_, responder) => cluster = responder;
+    const { epoch } = await this.#runner.run({ ...this.#readOf(path, options, "leader"), onNode });
+    // A cluster outside a fleet reports no epoch. Neither does release 0.7, to which a drop cannot follow.
+    return epoch === undefined ? { path } : { path: `${path}?epoch=${epoch}`, cluster };
   }
 
   /**
@@ -569,14 +584,17 @@ export class Client {
     body: object | undefined,
     options: CallOptions,
     repeat: Call["repeat"] = "if_refused",
-    own: Pick<Call, "idempotencyKey" | "database" | "destroys"> = {},
+    own: Pick<Call, "idempotencyKey" | "database" | "destroys" | "cluster"> = {},
   ): Promise<Json> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
     const nodeTimeoutMs = toNodeTimeoutMs(timeoutMs);
     const text = JSON.stringify({ ...body, timeout_ms: nodeTimeoutMs });
+    const separator = path.includes("?") ? "&" : "?";
     return this.#runner.run({
       method,
-      ...(body === undefined ? { path: `${path}?timeout_ms=${nodeTimeoutMs}` } : { path, body: () => text }),
+      ...(body === undefined
+        ? { path: `${path}${separator}timeout_ms=${nodeTimeoutMs}` }
+        : { path, body: () => text }),
       isWrite: true,
       ...own,
       repeat,

@@ -397,7 +397,10 @@ export function describeDatabase(database: Database): DatabaseDescription {
 }
 
 /** Describes a database, including how far back its history reaches on this node. */
-export function describeWithHistory(database: Database, { times }: PageStore): DatabaseDescription {
+export function describeWithHistory(database: Database, store: PageStore): DatabaseDescription {
+  const { times, placements, publishedIndex } = store;
   const index = Math.max(database.historyFrom, database.visibleFrom ?? database.id);
-  return { ...describeDatabase(database), history: { index, wallMs: times.notBefore(index) } };
+  const description = { ...describeDatabase(database), history: { index, wallMs: times.notBefore(index) } };
+  if (placements.membership(publishedIndex) === undefined) return description;
+  return { ...description, epoch: placements.at(description.name, publishedIndex)?.epoch ?? 0 };
 }

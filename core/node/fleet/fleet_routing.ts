@@ -77,10 +77,10 @@ export function withFleetRouting(node: Node): NodeService {
     },
     restoreAsOf: async (database, options) =>
       await routing.run({ database }, () => node.restoreAsOf(database, options), true),
-    dropDatabase: async (database, timeoutMs, key) =>
+    dropDatabase: async (database, timeoutMs, key, epoch) =>
       await routing.run({ database, timeoutMs }, () => {
         const isLost = node.member.group.options.store.placements.at(database)?.state === "lost";
-        return node.dropDatabase(database, timeoutMs, isLost ? undefined : key);
+        return node.dropDatabase(database, timeoutMs, isLost ? undefined : key, epoch);
       }, true),
   });
 }

@@ -199,6 +199,26 @@ Deno.test("drops, uploads and restores never follow, even along a known route", 
   deepStrictEqual(await fleet.finish(db.first(COUNT)), { n: 1 });
 });
 
+Deno.test("a drop with followMove reaches the owner, and fails if it arrives after further moves", async () => {
+  await using fixture = await withShop();
+  const { fleet } = fixture;
+  const drop = () => fixture.client("a").dropDatabase("shop", { followMove: true, timeoutMs: 600_000 });
+  await fleet.move("shop", "a", "b");
+  const [isSent, isReleased] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  fixture.intercept = async (_, { method }, send) => {
+    if (method === "DELETE") await (isSent.resolve(), isReleased.promise);
+    return await send();
+  };
+  const delayed = drop();
+  await fleet.finish(isSent.promise);
+  await fleet.move("shop", "b", "a");
+  await fleet.move("shop", "a", "b");
+  isReleased.resolve();
+  await rejects(fleet.finish(delayed), { code: "fleet_refused", message: /in epoch 1: its epoch is 3/ });
+  equal((await fleet.finish(drop())).movedFrom, "a");
+  await rejects(fleet.rows("b", "shop", COUNT), { code: "database_not_found" });
+});
+
 Deno.test("the token goes only to listed clusters, and never from https to http", async () => {
   await using fixture = await withShop();
   const { fleet } = fixture;

@@ -46,7 +46,7 @@ const METHODS = {
   history: [["until"]],
   databases: [["prefix", "after", "limit"]],
   createDatabase: [["ifNotExists", "from"], DRY_RUN],
-  dropDatabase: [[], DRY_RUN],
+  dropDatabase: [["followMove"], DRY_RUN],
   addMember: [MEMBER],
   changeMember: [MEMBER],
   removeMember: [[], DRY_RUN],

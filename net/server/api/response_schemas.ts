@@ -106,6 +106,8 @@ export const Database = z.strictObject({
   checkpoint_index: Index,
   /** The index at which the database was uploaded or restored. Omitted if it was created empty. */
   uploaded_index: Index.optional(),
+  /** In a fleet, a number that every move of the database raises. */
+  epoch: Count.optional(),
   /**
    * A rollback saves the replaced data as a separate database. This field is true for such a database and is
    * omitted for all others.

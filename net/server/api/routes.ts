@@ -118,11 +118,11 @@ export const ROUTES: readonly Route[] = [
     path: DATABASE,
     needs: "schema",
     summary: "Drop a database",
-    query: "TimeoutQuery",
+    query: "DropQuery",
     idempotencyKey: true,
     status: 200,
     response: "DropDatabaseAnswer",
-    errors: [...CHANGE, "database_not_found", "idempotency_mismatch"],
+    errors: [...CHANGE, "database_not_found", "idempotency_mismatch", "fleet_refused"],
   },
   {
     id: "restore",

@@ -367,6 +367,11 @@ export const SetCompatibilityRequestBody = z.strictObject({
 /** Path and query values are validated by the same rules as bodies. */
 export const DatabasePath = z.strictObject({ database: DatabaseName });
 export const TimeoutQuery = z.strictObject({ timeout_ms: TimeoutMs });
+export const DropQuery = TimeoutQuery.extend({
+  epoch: z.int().min(0).optional().describe(
+    "In a fleet, drops the database only if its description still has this epoch",
+  ),
+});
 export const CheckpointQuery = TimeoutQuery.extend({
   mode: z.enum(["passive", "full"]).default("passive").describe(
     "full waits for older queries and discards retained history",
@@ -460,6 +465,7 @@ export const StatisticsQuery = z.strictObject({
 /** The query schemas, keyed by the names used in the route table. */
 export const QUERY_SCHEMAS = {
   TimeoutQuery,
+  DropQuery,
   RestoreQuery,
   CheckpointQuery,
   ListQuery,

@@ -6,6 +6,7 @@ import {
   BackupQuery,
   CheckpointQuery,
   CreateDatabaseRequestBody,
+  DropQuery,
   ListQuery,
   RestoreQuery,
   toAsOf,
@@ -52,8 +53,9 @@ export async function describeDatabase(exchange: Exchange): Promise<HttpResponse
 
 /** `DELETE /v1/databases/{database}` */
 export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
-  const { node, database, timeoutMs, adminKey: idempotencyKey } = exchange;
-  const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
+  const { node, database, adminKey: idempotencyKey } = exchange;
+  const { timeout_ms: timeoutMs, epoch } = exchange.query(DropQuery);
+  const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey, epoch);
   const body: ResponseBody<"DropDatabaseAnswer"> = { index };
   if (node.hasFleetStore()) {
     // The drop has succeeded, so a failed lookup must not fail the request.
@@ -183,6 +185,7 @@ function toDatabaseBody(description: DatabaseDescription): ResponseBody<"Databas
     tip: description.tip,
     checkpoint_index: description.checkpointIndex,
     uploaded_index: description.uploadedIndex,
+    epoch: description.epoch,
     undone: description.isUndone,
     history_index: description.history?.index,
     history_time: wallMs === undefined ? undefined : new Date(wallMs).toISOString(),

@@ -20,7 +20,7 @@ export const ROUTES_OPTIONS = [
     kind: "boolean",
     name: "map",
     default: false,
-    help: "with routes, also list each database's cluster, which saves a hop and routes WebSockets",
+    help: "with routes, also list each database's cluster, which saves a hop",
   },
   {
     kind: "text",

@@ -2,7 +2,7 @@
  * Measures moves between two clusters of three nodes, and what a second cluster adds. The store and the archives
  * are in MinIO if it is installed, and otherwise in a directory. Linux only.
  *
- *   deno run -A bench/scenarios/fleet_bench.ts [--only pause|abandoned|tenants|cpu|link] [--megabytes 1,1000] [--smoke]
+ *   deno run -A bench/scenarios/fleet_bench.ts [--only pause|abandoned|tenants|cpu|link|relay] [--megabytes 1,1000] [--smoke]
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -14,6 +14,7 @@ import { STABLE_LEADER } from "../../tests/cluster/process_cluster.ts";
 import { ProcessFleet } from "../../tests/cluster/process_fleet.ts";
 import { isMinioMissing, Minio } from "../../tests/support/minio.ts";
 import { cpuRows, linkRows, runMove } from "./fleet_growth.ts";
+import { relayRows } from "./fleet_relay.ts";
 import { figureRow, printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 
 const WRITES_PER_SECOND = 200;
@@ -182,6 +183,7 @@ export async function run(options: ScenarioOptions, only = /./, sizes = [1, 1_00
   await measure("tenants", (fleet) => tenantRows(fleet, smoke ? 4 : 1_000));
   await measure("cpu", (fleet) => cpuRows(fleet, options));
   if (only.test("link")) rows.push(...await linkRows(options));
+  if (only.test("relay")) rows.push(...await relayRows(options));
   return rows;
 }
 

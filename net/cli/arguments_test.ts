@@ -61,6 +61,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     archiveRequests: 20,
     archiveInstanceRole: false,
     fleet: undefined,
+    fleetCa: undefined,
     fleetSkipCheck: false,
     engine: undefined,
     slowMs: 1_000,

@@ -39,6 +39,16 @@ export interface UserGrant extends Grant {
  */
 export type Role = "admin" | "monitor" | "client";
 
+/** What a client presented when it logged in. The cluster that owns a database verifies it again. */
+export type Credential =
+  | { readonly kind: "token"; readonly token: string }
+  /** `hash` is `SHA256(password)` in hex. A MySQL login reveals it, but the stored digest does not. */
+  | { readonly kind: "password"; readonly id: string; readonly hash: string }
+  /** PEM text. The node that the client is connected to has verified that the client has the private key. */
+  | { readonly kind: "certificate"; readonly chain: string }
+  /** `isLocal` means that the client must be on the same machine as that node. */
+  | { readonly kind: "none"; readonly protocol: string; readonly isLocal: boolean };
+
 /** A client and its permissions. It is plain data so that it can be forwarded to another node with a request. */
 export interface Principal {
   /** The token's ID. Undefined for signed tokens, which are not stored. */
@@ -61,6 +71,8 @@ export interface Principal {
    * is trusted less than a program with the same grants (`net/server/access/end_users.ts`).
    */
   readonly isEndUser?: true | undefined;
+  /** Set only if the client's SQL is relayed to the fleet's other clusters. Never log or return it. */
+  readonly credential?: Credential | undefined;
 }
 
 /**

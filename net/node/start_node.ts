@@ -24,9 +24,9 @@ import { ConsolePages } from "../server/console_routes.ts";
 import { HranaHttp } from "../protocols/hrana/http.ts";
 import { ReplicaRoutes } from "../protocols/hrana/replica_routes.ts";
 import { HranaService } from "../protocols/hrana/service.ts";
-import { createApp } from "../server/http/app.ts";
+import { type AppOptions, createApp } from "../server/http/app.ts";
 import { errorResponse } from "../server/http/error_response.ts";
-import type { HttpHandler, HttpResponse } from "../server/http/http_message.ts";
+import type { HttpExtension, HttpHandler, HttpResponse } from "../server/http/http_message.ts";
 import { memberOrigins, type Scheme } from "../server/http/member_origins.ts";
 import { EventStreams } from "../server/http/event_streams.ts";
 import { HttpMetrics } from "../server/http/metrics.ts";
@@ -44,6 +44,7 @@ import { adminToken, openMemberTls, openTls, tokenVerifiers } from "./credential
 import { ownMember } from "./own_member.ts";
 import { fatal, nodeOptions } from "./core_options.ts";
 import { connectionsOfEach } from "./connection_limit.ts";
+import type { FleetRelay, FleetRelayDeps } from "./fleet_relay.ts";
 import { watchIsolation } from "./isolation.ts";
 import { hasRun04, lastRelease } from "./last_release.ts";
 import { Drain } from "../server/waits/drain.ts";
@@ -101,21 +102,18 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   keepLastRelease(node, access, options, isFrom04);
   const [waits, requests, pages] = [newWaits(clock, events), new Drain(), forPages(node, access, options)];
   const hrana = new HranaService(service, access, createDatabases, clock, random, metrics.memory);
-  const libsql = (client: Access) => [new HranaHttp(hrana, version), new ReplicaRoutes(client)];
+  const shared = { node: service, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
+  const relay = await openFleetRelay(options, { ...shared, memory, drain: hrana.drain, tls });
   const isIsolated = (): boolean => node.member.isIsolated;
   const appDeps = { clock, metrics, ...waits, requests, events, version, isIsolated, ...pages };
-  const appFor = (client: Access): HttpHandler => {
-    const extensions = [new ConsolePages({ random, origins: pages.memberOrigins }), ...libsql(client)];
-    return createApp({ ...appDeps, access: client, extensions });
-  };
+  const appFor = appFactory(appDeps, hrana, random);
   const parts = { node, access, app: handler, metrics, clock, onFatal: fatal(events, options) };
   const pool = sharedPort.pool(server, children, version, parts);
-  const shared = { node: service, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
   const servers = protocols.map(({ Server, protocol }, at) =>
     new Server({ ...shared, limits: each, memory, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
   await pool.start();
-  app = appFor(access);
+  app = appFor(access, relay?.extensions);
   logStarted(events, version, addresses, protocols, options);
   const stopChecks = watchIsolation(options, { clock, isIsolated, servers: [server, pool, ...servers] });
   const ownApp = appFor(new Access(service, { clock, random, links: access.links }));
@@ -127,10 +125,22 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       stopChecks();
       const running = { clock, node, hrana, http: [server, pool], servers, waits, requests };
       await stopNode(running, options.shutdownDelayMs).catch(fatal(events, options));
-      stores.close();
+      for (const each of [relay, stores]) each?.close();
       lock.release();
       events.event("stopped", {});
     },
+  };
+}
+
+function appFactory(
+  deps: Omit<AppOptions, "access"> & ReturnType<typeof forPages>,
+  hrana: HranaService,
+  random: SystemRandom,
+): (access: Access, more?: readonly HttpExtension[]) => HttpHandler {
+  return (access, more = []) => {
+    const libsql = [new HranaHttp(hrana, deps.version), new ReplicaRoutes(access)];
+    const extensions = [new ConsolePages({ random, origins: deps.memberOrigins }), ...libsql, ...more];
+    return createApp({ ...deps, access, extensions });
   };
 }
 
@@ -151,6 +161,12 @@ async function openStores(
   const [archive, fleet] = [await openArchive(options, deps), await openFleet(options, deps)];
   const close = (): void => [archive, fleet].forEach((store) => store.close());
   return { options: { ...archive.options, ...fleet.options }, mounts: [archive.mount, fleet.mount], close };
+}
+
+async function openFleetRelay(options: ServeOptions, deps: FleetRelayDeps): Promise<FleetRelay | undefined> {
+  return options.fleet === undefined
+    ? undefined
+    : (await import("./fleet_relay.ts")).openRelay(options, deps);
 }
 
 function openAccess(

@@ -45,6 +45,8 @@ export interface NodeTuning {
   readonly archiveEncryption?: ArchiveEncryption;
   readonly fleet: string | undefined;
   readonly fleetSkipCheck: boolean;
+  /** The file with the CA certificates for other clusters' HTTPS URLs. */
+  readonly fleetCa?: string | undefined;
   readonly engine: "wa-sqlite" | "sqlite-wasm" | undefined;
   readonly slowMs: Milliseconds;
   readonly logLevel: "debug" | "info" | "warn" | "error";

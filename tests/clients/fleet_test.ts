@@ -1,8 +1,10 @@
-/** Tests unmodified drivers against a fleet: libSQL through nginx, and the errors of the other protocols. */
+/** Tests unmodified drivers against a fleet: through the relay, and libSQL through nginx. */
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, createClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
 import mysql from "mysql2/promise";
+import { nginxRules } from "../../net/cli/fleet/routes_nginx.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { walraft } from "../cluster/run_walraft.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -11,6 +13,9 @@ import { LACKS_NGINX, startNginx } from "./nginx.ts";
 const TOKEN = "an-admin-token-for-the-fleet-test-0123456789";
 const AUTHORIZED = { authorization: `Bearer ${TOKEN}` };
 const INSERT = "INSERT INTO t VALUES (?)";
+/** Its result exceeds the size limit, so the owner spools it. */
+const LARGE = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 70) " +
+  "SELECT REPEAT('x', 1000000) FROM n";
 
 const WRITES: Record<string, (client: Client, value: string) => Promise<unknown>> = {
   execute: (client, value) => client.execute(INSERT, [value]),
@@ -91,26 +96,89 @@ async function useLibsql(fleet: Fleet): Promise<void> {
     equal(response.status, 421, `${method}: ${await response.text()}`);
   }
 
-  const overSocket = async ({ url }: { url: string }): Promise<void> => {
-    const client = createSocketClient({ url: `ws${url.slice(4)}/v1/databases/shop/`, authToken: TOKEN });
-    await client.execute("SELECT * FROM t").finally(() => client.close());
-  };
-  await rejects(overSocket(proxy), { code: "DATABASE_MOVED", message: /is in cluster [bc]/ });
   await using mapped = await startProxy(fleet, "--map");
-  await overSocket(mapped);
+  for (const { url } of [proxy, mapped]) {
+    const socket = createSocketClient({ url: `ws${url.slice(4)}/v1/databases/shop/`, authToken: TOKEN });
+    await socket.execute("SELECT * FROM t").finally(() => socket.close());
+  }
 }
 
-async function useMysql(fleet: Fleet): Promise<void> {
-  const connect = (database = "") => {
-    const port = fleet.a.nodes[0]!.protocolPort;
-    const login = { user: "admin", password: TOKEN, database };
-    return mysql.createConnection({ host: "127.0.0.1", port, ...login, multipleStatements: true });
-  };
+async function skipFrozenNode(fleet: Fleet): Promise<void> {
+  // The kernel completes the handshakes of a listener that never accepts, as it does for a frozen process.
+  using frozen = Deno.listen({ hostname: "127.0.0.1", port: freePorts(1) });
+  const port = freePorts(1);
+  const clusters = [{ name: "c", urls: [`http://127.0.0.1:${frozen.addr.port}`, fleet.c.nodes[0]!.url] }];
+  await using _ = await startNginx(nginxRules({ clusters, listen: `127.0.0.1:${port}`, caFile: "" }), port);
+  const client = createClient({ url: `http://127.0.0.1:${port}/v1/databases/shop/`, authToken: TOKEN });
+  // nginx tries the node again after 5 seconds, while requests to the other node are in flight.
+  const untilMs = Date.now() + 8_000;
+  await Promise.all([1, 2, 3, 4].map(async () => {
+    for (; Date.now() < untilMs; await sleep(50)) {
+      const late = sleep(30_000, undefined, { ref: false });
+      ok(await Promise.race([client.execute("SELECT 1"), late]), "A request went to the frozen node");
+    }
+  }));
+}
+
+function connectMysql({ a }: Fleet, database: string, user = "admin", password = TOKEN) {
+  const login = { user, password, database };
+  return mysql.createConnection({
+    host: "127.0.0.1",
+    port: a.nodes[0]!.protocolPort,
+    ...login,
+    multipleStatements: true,
+  });
+}
+
+async function useRelay(fleet: Fleet): Promise<void> {
+  const admin = await connectMysql(fleet, "main");
+  await admin.query("CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT ON main.* TO app");
+  const app = await connectMysql(fleet, "main", "app", "a password");
+  const socket = createSocketClient({
+    url: `ws${fleet.a.nodes[0]!.url.slice(4)}/v1/databases/main/`,
+    authToken: TOKEN,
+  });
+  await socket.execute(INSERT, ["socket"]);
+  await app.query("SET @kept = 7, time_zone = '+02:00'");
+  const insert = await app.prepare(INSERT);
+  await admin.query("BEGIN; SELECT * FROM t");
+  await run(fleet.a, "move", "main", "--to", "b");
+
+  await rejects(admin.query("INSERT INTO t VALUES ('lost')"), { errno: 1213 });
+  await admin.query("ROLLBACK");
+  await insert.execute(["prepared"]);
+  await WRITES.transaction!(socket, "socket");
+  socket.close();
+  deepStrictEqual((await app.query("SELECT @kept AS k, @@time_zone AS z, count(*) AS n FROM t"))[0], [
+    { k: 7, z: "+02:00", n: 3 },
+  ]);
+  const tables =
+    "SELECT table_name AS name FROM information_schema.tables WHERE table_schema IN ('main', 'other')";
+  deepStrictEqual((await app.query(tables))[0], [{ name: "t" }]);
+  await admin.query("CREATE DATABASE IF NOT EXISTS main; LOCK TABLES t WRITE; DELETE FROM t; UNLOCK TABLES");
+  equal(((await app.query(LARGE))[0] as unknown[]).length, 70);
+  await app.end();
+
+  await admin.query("REVOKE INSERT ON main.* FROM app");
+  const revoked = await connectMysql(fleet, "main", "app", "a password");
+  await rejects(revoked.query("INSERT INTO t VALUES ('revoked')"), { errno: 1044 });
+  await revoked.end();
+  await admin.query("ALTER USER app IDENTIFIED BY 'only in a'");
+  const changed = await connectMysql(fleet, "main", "app", "only in a");
+  await rejects(changed.query("SELECT * FROM t"), {
+    errno: 1152,
+    message: /no user app@% with this/,
+  });
+  changed.destroy();
+  await rejects(admin.query("DROP DATABASE main"), { errno: 1152 });
+  admin.destroy();
+}
+
+async function useMysqlWithoutOwner(fleet: Fleet): Promise<void> {
+  const connect = (database = "") => connectMysql(fleet, database);
   const moved = { errno: 1152, message: /is in cluster b; the request had no effect/ };
   const open = await connect("main");
-  await open.query("BEGIN");
-  await open.query("SELECT * FROM t");
-  await run(fleet.a, "move", "main", "--to", "b");
+  await fleet.b.nodes[0]!.stop();
   const ended = new Promise((resolve) => open.on("error", resolve).on("end", resolve));
   await rejects(open.query("INSERT INTO t VALUES ('lost')"), moved);
   await ended;
@@ -152,6 +220,8 @@ async function useMysql(fleet: Fleet): Promise<void> {
     match(JSON.stringify((await plain.query("SHOW WARNINGS"))[0]), /covers only cluster a/);
   }
   await plain.end();
+  fleet.b.nodes[0]!.start();
+  await fleet.b.ready();
   const { stderr } = await run(fleet.b, "drop", "main");
   match(stderr, /moved here from cluster a.*archives/);
 }
@@ -176,5 +246,12 @@ Deno.test("drivers in a fleet", async (test) => {
     ignore: LACKS_NGINX,
     fn: () => useLibsql(fleet),
   });
-  await test.step("MySQL names the new cluster and closes the connection", () => useMysql(fleet));
+  await test.step({
+    name: "nginx skips a frozen node",
+    ignore: LACKS_NGINX,
+    fn: () => skipFrozenNode(fleet),
+  });
+  await test.step("MySQL and WebSocket connections survive a move", () => useRelay(fleet));
+  await test.step("without the owner, MySQL names it and closes the connection", () =>
+    useMysqlWithoutOwner(fleet));
 });

@@ -1,6 +1,5 @@
 /** Runs SeaweedFS locally, as a second S3 server next to MinIO. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { AwsClient } from "aws4fetch";
 import { freePorts } from "./free_ports.ts";
 import { isMissing } from "./installed_program.ts";
 
@@ -49,16 +48,19 @@ export class Seaweed implements Disposable {
 
   static async start(): Promise<Seaweed> {
     const server = new Seaweed();
-    const client = new AwsClient({ accessKeyId: USER, secretAccessKey: PASSWORD, service: "s3", retries: 0 });
-    for (const untilMs = Date.now() + 60_000;; await sleep(100)) {
-      const url = `${server.environment.AWS_ENDPOINT_URL_S3}/archive`;
-      const response = await client.fetch(url, { method: "PUT" }).catch(() => undefined);
-      const text = await response?.text();
-      if (response?.ok) return server;
-      if (Date.now() < untilMs) continue;
-      server[Symbol.dispose]();
-      throw new Error(`SeaweedFS is not ready: ${text ?? "no response"}`);
+    const [s3, filer] = ["s3", "filer"].map((name) =>
+      `http://127.0.0.1:${server.#port + 2 * SERVICES.indexOf(name)}`
+    );
+    const succeeds = (url: string, method: string): Promise<boolean> =>
+      fetch(url, { method }).then((response) => response.text().then(() => response.ok), () => false);
+    for (const untilMs = Date.now() + 60_000; Date.now() < untilMs; await sleep(100)) {
+      // A bucket is a directory of the filer.
+      if (await succeeds(`${s3}/healthz`, "GET") && await succeeds(`${filer}/buckets/archive/`, "POST")) {
+        return server;
+      }
     }
+    server[Symbol.dispose]();
+    throw new Error("SeaweedFS did not start");
   }
 
   [Symbol.dispose](): void {

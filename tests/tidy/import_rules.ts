@@ -35,6 +35,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/peer/": "core/codec/ type:core/raft/ net/common/",
   "net/server/*/": SERVER,
   "net/server/processes/": `${SERVER} core/`,
+  "net/server/relay/": `${SERVER} core/node/calls/ core/node/fleet/routed_transaction.ts`,
   "net/protocols/*/": SERVER,
   "net/server/": "core/ net/common/",
   "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",

@@ -185,4 +185,6 @@ export const CLUSTER_LIMITS = {
   moveIdleMsMax: 30_000,
   /** The longest time that a request waits for the outcome of a move before it fails with `database_moving`. */
   moveHoldMsMax: 10_000,
+  /** The time after which a link to another cluster is closed if it has received nothing. Heartbeats are sent each second. */
+  relaySilenceMsMax: 5_000,
 } as const;

@@ -204,6 +204,10 @@ const FLEETS = {
     "error",
     "The fleet assigns a database to this cluster, but the cluster does not have its data.",
   ],
+  relay_failed: [
+    "warn",
+    "This node cannot connect to a node of another cluster, in order to relay requests.",
+  ],
   fleet_copy_running: ["error", "Another running cluster has this cluster's identity."],
   fleet_check_failed: [
     "error",

@@ -188,7 +188,7 @@ export function encodeRequest<M extends PeerMethod>(
  * Encodes a value so that -0 is preserved. The library encodes -0 as the integer 0, unless it is configured
  * to encode every number as a 9-byte float.
  */
-function encodeExactly(value: unknown): Uint8Array {
+export function encodeExactly(value: unknown): Uint8Array {
   return encode(value, { ...ENCODE, forceIntegerToFloat: hasNegativeZero(value) });
 }
 
@@ -197,8 +197,12 @@ function hasNegativeZero(value: unknown): boolean {
   return !(value instanceof Uint8Array) && Object.values(value).some(hasNegativeZero);
 }
 
+export function decodeExactly(bytes: Uint8Array): unknown {
+  return decode(bytes, DECODE);
+}
+
 export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMethods[M]["response"] {
-  return decode(bytes, DECODE) as PeerMethods[M]["response"];
+  return decodeExactly(bytes) as PeerMethods[M]["response"];
 }
 
 /**
@@ -233,7 +237,7 @@ export async function servePeerCall(
       { field: "method" },
     );
   }
-  const { timeoutMs, request } = decode(body, DECODE) as Envelope;
+  const { timeoutMs, request } = decodeExactly(body) as Envelope;
   const handler = handlers[method as PeerMethod] as (
     request: unknown,
     timeoutMs: Milliseconds,

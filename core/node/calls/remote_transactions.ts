@@ -33,9 +33,11 @@ const SQLITE_ABORT_ROLLBACK = 516;
  */
 const STOP_MS_MAX = 1_000;
 
-/** The transactions that this node, as leader, holds for clients of other nodes. */
+type Writes = Pick<WritePath, "beginTransaction">;
+
+/** The transactions that this node holds for clients of other nodes. */
 export class HeldTransactions {
-  readonly #writes: Pick<WritePath, "beginTransaction">;
+  readonly #writes: Writes | undefined;
   readonly #clock: Clock;
   readonly #nodeId: NodeId;
   /** The transactions by id, least recently used first. */
@@ -47,7 +49,7 @@ export class HeldTransactions {
   #lastId: number;
 
   /** @param firstId a random number, so that ids issued before a restart do not match new transactions */
-  constructor(writes: Pick<WritePath, "beginTransaction">, clock: Clock, nodeId: NodeId, firstId: number) {
+  constructor(writes: Writes | undefined, clock: Clock, nodeId: NodeId, firstId: number) {
     this.#writes = writes;
     this.#clock = clock;
     this.#nodeId = nodeId;
@@ -66,13 +68,21 @@ export class HeldTransactions {
   /**
    * Runs one step. Once a transaction has begun, its errors are returned in the response instead of being
    * thrown.
+   * @param writes begins the transaction, if that depends on the caller
    */
-  async handle(call: TransactionCall, timeoutMs: Milliseconds, from: NodeId): Promise<TransactionResponse> {
+  async handle(
+    call: TransactionCall,
+    timeoutMs: Milliseconds,
+    from: NodeId,
+    writes = this.#writes,
+  ): Promise<TransactionResponse> {
     if (call.step === "begin") {
       const name = `${from} ${call.key}`;
       const stop = new AbortController();
       this.#beginning.set(name, stop);
-      return await this.#begin(call, timeoutMs, from, stop).finally(() => this.#beginning.delete(name));
+      return await this.#begin(call, timeoutMs, from, stop, assertDefined(writes, "writes")).finally(() =>
+        this.#beginning.delete(name)
+      );
     }
     const { id = 0 } = call;
     if (call.step === "stop" && id === 0) this.#beginning.get(`${from} ${call.key}`)?.abort();
@@ -123,6 +133,7 @@ export class HeldTransactions {
     timeoutMs: Milliseconds,
     from: NodeId,
     stop: AbortController,
+    writes: Writes,
   ): Promise<TransactionResponse> {
     await this.#dropForgotten();
     const { remoteTransactionsMax: value } = LIMITS;
@@ -144,7 +155,7 @@ export class HeldTransactions {
     const usedMs = this.#clock.nowMs();
     const access = isReadOnly === true ? "read" : isDeferred === true ? "deferred" : "write";
     const options = { ...own, access, signal: stop.signal } as const;
-    const transaction = await this.#writes.beginTransaction(database, options, usedMs + timeoutMs);
+    const transaction = await writes.beginTransaction(database, options, usedMs + timeoutMs);
     const id = this.#lastId += 1;
     const held = { from, transaction, stop, usedMs, tokenId };
     this.#held.set(id, held);

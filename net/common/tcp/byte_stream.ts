@@ -2,6 +2,8 @@
 export interface ByteStream {
   /** The common name (CN) in the client's certificate. */
   readonly clientName?: string | undefined;
+  /** Returns the client's certificate and its issuers as PEM text. */
+  clientChain?(): string;
   /** Resolves with the number of bytes read, or null at the end of the stream. Calls must not overlap. */
   read(into: Uint8Array): Promise<number | null>;
   /** Resolves with the number of bytes written. Calls must not overlap. */

@@ -32,7 +32,7 @@ function mayHaveSigned(issuer: X509Certificate, child: X509Certificate): boolean
   }
 }
 
-function parseAll(pem: string): X509Certificate[] {
+export function parseAll(pem: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   return blocks.flatMap((block) => {
     try {

@@ -1,7 +1,9 @@
 import { TLSSocket, type TLSSocketOptions } from "node:tls";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { ByteStream } from "./byte_stream.ts";
-import { CredentialFiles, type TlsOptions } from "./credentials.ts";
+import { type VerifiedClient, verifyClient } from "./client_certificate.ts";
+import { CredentialFiles, type Credentials, type TlsOptions } from "./credentials.ts";
 import { EncryptedSocket, TlsStream } from "./tls_stream.ts";
 
 /** A protocol's requirements for the TLS handshake. */
@@ -15,13 +17,20 @@ export interface TlsDemands {
   readonly alpn?: string;
 }
 
+/** Verifying a chain costs far more than a query. Each entry takes a few kilobytes. */
+const VERIFIED_MAX = 1_000;
+
 /** Server-side TLS for all client protocols. */
 export class ServerTls {
   readonly #credentials: CredentialFiles;
+  readonly #clock: TlsOptions["clock"];
+  /** The chains that each version of the files has verified. */
+  readonly #verified = new WeakMap<Credentials, RecentMap<string, VerifiedClient>>();
 
   /** @throws NodeError bad_request when the files cannot be used */
   constructor(options: TlsOptions) {
     this.#credentials = new CredentialFiles(options);
+    this.#clock = options.clock;
   }
 
   /**
@@ -44,6 +53,16 @@ export class ServerTls {
     if (rejection === undefined) return new TlsStream(encrypted, socket);
     socket.destroy();
     throw new Error(`The client certificate was rejected: ${rejection}`);
+  }
+
+  /** Returns the name in a client certificate that another node received, if the CA here trusts its chain too. */
+  clientNameOf(chain: string): string | undefined {
+    const [credentials, wallMs] = [this.#credentials.current, this.#clock.wallMs()];
+    const known = this.#verified.getOrInsertComputed(credentials, () => new RecentMap(VERIFIED_MAX));
+    const client = known.get(chain) ?? verifyClient(chain, String(credentials.pem.ca ?? ""), wallMs);
+    if (client === undefined || client.expiresMs <= wallMs) return undefined;
+    known.set(chain, client);
+    return client.name;
   }
 
   /** Returns the time left before the current certificate expires. New connections use this certificate. */

@@ -1,7 +1,9 @@
 import type { Buffer } from "node:buffer";
+import { X509Certificate } from "node:crypto";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { type ByteStream, closeSocket, writeAll } from "./byte_stream.ts";
+import { CHAIN_LENGTH_MAX } from "./client_certificate.ts";
 
 const READ_BYTES = 16 * 1024;
 /**
@@ -75,6 +77,16 @@ export class TlsStream implements ByteStream {
     const wake = (): void => this.#wake();
     // An error is followed by `close`.
     for (const event of ["readable", "end", "close", "error"]) socket.on(event, wake);
+  }
+
+  clientChain(): string {
+    const chain = new Set<string>();
+    let each = this.#socket.getPeerCertificate(true);
+    for (let count = 0; each?.raw !== undefined && count < CHAIN_LENGTH_MAX; count++) {
+      chain.add(new X509Certificate(each.raw).toString());
+      each = each.issuerCertificate;
+    }
+    return [...chain].join("\n");
   }
 
   async read(into: Uint8Array): Promise<number | null> {

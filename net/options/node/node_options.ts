@@ -151,6 +151,13 @@ const FLEET = [
       "s3://BUCKET/PREFIX or directory that records which cluster owns each database; the same for all nodes of a fleet",
   },
   {
+    kind: "text",
+    name: "fleet-ca",
+    value: "FILE",
+    defaultText: "--tls-ca",
+    help: "CA for verifying the other clusters' certificates when relaying, in addition to the public CAs",
+  },
+  {
     kind: "boolean",
     name: "fleet-skip-check",
     default: false,
@@ -320,11 +327,14 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
   }
   const archiveEncryption = readArchiveEncryption(reader);
   checkBucketOptions(reader, tuning);
-  if (tuning.fleetSkipCheck && tuning.fleet === undefined) {
+  const fleetOption = tuning.fleetSkipCheck ? "fleet-skip-check" : tuning.fleetCa && "fleet-ca";
+  if (fleetOption && tuning.fleet === undefined) {
     throw new UsageError(
-      `Cannot use ${reader.origin("fleet-skip-check")} without --fleet: add that option, or remove this one`,
+      `Cannot use ${reader.origin(fleetOption)} without --fleet: add that option, or remove this one`,
     );
   }
+  // A wrong path would otherwise go unnoticed until the first move.
+  reader.fileText("fleet-ca");
   const provider = readProvider(reader, secrets.token !== undefined);
   return {
     ...tuning,

@@ -1,5 +1,6 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
+import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
 import { TupleError } from "../../common/dqlite/tuple/tuple_error.ts";
@@ -16,22 +17,24 @@ import { decodeRequest } from "../../common/dqlite/request_codec.ts";
 import type { Response } from "../../common/dqlite/response.ts";
 import { writeResponse } from "../../common/dqlite/response_codec.ts";
 
+/** The certificate that a client presented, if any. */
+export type TlsClient = Pick<ByteStream, "clientName" | "clientChain">;
+
 export interface DqliteConnectionDeps
   extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases" | "compatibility"> {
   readonly memory: ClientMemory;
   /**
    * Returns the client's principal, and the node service restricted to its permissions.
-   * @param clientName the name in the client's certificate
    * @throws NodeError unauthorized
    */
-  authenticate(clientName: string | undefined): Promise<Pick<DispatcherDeps, "node" | "principal">>;
+  authenticate(client: TlsClient): Promise<Pick<DispatcherDeps, "node" | "principal">>;
 }
 
 /** Serves one dqlite client, which sends a protocol version word followed by requests. */
 export class DqliteConnection extends ServedMessages<Frame> {
   readonly #frames: FrameReader;
   readonly #deps: DqliteConnectionDeps;
-  readonly #clientName: string | undefined;
+  readonly #client: TlsClient;
   readonly #rejection: Error | undefined;
   #version: ProtocolVersion | undefined;
   #dispatcher: Dispatcher | undefined;
@@ -44,13 +47,13 @@ export class DqliteConnection extends ServedMessages<Frame> {
     stream: MessageStream<Frame>,
     frames: FrameReader,
     deps: DqliteConnectionDeps,
-    clientName: string | undefined,
+    client: TlsClient,
     rejection?: Error,
   ) {
     super(stream, deps);
     this.#frames = frames;
     this.#deps = deps;
-    this.#clientName = clientName;
+    this.#client = client;
     this.#rejection = rejection;
   }
 
@@ -98,7 +101,7 @@ export class DqliteConnection extends ServedMessages<Frame> {
 
   async #open(version: ProtocolVersion): Promise<Dispatcher> {
     const { createDatabases, memory, compatibility } = this.#deps;
-    const client = await this.#deps.authenticate(this.#clientName);
+    const client = await this.#deps.authenticate(this.#client);
     this.admit();
     return new Dispatcher({ ...client, createDatabases, memory, compatibility }, version);
   }

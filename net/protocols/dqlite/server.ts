@@ -12,7 +12,7 @@ import { tooManyConnections } from "../../common/tcp/reached_limit.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { ADDRESS_NAME } from "./cluster_requests.ts";
-import { DqliteConnection, type DqliteConnectionDeps } from "./connection.ts";
+import { DqliteConnection, type DqliteConnectionDeps, type TlsClient } from "./connection.ts";
 import { FrameReader } from "../../common/dqlite/frame_reader.ts";
 import type { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 
@@ -76,7 +76,7 @@ export class DqliteServer implements DqliteConnectionDeps {
   #open(socket: ByteStream, rejection?: NodeError): DqliteConnection {
     const frames = new FrameReader();
     const stream = new MessageStream(socket, this.#limits, this.memory.unauthenticated, frames);
-    return new DqliteConnection(stream, frames, this, socket.clientName, rejection);
+    return new DqliteConnection(stream, frames, this, socket, rejection);
   }
 
   get port(): number {
@@ -87,13 +87,20 @@ export class DqliteServer implements DqliteConnectionDeps {
     return this.#acceptor.connectionCount;
   }
 
-  async authenticate(clientName: string | undefined): Promise<{ node: NodeService; principal: Principal }> {
+  async authenticate(client: TlsClient): Promise<{ node: NodeService; principal: Principal }> {
+    const { clientName } = client;
     const access = this.#access;
     // A client without a certificate is either local or was allowed by --insecure.
     const principal = clientName === undefined || access.isOpen
       ? ADMIN
       : (await access.passwordOf(clientName))?.principal;
-    if (principal !== undefined) return { node: access.nodeFor(principal), principal };
+    if (principal !== undefined) {
+      const hasChain = access.hasRelay && clientName !== undefined;
+      const credential = hasChain
+        ? { kind: "certificate", chain: client.clientChain?.() ?? "" } as const
+        : undefined;
+      return { node: access.nodeFor(access.relayed(principal, "dqlite", credential)), principal };
+    }
     throw new NodeError(
       "unauthorized",
       `Cannot authenticate the client: its certificate is for ${clientName}, which is neither admin nor the id of a token`,

@@ -3,6 +3,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Databases } from "../../../core/service/databases.ts";
+import type { Fleet } from "../../../core/service/fleet.ts";
 import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../core/sql/values.ts";
 import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
@@ -33,6 +34,8 @@ import { StatementTable } from "../../server/sessions/statement_table.ts";
 type Settings = Pick<SessionOptions, "compatibility" | "timeout">;
 
 /** The state of a connection after Open. */
+type SqlNode = Databases & Sql & Pick<Fleet, "hasFleetStore">;
+
 interface OpenDatabase {
   readonly session: Session;
   readonly pragmas: ConnectionSettings;
@@ -44,7 +47,7 @@ const UTF8 = new TextEncoder();
 
 /** Handles the SQL requests of one connection and owns its database, prepared statements and transaction. */
 export class SqlRequests {
-  readonly #node: Databases & Sql;
+  readonly #node: SqlNode;
   readonly #principal: Principal;
   readonly #createDatabases: boolean;
   readonly #memory: ClientMemory;
@@ -56,7 +59,7 @@ export class SqlRequests {
 
   /** @param createDatabases whether Open creates a missing database */
   constructor(
-    node: Databases & Sql,
+    node: SqlNode,
     principal: Principal,
     createDatabases: boolean,
     memory: ClientMemory,
@@ -77,8 +80,17 @@ export class SqlRequests {
     // Check for the database before trying to create it. A client may be allowed to open databases but not to
     // create them.
     const isMissing = this.#createDatabases && this.#node.changeIndex(name) === 0;
-    if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
-    else await this.#node.describeDatabase(name);
+    if (isMissing) {
+      await this.#node.createDatabase(name, false, LIMITS.requestMsDefault).catch(async (error) => {
+        if (!(error instanceof NodeError) || error.code !== "forbidden" || !this.#node.hasFleetStore()) {
+          throw error;
+        }
+        // Another cluster may have the database.
+        await this.#node.describeDatabase(name).catch((next) => {
+          throw next instanceof NodeError && next.code === "database_not_found" ? error : next;
+        });
+      });
+    } else await this.#node.describeDatabase(name);
     const { responses, calls } = this.#memory;
     const options = { format: "dqlite", isConnection: true, responses, calls, ...this.#settings } as const;
     this.#database = {

@@ -8,8 +8,9 @@ import { databaseMoved } from "../../../core/base/failures/move_errors.ts";
 import type { FleetCluster } from "../../../core/service/fleet.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { ADMIN } from "../../common/principal.ts";
-import { ROUTE_HEADER } from "../../common/proxy_headers.ts";
+import { FOLLOWS_HEADER, ROUTE_HEADER } from "../../common/proxy_headers.ts";
 import type { Access } from "../../server/access/access.ts";
+import type { HttpRequest } from "../../server/http/http_message.ts";
 import { emptyTransactionOf, hasTransaction } from "./baton.ts";
 import type { HranaMessage } from "./service.ts";
 import { joinJson, type Json } from "./stream.ts";
@@ -40,7 +41,7 @@ export class FleetStreams {
     if (hasTransaction(baton) && emptyTransactionOf(baton) === undefined) {
       if (isForeign) await this.#returnToIssuer(message.database, issuer!);
     } else if (isForeign || this.#node.changeIndex(message.database) === 0) {
-      await this.#requireOwner(message);
+      if (message.principal?.credential === undefined) await this.#requireOwner(message);
     }
     const request = sent === undefined ? message.request : { ...message.request, baton };
     const response = await respond(
@@ -80,6 +81,11 @@ function withNamedBaton(response: Json, cluster: string): Json {
   const head = count === 1 ? response[0] as Uint8Array : joinJson(response.slice(0, count));
   if (UTF8.decode(head.subarray(0, BATON_START.length)) !== BATON_START) return response;
   return [`${BATON_START}${cluster}:`, head.subarray(BATON_START.length), ...response.slice(count)];
+}
+
+/** Whether a request is from the nginx rules or from walraft's client, which both prefer a redirect to the relay. */
+export function followsMoves({ headers }: Pick<HttpRequest, "headers">): boolean {
+  return headers.has(FOLLOWS_HEADER) || headers.has("walraft-cluster");
 }
 
 /** Returns the headers with which a proxy can follow an error that ended a whole request. */

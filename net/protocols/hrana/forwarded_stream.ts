@@ -32,8 +32,8 @@ export class ForwardedStream
   }
 
   /** See `Stream.beginRequest`. The stream keeps its original grants, because the baton is bound to them. */
-  beginRequest(user: Principal["user"]): void {
-    this.#client = { ...this.#client, principal: { ...this.#client.principal, user } };
+  beginRequest(user: Principal["user"], credential?: Principal["credential"]): void {
+    this.#client = { ...this.#client, principal: { ...this.#client.principal, user, credential } };
     this.wasCanceled = false;
   }
 

@@ -15,7 +15,7 @@ import { mediaType } from "../../server/http/response_encoding.ts";
 import { type BodySpace, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
 import { decodeSegment } from "../../server/http/router.ts";
 import { type HranaError, toHranaError } from "./errors.ts";
-import { routeHeaders } from "./fleet_streams.ts";
+import { followsMoves, routeHeaders } from "./fleet_streams.ts";
 import {
   BatchRequest,
   CursorRequest,
@@ -98,7 +98,7 @@ export class HranaHttp implements HttpExtension {
               const principal = await admit(token);
               received.admit();
               onKnown();
-              return principal;
+              return this.#service.relayed(principal, token);
             }),
           PROTOCOLS,
         );
@@ -120,8 +120,9 @@ export class HranaHttp implements HttpExtension {
       const body = decode === undefined
         ? await readValue(request, LIMITS.requestBodyBytesMax, space, VALUES)
         : await readProtobuf(request, space, decode);
+      const client = followsMoves(request) ? principal : this.#service.relayed(principal, request);
       const response = await this.#service.handle(
-        { database, principal, ...toMessage(endpoint, body) },
+        { database, principal: client, ...toMessage(endpoint, body) },
         request.signal,
         request,
       );

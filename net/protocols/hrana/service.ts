@@ -4,6 +4,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock, Random } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { HttpRequest } from "../../server/http/http_message.ts";
+import { bearerToken } from "../../server/http/auth.ts";
 import type { Access } from "../../server/access/access.ts";
 import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { ExpectedRetries } from "../../server/sessions/expected_retries.ts";
@@ -119,6 +120,17 @@ export class HranaService {
   }
 
   /**
+   * See `Access.relayed`.
+   * @param from the client's token, or the request that carries it
+   */
+  relayed(principal: Principal, from: HttpRequest | string | undefined): Principal {
+    const access = this.#access;
+    if (!access.hasRelay) return principal;
+    const token = access.isOpen ? undefined : typeof from === "object" ? bearerToken(from) : from;
+    return access.relayed(principal, "http", token === undefined ? undefined : { kind: "token", token });
+  }
+
+  /**
    * @param http the HTTP request that carried the message
    * @throws NodeError if the protocol requires a status other than 200
    */
@@ -196,7 +208,7 @@ export class HranaService {
       this.#streams.attach(stream, ownerOf({ principal }));
     }
     // A later hello can switch from a signed token to a stored one, which has no user.
-    stream.beginRequest(principal.user ?? null);
+    stream.beginRequest(principal.user ?? null, principal.credential);
     return stream;
   }
 
@@ -338,14 +350,17 @@ export class HranaService {
     const { stream, sequence } = baton === undefined
       ? { stream: this.#open(message), sequence: 0 }
       : this.#streams.take(baton, owner);
-    stream.beginRequest(message.principal?.user);
+    stream.beginRequest(message.principal?.user, message.principal?.credential);
     try {
       if (message.fleet === "foreign_baton" && message.revived?.transaction?.isEmpty === true) {
         await stream.beginAgain(message.revived, signal);
       } else if (message.revived !== undefined) {
         await stream.revive(
           message.revived,
-          (index) => node.runsHere("write") && changeIndex() <= index,
+          // In a fleet, index 0 can mean that another cluster has the database, and may have committed.
+          (index) =>
+            node.runsHere("write") && changeIndex() <= index &&
+            (changeIndex() > 0 || this.#fleet === undefined),
           signal,
         );
       }
@@ -409,7 +424,7 @@ export class HranaService {
       })
       : new Session(node, database, options);
     return new Stream(session, client, this.memory, async () => {
-      await compatibility.refresh();
+      await compatibility.refresh(database);
       return compatibility.get(database, "libsqlUniqueCode") ??
         RELEASE_SETTINGS[compatibility.release(database)]?.libsqlUniqueCode ?? undefined;
     });

@@ -61,8 +61,9 @@ export class Stream {
    * Starts a request. Its statements share one timeout and one result size limit.
    * @param user the user of the request's token, which can differ from the token that opened the stream
    */
-  beginRequest(user: Principal["user"]): void {
+  beginRequest(user: Principal["user"], credential?: Principal["credential"]): void {
     this.#client.user = user;
+    if (credential !== undefined) Object.assign(this.#client, { credential });
     this.responseBytes = 0;
     this.wasCanceled = false;
     this.#fenced = undefined;

@@ -62,7 +62,7 @@ export class Commands {
     const command = reader.u8();
     this.#session.transactions.hasCommitted = false;
     if (command === Command.query || command === Command.prepare || command === Command.execute) {
-      const refreshed = this.#deps.compatibility.refresh();
+      const refreshed = this.#deps.compatibility.refresh(this.#session.transactions.database);
       if (refreshed instanceof Promise) await refreshed;
     }
     switch (command) {

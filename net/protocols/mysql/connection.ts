@@ -16,6 +16,7 @@ import {
   greeting,
   isPassword,
   type Login,
+  passwordHash,
   PLUGIN,
   pluginSwitch,
   readChangeUser,
@@ -191,7 +192,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       }
       if (token.length === 1 && token[0] === NO_PASSWORD) token = token.subarray(1);
       const principal = this.#principal = await this.#admit(login.user, token);
-      const node = access.nodeFor(principal);
+      const node = access.nodeFor(await this.#relayed(principal, token));
       const kill = async (id: number, ends: boolean): Promise<boolean> => {
         await access.confirm(principal);
         return await connections.kill(id, ends, principal);
@@ -243,6 +244,19 @@ export class MysqlConnection extends ServedMessages<Packet> {
       `Access denied for user '${user}'@'${address}' (using password: ${used}): log in as a user from CREATE USER, ` +
         "or use a token id or admin as the user name and the token as the password",
     );
+  }
+
+  /** In a fleet, adds what another cluster needs to verify the same password. */
+  async #relayed(principal: Principal, proof: Uint8Array): Promise<Principal> {
+    const { access, nonce } = this.#deps;
+    if (!access.hasRelay || access.isOpen) return access.relayed(principal, "mysql", undefined);
+    const id = principal.id!;
+    for (const digest of (await access.secretsOf(id))?.digests ?? []) {
+      const hash = passwordHash(proof, digest, nonce)?.toHex();
+      if (hash !== undefined) return access.relayed(principal, "mysql", { kind: "password", id, hash });
+    }
+    // The password has just been changed.
+    return principal;
   }
 
   #replyTo(number: number): Reply {

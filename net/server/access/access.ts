@@ -1,14 +1,15 @@
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
-import { CompatibilitySettings } from "../sessions/compatibility.ts";
+import { CompatibilitySettings, type RemoteCompatibility } from "../sessions/compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { endUserOf, rejectEndUser } from "./end_users.ts";
 import { grantedNode } from "./granted_node.ts";
-import { ADMIN, type Principal } from "../../common/principal.ts";
+import { ADMIN, type Credential, type Principal } from "../../common/principal.ts";
 import type { ProviderTokens } from "./provider/provider_tokens.ts";
 import type { SignedTokens } from "./signed_tokens.ts";
 import { TenantCreation } from "./tenant_creation.ts";
@@ -29,6 +30,20 @@ export interface AccessDeps {
   readonly sharedOptions?: () => Record<string, string>;
 }
 
+/** Serves the databases of a fleet's other clusters. See `net/server/relay`. */
+export interface ClientRelay {
+  readonly settings: RemoteCompatibility;
+  /** Returns the credential of a client that presented none. */
+  anonymous(protocol: string): Credential;
+  nodeFor(principal: Principal): NodeService;
+}
+
+interface Secrets {
+  /** `SHA256(SHA256(token))` for each of the user's tokens. */
+  readonly digests: readonly Uint8Array[];
+  readonly principal: Principal;
+}
+
 /** The size of the digest cache. Each entry takes about 100 bytes. */
 const DIGESTS_MAX = 10_000;
 
@@ -46,8 +61,8 @@ export class Access {
   readonly sharedOptions: () => Record<string, string>;
   readonly #node: NodeService;
   readonly #clock: Clock;
-  /** The digests of the admin tokens, or undefined if authentication is off. */
-  readonly #admin: Pick<AdminTokenFile, "digests"> | undefined;
+  /** The admin tokens, or undefined if authentication is off. */
+  readonly #admin: Pick<AdminTokenFile, "digests" | "tokens"> | undefined;
   readonly #signed: SignedTokens | undefined;
   readonly #provider: ProviderTokens | undefined;
   /**
@@ -58,6 +73,7 @@ export class Access {
   readonly #userCalls = new UserCalls();
   readonly #tenants: TenantCreation;
   readonly #events: EventSink | undefined;
+  #relay: ClientRelay | undefined;
 
   constructor(node: NodeService, deps: AccessDeps) {
     const { clock, random, events, token, signed, provider, links } = deps;
@@ -69,7 +85,7 @@ export class Access {
     this.#node = node;
     this.#clock = clock;
     if (typeof token !== "string") this.#admin = token;
-    else if (token !== "") this.#admin = { digests: [digestOf(token)] };
+    else if (token !== "") this.#admin = { digests: [digestOf(token)], tokens: [token] };
     this.#signed = signed;
     this.#provider = provider;
     this.#tenants = new TenantCreation(node, clock, events);
@@ -79,6 +95,29 @@ export class Access {
   /** Whether authentication is off. */
   get isOpen(): boolean {
     return this.#admin === undefined;
+  }
+
+  /** The tokens with which this node authenticates itself to other clusters. */
+  get adminTokens(): readonly string[] {
+    return this.#admin?.tokens ?? [];
+  }
+
+  get hasRelay(): boolean {
+    return this.#relay !== undefined;
+  }
+
+  useRelay(relay: ClientRelay): void {
+    this.#relay = relay;
+    this.compatibility.remote = relay.settings;
+  }
+
+  /**
+   * Returns a principal for which `nodeFor` also serves the databases of the fleet's other clusters.
+   * @param credential undefined if the client was admitted without one
+   */
+  relayed(principal: Principal, protocol: string, credential: Credential | undefined): Principal {
+    if (this.#relay === undefined) return principal;
+    return { ...principal, credential: credential ?? this.#relay.anonymous(protocol) };
   }
 
   /**
@@ -121,24 +160,28 @@ export class Access {
    * Looks up credentials for challenge-response protocols, in which the token itself is never sent.
    *
    * @param user a token ID or `admin`
-   * @returns `SHA256(SHA256(token))` for each of the user's tokens and the principal, or undefined if there is no such user
+   * @returns undefined if there is no such user
    */
-  async passwordOf(
-    user: string,
-  ): Promise<{ readonly digests: readonly Uint8Array[]; readonly principal: Principal } | undefined> {
-    if (user === ADMIN.id) {
-      return this.#admin === undefined ? undefined : { digests: this.#admin.digests, principal: ADMIN };
-    }
-    const token = isAccount(user) ? undefined : await this.tokens.find(user);
-    return token === undefined ? undefined : { digests: [token.digest], principal: principalOf(token) };
+  async passwordOf(user: string): Promise<Secrets | undefined> {
+    return isAccount(user) ? undefined : await this.secretsOf(user);
+  }
+
+  /** Like `passwordOf`, but also for the ID of a MySQL account. The result is synchronous if it is cached. */
+  secretsOf(id: string): MaybePromise<Secrets | undefined> {
+    if (id === ADMIN.id) return this.#admin && { digests: this.#admin.digests, principal: ADMIN };
+    return andThen(
+      this.tokens.find(id),
+      (token) => token && { digests: [token.digest], principal: principalOf(token) },
+    );
   }
 
   /** Returns the node, restricted to the principal's permissions. */
   nodeFor(principal: Principal): NodeService {
-    if (principal.id === ADMIN.id) return this.#node;
+    const whole = (principal.credential && this.#relay?.nodeFor(principal)) ?? this.#node;
+    if (principal.id === ADMIN.id) return whole;
     const subject = endUserOf(principal);
     const checkToken = () => this.confirm(principal);
-    if (subject === undefined) return grantedNode(this.#node, principal, checkToken);
+    if (subject === undefined) return grantedNode(whole, principal, checkToken);
     const node = this.#userCalls.limit(this.#tenants.nodeFor(principal), subject);
     return grantedNode(node, principal, checkToken, (module, database) => {
       const reason = this.#provider?.rules.explain(principal, module, database);

@@ -48,6 +48,11 @@ export class AdminTokenFile {
     return this.#digests;
   }
 
+  get tokens(): readonly string[] {
+    if (this.#clock.nowMs() >= this.#checkMs) this.#reload();
+    return this.#tokens;
+  }
+
   /** Parses a new version of the file, in which tokens remain tokens and comments remain comments. */
   #parse(text: string): readonly string[] {
     const [first] = linesOf(text);

@@ -240,8 +240,17 @@ const OVERRIDES: {
       : undefined;
     if (caller === undefined) requirePermission(client.principal, "write", database);
     for (const statement of statements) client.authorizeWrite(statement, database);
-    await client.preventImplicitCreate(database);
-    const own = { ...request, statements, caller, tokenId: client.principal.id };
+    // For a relayed write, `mustExist` saves the call that would look for the database.
+    const mustExist = client.principal.credential !== undefined && client.node.changeIndex(database) === 0 &&
+      !may(client.principal, "schema", database);
+    if (!mustExist) await client.preventImplicitCreate(database);
+    const own = {
+      ...request,
+      statements,
+      caller,
+      tokenId: client.principal.id,
+      ...mustExist && { mustExist },
+    };
     if (key === undefined) return await client.node.write(own);
     try {
       return await client.node.write({ ...own, idempotencyKey: storedKey(client.principal, key) });
@@ -452,8 +461,11 @@ class Client {
   }
 
   /** Returns the caller to send with a statement. Only a CALL needs one. */
-  callerFor({ sql }: Pick<Statement, "sql">, database: string): Caller | undefined {
-    return isCall(sql) ? callerOf(this.principal, database) : undefined;
+  callerFor({ sql, caller }: Pick<Statement, "sql" | "caller">, database: string): Caller | undefined {
+    if (!isCall(sql)) return undefined;
+    const own = callerOf(this.principal, database);
+    // The cluster that relayed the statement may grant the same account less.
+    return caller?.mayRunInternal === false ? { ...own, mayRunInternal: false } : own;
   }
 
   /** Whether the client may see the database's activity. */

@@ -2,7 +2,7 @@ import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
@@ -57,8 +57,16 @@ export async function keepRelease(
   await node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS });
 }
 
+/** The settings of databases that another cluster of the fleet has. */
+export interface RemoteCompatibility {
+  /** Returns undefined if this cluster's own settings apply. */
+  get(database: string): CompatibilityChange | undefined;
+  refresh(database: string): MaybePromise<void>;
+}
+
 /** Caches the compatibility settings until the settings database changes, so that statements need not read them. */
 export class CompatibilitySettings {
+  remote: RemoteCompatibility | undefined;
   readonly #node: NodeService;
   readonly #clock: Clock;
   readonly #events: EventSink | undefined;
@@ -95,8 +103,19 @@ export class CompatibilitySettings {
     database: string,
     name: Name,
   ): NonNullable<Compatibility[Name]> | undefined {
+    const remote = this.remote?.get(database);
+    if (remote !== undefined) return remote[name] as Compatibility[Name] ?? undefined;
     return this.#rows.get(database)?.[name] ?? this.#rows.get(ALL_DATABASES)?.[name] ??
       this.#unstored?.[name] as Compatibility[Name] ?? undefined;
+  }
+
+  /** Returns all settings of one of this cluster's databases, with the defaults applied. */
+  async ownSettings(database: string): Promise<CompatibilityChange> {
+    await this.refresh(database);
+    const all = { ...this.#unstored, ...this.#rows.get(ALL_DATABASES), ...this.#rows.get(database) };
+    const names = Object.keys(all).filter((name) => name !== "database") as (keyof Compatibility)[];
+    const values = Object.fromEntries(names.map((name) => [name, this.get(database, name)]));
+    return { ...values, release: this.release(database) };
   }
 
   /** Returns the release whose behavior applies, as of the last `refresh`. */
@@ -114,7 +133,7 @@ export class CompatibilitySettings {
    * @param behavior if it does, this constant description is logged once
    */
   async keepsOldBehavior(database: string, behavior?: string): Promise<boolean> {
-    await this.refresh();
+    await this.refresh(database);
     if (this.isAtLeast("0.5", database)) return false;
     if (behavior !== undefined && !this.#reported.has(behavior)) {
       this.#reported.add(behavior);
@@ -124,8 +143,15 @@ export class CompatibilitySettings {
     return true;
   }
 
-  /** Rereads the settings if they changed. Concurrent callers share one read. */
-  refresh(): MaybePromise<void> {
+  /**
+   * Rereads the settings if they changed. Concurrent callers share one read.
+   * @param database also refreshes the settings of this database if another cluster has it
+   */
+  refresh(database: string = ALL_DATABASES): MaybePromise<void> {
+    const { remote } = this;
+    if (remote !== undefined && database !== ALL_DATABASES) {
+      return andThen(this.refresh(), () => remote.refresh(database));
+    }
     // A read that is already in progress may have started before the latest change.
     if (this.#reading === undefined) return this.#readIfChanged();
     return this.#reading.catch(() => {}).then(() => this.#readIfChanged());

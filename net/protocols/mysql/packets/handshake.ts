@@ -143,7 +143,17 @@ export function pluginSwitch(nonce: Uint8Array, number: number): Uint8Array {
  * @param digest SHA256(SHA256(password))
  */
 export function isPassword(token: Uint8Array, digest: Uint8Array, nonce: Uint8Array): boolean {
-  if (token.length !== digest.length) return false;
+  return passwordHash(token, digest, nonce) !== undefined;
+}
+
+/** Returns SHA256(password) if `isPassword` holds. */
+export function passwordHash(
+  token: Uint8Array,
+  digest: Uint8Array,
+  nonce: Uint8Array,
+): Uint8Array | undefined {
+  if (token.length !== digest.length) return undefined;
   const mask = sha256(digest, nonce);
-  return isSame(sha256(token.map((byte, at) => byte ^ mask[at]!)), digest);
+  const hash = Uint8Array.from(token, (byte, at) => byte ^ mask[at]!);
+  return isSame(sha256(hash), digest) ? hash : undefined;
 }

@@ -155,6 +155,7 @@ export class ClientTransactions {
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
     if (name === this.#database) return;
+    await this.#deps.compatibility.remote?.refresh(name);
     const { isBegun } = this.session.transaction;
     if (isBegun && this.#hasWritten) {
       throw unsupported(`Switching from ${this.#database} with uncommitted changes (COMMIT first)`);

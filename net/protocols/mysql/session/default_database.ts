@@ -23,7 +23,8 @@ export function needsNoDatabase(
   session: Session,
   error: unknown,
 ): boolean {
-  if (!(error instanceof NodeError) || error.code !== "database_moved") return false;
+  // The error names a cluster if the query could not be relayed, or if that cluster is unavailable or forbids it.
+  if (!(error instanceof NodeError) || error.details.cluster === undefined) return false;
   const { kind, namesTables, text, readsSchema = namesSchema(text) } = statement;
   return error.details.database === DATABASE_DEFAULT && kind === "read" && !session.transaction.isBegun &&
     !namesTables && !readsSchema;

@@ -23,7 +23,7 @@ import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import { tableSizes } from "../tables/table_sizes.ts";
 import type { Translated } from "../sql/translate.ts";
 import type { Warning } from "../values/assignment.ts";
-import { namesSchema } from "./default_database.ts";
+import { DATABASE_DEFAULT, namesSchema } from "./default_database.ts";
 import type { TemporaryTables } from "./temporary_tables.ts";
 
 type Asked = Pick<Translated, "text" | "database" | "namesTables">;
@@ -36,7 +36,7 @@ interface Query extends Pick<Translated, "text" | "database"> {
 }
 
 interface SchemaBrowserOptions {
-  readonly node: Sql & Databases & Pick<Cluster, "isUpgraded"> & Pick<Fleet, "fleetView">;
+  readonly node: Sql & Databases & Pick<Cluster, "isUpgraded"> & Pick<Fleet, "fleetView" | "hasFleetStore">;
   readonly temporary: Pick<TemporaryTables, "has" | "node">;
   readonly accounts: Accounts;
   readonly connectionId: number;
@@ -75,7 +75,7 @@ export class SchemaBrowser {
     client: string,
   ): Promise<Query> {
     const current = ofTables ?? client;
-    const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
+    const databases = await this.#databases([current, show?.database ?? current]);
     if (show !== undefined && isSystemSchema(show.database) && !databases.includes(show.database)) {
       // A system schema has no file and no grants, so the query runs in the client's database.
       const none = new Map(databaseTablesIn(show.text).map((table) => [table, "'[]'"]));
@@ -128,6 +128,27 @@ export class SchemaBrowser {
     const isListing = LISTS_DATABASES.test(query) || databaseTablesIn(query).length > 0;
     const namesOwnDatabase = named?.length === 1 && !MAY_MATCH_SEVERAL.test(text);
     return isListing && !namesOwnDatabase ? await this.#warnInFleet(complete) : complete;
+  }
+
+  /** Lists this cluster's databases, and those of `used` that another cluster of the fleet has. */
+  async #databases(used: readonly string[]): Promise<string[]> {
+    const { node } = this.#options;
+    const names = (await node.listDatabases("stale")).map(({ name }) => name);
+    const others = node.hasFleetStore()
+      ? used.filter((name) => !names.includes(name) && !isSystemSchema(name))
+      : [];
+    for (const name of new Set(others)) {
+      try {
+        await node.describeDatabase(name);
+        names.splice(names.findLastIndex((each) => each < name) + 1, 0, name);
+      } catch (error) {
+        // A client that has selected no database must not depend on the cluster of the default one.
+        if (!(error instanceof NodeError) || (error.retry === "safe" && name !== DATABASE_DEFAULT)) {
+          throw error;
+        }
+      }
+    }
+    return names;
   }
 
   /** Adds a warning if other clusters may have databases that the query would match. */

@@ -1,0 +1,45 @@
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import { ADMIN, type Credential, type Principal } from "../../common/principal.ts";
+import type { ClientRelay } from "../access/access.ts";
+import { OwnerSettings } from "./owner_settings.ts";
+import type { OpenPorts } from "./relayed_callers.ts";
+import { type RelayedCallsDeps, relayingNode } from "./relayed_calls.ts";
+import { RelayRoutes, type RouteDeps } from "./relay_routes.ts";
+
+/** A token file holds a few tokens during a rotation. */
+const ADMIN_NODES_MAX = 8;
+
+/** Serves other clusters' databases to this node's clients. It exists only with `--fleet`. */
+export class Relay implements ClientRelay {
+  readonly settings: OwnerSettings;
+  readonly #deps: RelayedCallsDeps;
+  readonly #openPorts: OpenPorts;
+  /** MySQL connections that have the same node share their table definitions, as the admin's do outside a fleet. */
+  readonly #adminNodes = new RecentMap<string, NodeService>(ADMIN_NODES_MAX);
+
+  constructor(deps: RouteDeps & { readonly node: NodeService; readonly openPorts: OpenPorts }) {
+    this.#deps = { node: deps.node, clock: deps.clock, routes: new RelayRoutes(deps) };
+    this.#openPorts = deps.openPorts;
+    this.settings = new OwnerSettings(this.#deps);
+  }
+
+  anonymous(protocol: string): Credential {
+    return { kind: "none", protocol, isLocal: this.#openPorts.get(protocol) === "local" };
+  }
+
+  nodeFor(principal: Principal): NodeService {
+    const { id, credential } = principal;
+    const isShared = id === ADMIN.id &&
+      (credential?.kind === "password" || (credential?.kind === "none" && credential.protocol === "mysql"));
+    if (!isShared) return relayingNode(this.#deps, principal);
+    const key = JSON.stringify(credential);
+    const node = this.#adminNodes.get(key) ?? relayingNode(this.#deps, { credential });
+    this.#adminNodes.set(key, node);
+    return node;
+  }
+
+  close(): void {
+    this.#deps.routes.close();
+  }
+}

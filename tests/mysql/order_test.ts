@@ -1,6 +1,7 @@
 /** Tests that text sorts by its declared collation. The expected orders come from MySQL 8. */
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { SeededRandom } from "../support/seeded_random.ts";
 import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
@@ -95,4 +96,59 @@ Deno.test("the recorded order has a fixed format that stock SQLite accepts", asy
   using database = new DatabaseSync(":memory:");
   database.exec(`${golden} INSERT INTO t VALUES ('a', 'b')`);
   strictEqual(database.prepare("SELECT b FROM t WHERE a = 'A'").get()!.b, "b");
+});
+
+Deno.test("an index serves the first rows and the extremes, and returns what a sort returns for any text", async () => {
+  const random = new SeededRandom(1);
+  const pieces = [..."aAzZ09 -_#@[`{~\t\0\x7féÉßæ\u0301ж😀", "a-b"];
+  const newKey = (): string =>
+    Array.from({ length: random.integer(0, 3) }, () => random.pick(pieces)).join("");
+  await withClient(async (client) => {
+    for (const charset of ["utf8mb4", "utf8mb3", "latin1"]) {
+      await client.run(
+        `CREATE TABLE t (id INT PRIMARY KEY, type INT, k VARCHAR(9), KEY (k), KEY (type, k)) CHARSET ${charset}`,
+        "CREATE TABLE plain LIKE t",
+        "ALTER TABLE plain DROP KEY k, DROP KEY type",
+      );
+      const keys = Array.from({ length: 150 }, (_, id) => id < 3 ? null : newKey());
+      await client.execute(`INSERT INTO t VALUES ${keys.map((_, id) => `(${id}, ${id % 2}, ?)`)}`, keys);
+      await client.run("INSERT INTO plain SELECT * FROM t");
+      for (
+        const form of [
+          "SELECT * FROM $ ORDER BY k LIMIT ? OFFSET 2",
+          "SELECT id, k AS name FROM $ x WHERE x.k > ? ORDER BY name, id DESC LIMIT ?",
+          "SELECT id FROM $ WHERE type = 1 AND ? >= k ORDER BY k DESC, id LIMIT ?",
+          "SELECT LOWER((SELECT MAX(k) FROM $ WHERE k BETWEEN ? AND ?))",
+        ]
+      ) {
+        for (let round = 0; round < 12; round++) {
+          const values = [...form.matchAll(/(LIMIT )?\?/g)].map(([, limit]) =>
+            limit ? BigInt(random.integer(0, 40)) : newKey()
+          );
+          const [indexed, sorted] = [form.replace("$", "t"), form.replace("$", "plain")];
+          const expected = await client.execute(sorted, values);
+          ok("rows" in expected);
+          const actual = await client.execute(indexed, values);
+          deepStrictEqual(
+            "rows" in actual && actual.rows,
+            expected.rows,
+            `${indexed} ${JSON.stringify(values.map(String))}`,
+          );
+        }
+      }
+      for (
+        const sql of [
+          "SELECT * FROM t WHERE k > 'a-b' ORDER BY k LIMIT 10",
+          "SELECT MIN(k) FROM t WHERE type = 1",
+        ]
+      ) {
+        // The statement itself reads only the candidates.
+        const [[, , , , type, , key] = []] = (await client.rows(`EXPLAIN ${sql}`)).filter((row) =>
+          row[2] === "t"
+        );
+        strictEqual(key, "PRIMARY", `${sql}: ${type}`);
+      }
+      await client.run("DROP TABLE t, plain");
+    }
+  });
 });

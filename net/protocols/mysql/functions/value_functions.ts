@@ -33,6 +33,7 @@ import {
   nextSpellings,
   rangeStart,
 } from "../values/collation.ts";
+import { misplacedRanges } from "../values/misplaced_ranges.ts";
 
 const TYPES_MAX = 200;
 /** Caches parsed type arguments, because a statement passes the same types for every row. */
@@ -197,6 +198,11 @@ export const VALUE_FUNCTIONS: Functions = {
   misplaced_general_code: strict(
     3,
     ([low, high, at]) => misplacedGeneralCode(textOf(low), textOf(high), wholeOf(at)),
+  ),
+  misplaced_ranges: lenient(
+    4,
+    ([order, above, next, below]) =>
+      misplacedRanges(order === "unicode" ? order : "general", above, next, below),
   ),
   reject_null: strict(1, ([column]) => {
     throw nullRejected(textOf(column));

@@ -128,14 +128,20 @@ function comparison({ ranks, keyOf }: Weights): AddedCollation["compare"] {
   };
 }
 
+const UNICODE = unicodeWeights(`${PUNCTUATION}0123456789`);
+const GENERAL = simpleWeights(generalWeight);
+/** The weights of the ASCII characters in the default order, and in every `TextOrder`. */
+export const ASCII_RANKS: Readonly<Record<"unicode" | "general", Uint8Array>> = {
+  unicode: UNICODE.ranks,
+  general: GENERAL.ranks,
+};
+
 /** Sorts ASCII strings like SQLite's NOCASE. */
 export const compareWithoutCase: AddedCollation["compare"] = comparison(unicodeWeights(""));
 /** Sorts punctuation like MySQL 8. */
-export const compareAsUnicode: AddedCollation["compare"] = comparison(
-  unicodeWeights(`${PUNCTUATION}0123456789`),
-);
+export const compareAsUnicode: AddedCollation["compare"] = comparison(UNICODE);
 /** Sorts like `utf8mb4_general_ci`. */
-export const compareAsGeneral: AddedCollation["compare"] = comparison(simpleWeights(generalWeight));
+export const compareAsGeneral: AddedCollation["compare"] = comparison(GENERAL);
 /** Sorts like `latin1_swedish_ci`. */
 export const compareAsLatin1: AddedCollation["compare"] = comparison(simpleWeights(latin1Weight));
 

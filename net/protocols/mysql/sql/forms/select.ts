@@ -12,8 +12,9 @@ import { call, type Expression, operator } from "../grammar/expression_tree.ts";
 import { unexpected } from "../grammar/expressions.ts";
 import type { Token } from "../grammar/statement.ts";
 import { inBackticks, keyOf } from "../literals.ts";
-import { settingOf } from "../setting_effects.ts";
+import { hasWord, settingOf } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { type FirstRows, firstRowsCondition } from "./first_rows.ts";
 import { fromText } from "./from.ts";
 import { type Clauses as GroupingClauses, requireFullGrouping } from "./full_grouping.ts";
 import type { Query, QueryUse } from "./query.ts";
@@ -70,14 +71,10 @@ export function selectOf(
       filter = filter === undefined ? kept : infix(BOOLEAN, filter, "AND", kept, Level.and);
       kept = undefined;
     }
+    if (!isDual && !isDistinct) filter = throughIndex(writer, clauses, tables, ordering, limit) ?? filter;
     const rest = tables + (filter ? ` WHERE ${filter.sql}` : "") + (groups?.text ?? "") +
       (kept ? ` HAVING ${kept.sql}` : "") + windows;
-    // Without ORDER BY, a full-text search returns the most relevant rows first.
-    const isRanked = scope.relevance !== undefined && where?.body.every(({ word }) =>
-          word !== "OR"
-        ) === true &&
-      !(order || group || scope.hasAggregate || isOperand) && (use === "result" || limit !== "");
-    const ranking = isRanked ? ` ORDER BY ${scope.relevance!().sql} DESC` : "";
+    const ranking = !isOperand && (use === "result" || limit !== "") ? rankingText(scope, clauses) : "";
     const isMerged = use === "table" &&
       !(isDual || isDistinct || scope.hasAggregate || group || having || limit);
     return {
@@ -98,6 +95,45 @@ export function selectOf(
       },
     };
   });
+}
+
+/** Without ORDER BY, a full-text search returns the most relevant rows first. */
+function rankingText({ relevance, hasAggregate }: Scope, clauses: readonly Clause[]): string {
+  if (relevance === undefined || hasAggregate) return "";
+  const [, , where, group, , , order] = inOrder(clauses);
+  const isRanked = !(order || group) && where?.body.every(({ word }) => word !== "OR") === true;
+  return isRanked ? ` ORDER BY ${relevance().sql} DESC` : "";
+}
+
+/** Returns a replacement for the WHERE clause if the query needs only the first rows in the order of a text index. */
+function throughIndex(
+  writer: SqlWriter,
+  clauses: readonly Clause[],
+  tables: string,
+  ordering: OrderClause,
+  limit: string,
+): Value | undefined {
+  const { hasAggregate, relevance } = writer.scope;
+  if (!hasAggregate && limit === "") return undefined;
+  const [select, from, where, group, having] = inOrder(clauses);
+  const keys = hasAggregate ? extremeKey(writer, select!.body) : ordering.values;
+  if (keys === undefined || group || having || relevance || hasWord(select!.body, /^OVER$/)) return undefined;
+  return firstRowsCondition(writer, {
+    from: from!.body,
+    tables,
+    where: where?.body,
+    keys,
+    limit: hasAggregate ? undefined : limit,
+  });
+}
+
+/** Returns the sort key whose first value is the result, if the select list is only MIN or MAX of a column. */
+function extremeKey(writer: SqlWriter, list: Tokens): FirstRows["keys"] | undefined {
+  if (!/^M(?:IN|AX)$/.test(list[0]!.word) || listOf(list).length > 1) return undefined;
+  const [node] = writer.parser.leading(list);
+  const [argument, other] = node.kind === "call" && node.filter === undefined ? node.values : [];
+  if (argument?.kind !== "column" || other !== undefined) return undefined;
+  return [{ value: compile(writer, argument), direction: list[0]!.word === "MAX" ? " DESC" : "" }];
 }
 
 /** Returns the clauses that ONLY_FULL_GROUP_BY applies to. MySQL first removes those that have no effect. */
@@ -220,6 +256,8 @@ interface OrderClause {
   readonly text: string;
   /** Whether all keys are result columns. */
   readonly isByResults: boolean;
+  /** The sorted values, if all of them are columns or results. */
+  readonly values?: FirstRows["keys"] | undefined;
   /** Returns the clause for a query that converts these results. The rows must sort by the original values. */
   after(converted: ReadonlySet<Value>): string;
 }
@@ -264,7 +302,8 @@ export function orderingText(
   };
   const keys = writer.parser.orderings(order.body).map(({ expression, direction }) => {
     const result = resultOf(expression, positioned, byName);
-    return { sql: keyText(expression, result), direction, value: result?.value };
+    const sorted = result?.value ?? (expression.kind === "column" ? compile(writer, expression) : undefined);
+    return { sql: keyText(expression, result), direction, value: result?.value, sorted };
   });
   const after: OrderClause["after"] = (converted) => {
     const texts = keys.map(({ sql, direction, value }) => {
@@ -274,7 +313,15 @@ export function orderingText(
     });
     return ` ORDER BY ${texts.join(", ")}`;
   };
-  return { text: after(new Set()), isByResults, after };
+  const values = keys.flatMap(({ sorted, direction }) =>
+    sorted === undefined ? [] : [{ value: sorted, direction }]
+  );
+  return {
+    text: after(new Set()),
+    isByResults,
+    after,
+    values: values.length === keys.length ? values : undefined,
+  };
 }
 
 function resultOf(

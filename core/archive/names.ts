@@ -75,6 +75,11 @@ export function parseProgressName(name: string): number | undefined {
  */
 export const OWNERS_PREFIX = "_walraft/owners/";
 
+/** The name of a temporary object that tests the store's conditional writes. */
+export function probeName(id: string): string {
+  return `_walraft/probes/${id}`;
+}
+
 export function ownerName(number: number): string {
   return `${OWNERS_PREFIX}${String(number).padStart(8, "0")}`;
 }

@@ -6,10 +6,11 @@ import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 import { crc32 } from "../codec/crc32.ts";
 import type { HistoryMark } from "./history/own_history.ts";
 import { HEADER_BYTES } from "./ltx/header.ts";
-import { ownerName, OWNERS_PREFIX, parseOwnerName } from "./names.ts";
+import { ownerName, OWNERS_PREFIX, parseOwnerName, probeName } from "./names.ts";
 import type { ObjectStore } from "./object_store.ts";
 import { isMark, isWriter, type Writer } from "./progress.ts";
 import { findNewest } from "./write/newest_file.ts";
+import { isWriteOnce } from "./write_once_probe.ts";
 
 /** An owner note. The cluster named in the latest note owns the archive. */
 export interface Owner {
@@ -38,6 +39,8 @@ const VERSION = 1;
  * may hold millions of unrelated objects.
  */
 const LOOKED_AT_MAX = 100;
+/** Each probe takes six requests, which delay the archive's first upload. */
+const PROBE_COUNT = 2;
 
 /** Returns the hash that identifies a cluster in file headers. */
 export function clusterHashOf(clusterId: string): number {
@@ -60,13 +63,19 @@ export async function acquireArchive(
   const isFree = seen === undefined
     ? await isUnowned(store, clusterId)
     : isSuccessor(clusterId, seen.clusterId);
+  const probes = Array.from({ length: PROBE_COUNT }, (_, at) => probeName(`${clusterId}-${timeMs}-${at}`));
+  if (isFree && !await isWriteOnce(store, probes, timeMs)) throw overwrites(store);
   const owner = isFree ? await follow(store, seen, clusterId, timeMs) : seen;
   if (owner?.clusterId !== clusterId) throw notOwned(store, owner);
   if (await keepsNames(store, owner)) return owner;
-  throw new NodeError(
+  throw overwrites(store);
+}
+
+function overwrites({ name }: ObjectStore): NodeError {
+  return new NodeError(
     "archive_failed",
-    `${store.name} overwrites existing objects despite If-None-Match: *, so successive leaders could destroy ` +
-      "the archive; use a store that supports conditional writes",
+    `${name} overwrites existing objects despite If-None-Match: *, so successive leaders could destroy ` +
+      "the archive; use a store that supports atomic conditional writes",
   );
 }
 

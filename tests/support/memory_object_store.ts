@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../../core/archive/object_store.ts";
 
-interface StoredObject {
+export interface StoredObject {
   readonly bytes: Uint8Array;
   readonly writtenMs: Milliseconds;
 }
@@ -56,5 +56,15 @@ export class MemoryObjectStore implements ObjectStore {
     this.requests.push(`remove ${names.join(" ")}`);
     for (const name of names) this.objects.delete(name);
     return Promise.resolve();
+  }
+}
+
+/** Checks a write's condition when the request arrives, and stores the object later. */
+export class RacingStore extends MemoryObjectStore {
+  override async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+    if (this.objects.has(name)) return false;
+    const bytes = new Uint8Array(Buffer.concat(await Array.fromAsync(chunks)));
+    this.objects.set(name, { bytes, writtenMs: timeMs });
+    return true;
   }
 }

@@ -51,7 +51,7 @@ export class MockAws implements AsyncDisposable {
     if (path.startsWith("/bucket")) {
       this.bucketRequests.push(request);
       if (this.revoked.has(signer ?? "")) return MockAws.error(400, "ExpiredToken", "The token has expired");
-      if (method === "GET" && path !== "/bucket") return new Response(null, { status: 404 });
+      if (method === "GET" && path !== "/bucket") return MockAws.error(404, "NoSuchKey", "No such key");
       return new Response("<ListBucketResult></ListBucketResult>");
     }
     this.requests.push(request);

@@ -52,6 +52,7 @@ export class Rejection extends Error {
   }
 }
 
+const ABSENT_CODES: ReadonlySet<string> = new Set(["NoSuchKey", "NoSuchUpload"]);
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** S3 sends `RequestTimeout` with status 400 when the request body arrived too slowly. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
@@ -128,7 +129,8 @@ export class S3Requests {
     const text = isDone ? "" : decoder.decode(body.subarray(0, ERROR_BYTES_MAX));
     const error = readError(text);
     const code = error?.code ?? "";
-    const isExpected = request.accepts?.includes(status) && code !== "NoSuchBucket";
+    // A proxy's own 404 page does not mean that the object is absent.
+    const isExpected = request.accepts?.includes(status) && (status !== 404 || ABSENT_CODES.has(code));
     if (status < 300 && error === undefined || isExpected) return result;
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
     if (status !== 403 && region !== undefined && region !== signedRegion) {

@@ -322,3 +322,11 @@ Deno.test("S3Store cancels in-flight requests when the node stops", async () => 
   await assert.rejects(store.get("shop/0000/1.ltx"), { message: "the node stops" });
   assert.equal(fixture.asked.length, 1);
 });
+
+Deno.test("S3Store takes a 404 for a missing object only if the store says so", async () => {
+  await using fixture = scripted(({ path }) =>
+    path.endsWith("missing") ? rejection(404, "NoSuchKey") : new Response("page not found", { status: 404 })
+  );
+  assert.equal(await fixture.store.get("missing"), undefined);
+  await assert.rejects(fixture.store.get("proxied"), { code: "archive_failed", message: /returned 404/ });
+});

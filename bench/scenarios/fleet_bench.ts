@@ -137,6 +137,8 @@ async function abandonedRows(fleet: ProcessFleet): Promise<ScenarioRow[]> {
     source,
     target,
     copySettings: () => Promise.resolve(),
+    // A mover that is gone sends no pings.
+    clock: { after: () => () => {} },
   };
   await Promise.race([sealed.promise, moveDatabase(plan)]);
   const startMs = performance.now();

@@ -26,10 +26,18 @@ export class NoState extends NodeError {
    * its files are expired, corrupt or missing, or a clock jump hides it.
    */
   readonly reason: "never" | "dropped" | "later" | "lost";
+  /** The last state before the drop, if the archive still has it. */
+  readonly lastState: LtxHeader | undefined;
 
-  constructor(code: "database_not_found" | "view_expired", reason: NoState["reason"], message: string) {
+  constructor(
+    code: "database_not_found" | "view_expired",
+    reason: NoState["reason"],
+    message: string,
+    lastState?: LtxHeader,
+  ) {
     super(code, message);
     this.reason = reason;
+    this.lastState = lastState;
   }
 }
 
@@ -223,6 +231,7 @@ export class StateSearch {
       this.isOlder(state, asOf) ? "lost" : "dropped",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is from ${timeText(state.timeMs)}`,
+      state,
     );
   }
 

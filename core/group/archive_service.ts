@@ -1,6 +1,7 @@
 import type { ArchiveMemory } from "../archive/history/archive_memory.ts";
 import { foreignFiles, type IsForeign } from "../archive/history/foreign_files.ts";
 import { reacquireArchive, readOwner, takeOverArchive } from "../archive/owners.ts";
+import { isSuccessor } from "../base/history/cluster_lineage.ts";
 import { Archiver } from "../archive/write/archiver.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -103,6 +104,13 @@ export class ArchiveService {
       await foreignFiles(archive.store, clusterId, this.#record.memory.history);
   }
 
+  /** Returns the ID of the archive's owner, if that is neither this cluster nor one that it was recovered from. */
+  async otherOwner(): Promise<string | undefined> {
+    const { archive, clusterId } = this.#deps;
+    const owner = archive && (await readOwner(archive.store))?.clusterId;
+    return owner === undefined || owner === clusterId || isSuccessor(clusterId, owner) ? undefined : owner;
+  }
+
   /**
    * See `NodeService.takeOverArchive`.
    * @returns whether this cluster continues the archive
@@ -118,7 +126,9 @@ export class ArchiveService {
       if (this.status?.hasConflict === true && (await readOwner(store))?.clusterId === clusterId) {
         return false;
       }
-      return await takeOverArchive(store, fingerprint, clusterId, clock.wallMs());
+      const isTaken = await takeOverArchive(store, fingerprint, clusterId, clock.wallMs());
+      if (isTaken) this.archiver?.retry();
+      return isTaken;
     }
     await this.#catchUp(Infinity);
     if (this.status?.problem === undefined) return true;

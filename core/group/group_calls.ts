@@ -140,6 +140,8 @@ export interface GroupMethods extends WriteMethods {
     request: { step: FleetStep; request: FleetSteps[FleetStep]["request"] };
     response: FleetSteps[FleetStep]["response"];
   };
+  /** Carries the steps that version 0.7 lacks, so that such a leader rejects them. */
+  fleet_step_since_0_8: GroupMethods["fleet_step"];
   fleet_view: { request: Record<string, never>; response: FleetView | null };
   /** Returns null if the owner changed during the call. */
   fleet_locate: { request: { name: string }; response: Location | null };

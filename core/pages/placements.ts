@@ -28,6 +28,10 @@ export interface FleetMembership {
   readonly roster: Roster;
   /** An unfinished change, during which the cluster serves no databases. */
   readonly change?: "leaving" | "replacing" | undefined;
+  /** The number of the cluster's last mark in the store. A store without that mark has gone back in time. */
+  readonly mark?: number | undefined;
+  /** Set while the cluster may still lack databases that a restore will bring back. */
+  readonly isRestoring?: true | undefined;
 }
 
 /** The move that brought a database to its cluster. */
@@ -52,6 +56,8 @@ export interface Placement {
   readonly arrival?: Arrival | undefined;
   /** The staged copy of an arriving database. */
   readonly databaseId?: DatabaseId | undefined;
+  /** Set if the name had never had a database when it was handed over. */
+  readonly isUnused?: true | undefined;
 }
 
 /** The content of a fleet entry, and also the fleet's part of a catalog. */
@@ -198,7 +204,7 @@ function namesIn(entries: readonly Version<FleetChange>[]): Set<string> {
   return new Set(entries.flatMap(({ value }) => value.placements ?? []).map(({ name }) => name));
 }
 
-export function isPending(placement: Placement | undefined): boolean {
+export function isPending(placement: Pick<Placement, "state"> | undefined): boolean {
   return placement?.state === "sealed" || placement?.state === "arriving";
 }
 

@@ -2,6 +2,7 @@
 import type { Milliseconds, PageNumber } from "../base/ids.ts";
 import type { NameRange } from "../base/names/name_range.ts";
 import type { Arrival, FleetCluster, Placement } from "../pages/placements.ts";
+import type { Statement } from "../sql/values.ts";
 
 export type { Arrival, FleetCluster };
 
@@ -39,6 +40,8 @@ export interface FleetView {
   readonly problem?: string | undefined;
   /** Set if this cluster lacks a database that was moved to it. */
   readonly hasLost?: true;
+  /** Set if this cluster may lack databases and tokens until a restore ends. */
+  readonly isRestoring?: true;
 }
 
 /**
@@ -68,6 +71,17 @@ export interface NamedCluster {
 /** `move` is a random ID for one attempt to move a database. */
 interface OfMove {
   readonly move: string;
+}
+
+/** `repair` is a random ID for one run of `walraft fleet repair`. */
+interface OfRepair {
+  readonly repair: string;
+}
+
+/** What one cluster knows about a name. A name without a placement is `here` in epoch 0. */
+export interface Holding extends Pick<Placement, "name" | "state" | "epoch" | "cluster"> {
+  /** Whether the cluster has a visible database with the name, which may be an old copy. */
+  readonly hasDatabase: boolean;
 }
 
 /** Up to 1 MiB of pages. */
@@ -115,9 +129,36 @@ export interface FleetSteps {
   advertise: Step<Pick<NamedCluster, "urls">>;
   /** Removes this cluster if it is empty, or another one that never finished joining. */
   leave: Step<Pick<NamedCluster, "cluster">>;
-  /** Makes this empty or recovered cluster take the place of one whose nodes are all stopped. */
-  replace: Step<NamedCluster>;
-  unfinished: Step<Empty, { readonly moves: readonly UnfinishedMove[] }>;
+  /**
+   * Makes this empty or recovered cluster take the place of one whose nodes are all stopped. With `restores`, an
+   * empty cluster counts as being restored from the start.
+   */
+  replace: Step<NamedCluster & { readonly restores?: boolean | undefined }>;
+  /** Records that a restore of this cluster has begun or ended. */
+  restoring: Step<{ readonly isRestoring: boolean }>;
+  unfinished: Step<Empty, { readonly moves: readonly UnfinishedMove[]; readonly isRestoring?: true }>;
+  /** Gives a name without a database to another cluster. With `ifUnused`, the name of a dropped database stays. */
+  hand_over: Step<{ readonly name: string; readonly to: string; readonly ifUnused: boolean }>;
+
+  // A repair of the store, in this order.
+  /** Writes the missing revisions of the list of clusters, and returns the newest. */
+  restore_rosters: Step<Empty, { readonly clusters: readonly FleetCluster[] }>;
+  /** Raises an alarm, which stops all clusters from creating and moving databases. */
+  begin_repair: Step<OfRepair>;
+  /** Returns the next names in order, or none after the last. */
+  inventory: Step<OfRepair & { readonly after?: string | undefined }, { readonly names: readonly Holding[] }>;
+  /** Ends the pending move of an epoch, with `cluster` as the owner. */
+  conclude: Step<OfRepair & Pick<Placement, "name" | "epoch" | "cluster">>;
+  /** Writes this cluster's knowledge of the names to the store. An owner continues in `epoch` or later. */
+  rebuild: Step<
+    OfRepair & { readonly names: readonly Pick<Placement, "name" | "epoch">[] },
+    { readonly written: number }
+  >;
+  /** Gives up a name without a database, after another cluster has rebuilt its records. */
+  yield: Step<OfRepair & { readonly name: string }>;
+  /** Every cluster must run this step before any runs `end_repair`. */
+  accept_repair: Step<OfRepair>;
+  end_repair: Step<OfRepair>;
 
   // The source of a move.
   /** Ends any earlier attempt to move the database. All further steps use the `move` of the response. */
@@ -138,9 +179,21 @@ export interface FleetSteps {
   /** Drops the old copy of a database that has moved, unless `unfinished` would now report another epoch. */
   release: Step<{ readonly name: string; readonly epoch: number }>;
 
-  // The target of a move. `stage` takes the response to `open`.
+  // The target of a move.
+  /** Fails unless the cluster can store and archive databases of this total size. */
+  vet: Step<{ readonly bytes: number }>;
+  /** Takes the response to `open`. Release 0.7 returns no `receipt`, and has no step `settings`. */
   stage: Step<
-    { readonly name: string; readonly to: string } & FleetSteps["open"]["response"]
+    { readonly name: string; readonly to: string } & FleetSteps["open"]["response"],
+    { readonly receipt?: string }
+  >;
+  /** Changes the settings database in one transaction. The changes of an attempt are numbered from 0. */
+  settings: Step<
+    OfMove & {
+      readonly receipt: string;
+      readonly sequence: number;
+      readonly statements: readonly Statement[];
+    }
   >;
   /** Stores a chunk and verifies it. Chunks are numbered from 0 across all rounds. */
   store: Step<OfMove & PageChunk & { readonly sequence: number }>;
@@ -151,6 +204,7 @@ export interface FleetSteps {
       readonly epoch: number;
       readonly count: number;
       readonly chunks: number;
+      readonly receipt?: string | undefined;
     },
     Pick<Placement, "state" | "epoch">
   >;
@@ -171,6 +225,8 @@ export interface FleetSteps {
   >;
   /** Applies the outcome of a move. With `abort`, a source that finds no outcome keeps the database. */
   settle: Step<{ readonly name: string; readonly abort: boolean }, Pick<Placement, "state" | "epoch">>;
+  /** Shows that the mover is alive, and fails if the attempt has ended. */
+  ping: Step<OfMove & { readonly name: string }>;
   /** Ends an attempt, and drops its copy unless that has arrived. */
   close: Step<OfMove>;
 }

@@ -263,6 +263,15 @@ export class Client {
     options: CreateDatabaseOptions = {},
   ): Promise<{ created: boolean; index: number }> {
     checkOptions("createDatabase", options);
+    return await this.#create(name, options, true);
+  }
+
+  /** @param mayTakeName whether to fetch the name from another cluster of the fleet that has no database with it */
+  async #create(
+    name: string,
+    options: CreateDatabaseOptions,
+    mayTakeName: boolean,
+  ): Promise<{ created: boolean; index: number }> {
     const { from, ifNotExists = false } = options;
     const hasKey = from !== undefined && this.#defaults.idempotencyKeys;
     const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
@@ -276,9 +285,15 @@ export class Client {
       if (!isWalraftError(error, "database_exists")) throw error;
       // Another cluster owns the name, but may have dropped the database.
       if (from !== undefined && error.details.cluster !== undefined && !this.#runner.router.isPinned) {
-        await this.describeDatabase(name, options).catch((failure) => {
-          throw isWalraftError(failure, "database_not_found") ? templateElsewhere(error, from) : failure;
-        });
+        const exists = await this.describeDatabase(name, options).catch((failure) =>
+          isWalraftError(failure, "database_not_found") ? false : Promise.reject(failure)
+        );
+        if (!exists) {
+          const isTaken = mayTakeName &&
+            await this.#runner.router.handOver(name, from, this.#limitsOf(options));
+          if (!isTaken) throw templateElsewhere(error, from);
+          return await this.#create(name, options, false);
+        }
       }
       if (!ifNotExists) throw error;
       return { created: false, index: this.#runner.seenIndexOf(name) };

@@ -1,5 +1,8 @@
 /** Tests the commands that replace, restore and recover a cluster of a fleet. */
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { SystemClock } from "../../core/host/system_clock.ts";
+import { SystemRandom } from "../../core/host/system_random.ts";
+import { openStore } from "../../net/common/object_stores/open_store.ts";
 import { isMinioMissing, Minio } from "../support/minio.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 import { ProcessFleet, QUICK_ELECTION } from "./process_fleet.ts";
@@ -44,12 +47,17 @@ Deno.test("a lost cluster is replaced from its archive", { ignore: isMinioMissin
   const grants = [{ database: "*", right: "write" }] as const;
   const [kept, revoked] = await Promise.all([0, 1].map(() => fleet.client("a").createToken({ grants })));
   for (const name of ["stayed", "gone"]) await add(fleet, "a", name, "first");
-  await add(fleet, "b", "came", "first");
-  await fleet.ok("a", "move", "came", "--to", "a");
+  for (const name of ["came", "erased"]) await add(fleet, "b", name, "first");
+  await fleet.ok("a", "move", "came,erased", "--to", "a");
+  // Release 0.7 records a drop only in the archive.
+  await fleet.client("a").dropDatabase("erased");
   await add(fleet, "a", "came", "second");
   await untilArchived(fleet, "a");
   await fleet.ok("a", "move", "gone", "--to", "b");
 
+  const sources = { variable: (name: string) => minio.environment[name], readFile: () => undefined };
+  const store = openStore(fleet.store, { clock: new SystemClock(), random: new SystemRandom() }, sources);
+  await store.remove(await Array.fromAsync(store.list("drops/"), ({ name }) => name));
   const [lost] = fleet.cluster("a").nodes;
   await fleet.add("a", 1);
   match(await fleet.fails("a", ...REPLACE), /it still responds at http/);
@@ -61,7 +69,13 @@ Deno.test("a lost cluster is replaced from its archive", { ignore: isMinioMissin
   for (let run = 0; run < 2; run++) match(await fleet.ok("a", ...REPLACE), /Now restore/);
 
   // Applications have no access yet, and the restore reports a write by an admin.
-  await rejects(valuesIn(fleet, "a", "stayed", kept!.token), { code: "unauthorized" });
+  const application = fleet.client("a", { token: kept!.token, attemptsMax: 1 });
+  await rejects(application.database("stayed").query("SELECT 1"), { code: "fleet_unavailable" });
+  match(
+    await fleet.fails("b", "backup", "--all", `${fleet.directory}/files`, "--timeout", "1s"),
+    /being restored/,
+  );
+  match(await fleet.fails("b", "move", "*", "--to", "b"), /cluster a is being restored/);
   equal((await fleet.client("a").locate("came")).state, "lost");
   await add(fleet, "a", "stayed", "early");
   match(await fleet.fails("a", ...restore), /Cannot restore stayed: it already exists/);
@@ -140,7 +154,9 @@ Deno.test("a store that ignores If-None-Match can neither start a fleet nor admi
     const [{ pathname, search }, body] = [new URL(request.url), await request.bytes()];
     if (search !== "") return new Response("<ListBucketResult></ListBucketResult>");
     const stored = objects.get(pathname);
-    if (request.method === "GET") return new Response(stored, { status: stored === undefined ? 404 : 200 });
+    if (request.method === "GET") {
+      return new Response(stored ?? "<Error><Code>NoSuchKey</Code></Error>", { status: stored ? 200 : 404 });
+    }
     if (checksCondition && stored !== undefined) return new Response(null, { status: 412 });
     objects.set(pathname, body);
     return new Response();

@@ -100,3 +100,31 @@ Deno.test("the origin file of a fleet's backup stays readable", async () => {
   strictEqual(origin?.clusterId, ROSTER.clusters[0]!.clusterId);
   deepStrictEqual(origin.stateOf("Shop"), { index: ARRIVAL.index, timeMs: WALL_MS });
 });
+
+Deno.test("marks, alarms, drops and flagged owner records keep their names and contents", async () => {
+  const memory = new MemoryObjectStore();
+  const store = new FleetStore(memory, { wallMs: () => WALL_MS });
+  await store.addMark("a", 7);
+  for (const id of ["0a1b", "2c3d"]) {
+    await store.addAlarm(id, { cluster: "a", reason: "a repair is unfinished" });
+  }
+  await store.closeAlarm("0a1b");
+  await store.addDrop("Shop", ARRIVAL);
+  await store.decide("blog", 1, { cluster: "b", isUnused: true });
+  await store.decide("blog", 2, { cluster: "a", isRebuilt: true });
+  strictEqual(textOf(memory), golden("fleet_repair.txt"));
+  deepStrictEqual(
+    [await store.hasMark("a", 7), await store.openAlarms(), await store.hasDrop("Shop", ARRIVAL)],
+    [true, ["2c3d"], true],
+  );
+});
+
+Deno.test("a fleet entry with a mark, a restore and an unused name keeps its encoding", () => {
+  const change: FleetChange = {
+    membership: { cluster: "b", roster: ROSTER, mark: 7, isRestoring: true },
+    placements: [{ name: "blog", state: "here", epoch: 1, cluster: "b", isUnused: true }],
+  };
+  const bytes = Uint8Array.fromHex(golden("fleet_entry_marked.hex").trim());
+  deepStrictEqual(encodeFleet({ change, wallMs: WALL_MS }), bytes);
+  deepStrictEqual(decodeEntryBody(bytes), { kind: "fleet", wallMs: WALL_MS, change });
+});

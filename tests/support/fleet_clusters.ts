@@ -139,7 +139,9 @@ export class FleetClusters {
   /** Starts a move, without advancing the clock. It copies no settings and leaves the old copy. */
   beginMove(name: string, from: string, to: string, plan: Partial<MovePlan> = {}) {
     const ends = { source: this.steps(from), target: this.steps(to), copySettings: () => Promise.resolve() };
-    return moveDatabase({ name, to, move: `move-${++this.#moveCount}`, ...ends, ...plan });
+    // Without a clock, a mover that waits for a step sends no pings, and so counts as gone.
+    const clock = { after: () => () => {} };
+    return moveDatabase({ name, to, move: `move-${++this.#moveCount}`, ...ends, clock, ...plan });
   }
 
   /** Moves a database, and drops the old copy. */

@@ -1,8 +1,8 @@
 /** The ports of `core/group/fleet` for one node, with real placements and databases but without Raft or SQLite. */
 import { Buffer } from "node:buffer";
 import { NodeError } from "../../core/base/errors.ts";
-import type { FleetDeps } from "../../core/group/fleet/fleet_deps.ts";
-import { FleetStore, type OwnerRecord } from "../../core/group/fleet/fleet_store.ts";
+import type { Completeness, FleetDeps } from "../../core/group/fleet/fleet_deps.ts";
+import { FleetStore, type OwnerRecord, StoreIncomplete } from "../../core/group/fleet/fleet_store.ts";
 import type { FleetReport } from "../../core/group/fleet/startup_check.ts";
 import type { Database, View } from "../../core/pages/database.ts";
 import { encodeFleet } from "../../core/pages/entry_body.ts";
@@ -44,7 +44,20 @@ export class ScriptedFleetNode extends EntryStore {
   readonly known = { current: { members: [{ id: 1 }] }, isSpare: false, httpAddressOf: () => "a:1" };
   /** The other nodes' responses to `fleet_report`. */
   readonly reports = new Map<number, FleetReport>();
-  readonly archive: { archiver?: object } = {};
+  readonly archive: { archiver?: object; status?: { problem?: string }; otherOwner: () => Promise<unknown> } =
+    {
+      otherOwner: () => Promise.resolve(undefined),
+    };
+  /** A test sets `loss` to make the store count as incomplete. */
+  readonly completeness: Completeness & { loss?: string } = {
+    isInDoubt: false,
+    require: () => {
+      const { loss } = this.completeness;
+      return loss === undefined ? Promise.resolve() : Promise.reject(new StoreIncomplete("memory", loss));
+    },
+    decide: (...given) => this.completeness.require().then(() => this.shared.decide(...given)),
+    report: (reason) => new StoreIncomplete("memory", this.completeness.loss = reason),
+  };
   readonly fence = {
     claims: undefined,
     isBeingWritten: (): boolean => false,
@@ -63,6 +76,7 @@ export class ScriptedFleetNode extends EntryStore {
         archive,
         clock,
         clusterId,
+        completeness: this.completeness,
         driver,
         known,
         nodeId: 1,
@@ -78,7 +92,12 @@ export class ScriptedFleetNode extends EntryStore {
       calls: { to: (id: number) => script.call(`report ${id}`).then(() => this.reports.get(id)) },
       reads: this.#reads(),
       pool: this.#pool(),
-      writes: { catalog: this.#catalog(), confirmTip: () => this.#confirmTip() },
+      reserve: { isFull: false },
+      writes: {
+        catalog: this.#catalog(),
+        changeSettings: ([first]: { sql: string }[]) => script.call(`changeSettings ${first!.sql}`),
+        confirmTip: () => this.#confirmTip(),
+      },
       storage: {
         checkpoints: { checkpoint: () => {} },
         install: {

@@ -65,7 +65,10 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^core\/sql\/(.*\/)?(instance_pool|random_tables|soundness|vector_copies)_test\.ts$/, CI_TOGETHER],
   [/^core\/(archive\/.*\/(archiver|daily_check)|host\/executor\/executor_process)_test\.ts$/, CI_TOGETHER],
   [/^net\/client\/(jobs\/pattern_source|procedures\/procedure_types)_test\.ts$/, CI_TOGETHER],
-  [/^net\/(cli\/(cluster\/cluster|process)|protocols\/hrana\/native_clients)_test\.ts$/, CI_TOGETHER],
+  [
+    /^net\/(cli\/(cluster\/cluster|fleet\/repair|process)|protocols\/hrana\/native_clients)_test\.ts$/,
+    CI_TOGETHER,
+  ],
   [/^tests\/mysql\/(large_result|locking|settings|side_effects|wait)_test\.ts$/, CI_TOGETHER],
   [/^tests\/(contracts\/database_contract|scripts\/differential)_test\.ts$/, CI_TOGETHER],
   [/^core\/node\/(rollbacks|changes\/(feed_consumers|held_feed))_test\.ts$/, CI_TOGETHER],

@@ -69,6 +69,11 @@ export class Archiver {
     if (writer === undefined || writer.lease.isDue) void this.#acquireOrRenew(backoff);
   }
 
+  /** Forgets why the archive could not be acquired, and tries again at the next `tick`. */
+  retry(): void {
+    if (this.#writer === undefined) this.stop();
+  }
+
   /** Stops archiving until the next `tick`. */
   stop(): void {
     this.#backoff = undefined;

@@ -17,3 +17,15 @@ export function databaseMoved(
 export function isFenced(error: unknown): error is NodeError {
   return error instanceof NodeError && (error.code === "database_moving" || error.code === "database_moved");
 }
+
+/** Completes a sentence that begins with "the cluster". */
+export function restoringText(cluster: string): string {
+  return `is being restored; finish walraft restore --all, or run walraft fleet join ${cluster} if nothing is left to restore`;
+}
+
+export function twoCopiesText(name: string, clusters: readonly string[]): string {
+  return `Clusters ${
+    clusters.join(" and ")
+  } each have their own database ${name}; back up the copies, drop all but ` +
+    "one (with --url of each cluster), and run walraft fleet repair";
+}

@@ -173,6 +173,8 @@ export const CLUSTER_LIMITS = {
   fleetLookupsMax: 256,
   /** The time that a new leader waits for a running copy of its cluster to reply, before it moves a database. */
   fleetRollCallMs: 3_000,
+  /** The interval at which a leader checks that the fleet's store has not gone back in time. */
+  fleetAuditMs: 10_000,
   /** Databases that a cluster sends at the same time, and also that it receives. Each holds part of the Raft log. */
   movesAtOnceMax: 64,
   /** The time that a move waits for a transaction to release the write lock. New writes wait meanwhile. */

@@ -209,6 +209,10 @@ const FLEETS = {
     "This node cannot connect to a node of another cluster, in order to relay requests.",
   ],
   fleet_copy_running: ["error", "Another running cluster has this cluster's identity."],
+  fleet_store_incomplete: [
+    "error",
+    "The fleet's store has lost objects or is being repaired, so no database can be created or moved.",
+  ],
   fleet_check_failed: [
     "error",
     "At startup, the cluster could not compare its databases with the fleet's store.",

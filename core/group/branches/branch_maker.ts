@@ -71,7 +71,10 @@ export class BranchMaker {
   async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfResponse | null> {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey, isTemplate } = request;
-    if (catalog.fence.claims !== undefined) await catalog.fence.claimSecond(name, deadlineMs);
+    // `#run` claims any other name, after its checks.
+    if (store.placements.at(name) !== undefined || (catalog.fence.claims && !featureGate.areReadByAll)) {
+      await catalog.fence.claimSecond(name, deadlineMs);
+    }
     const { term } = driver;
     this.#requireLeadership(term);
     // A database name cannot contain a colon, so a branch and a copy of a template never share a key.
@@ -115,6 +118,11 @@ export class BranchMaker {
     if (original !== undefined && !quotas.fitsWhole(name, original)) {
       await reads.copied(from, deadlineMs);
       await quotas.requireFit(name, original, deadlineMs);
+    }
+    if (catalog.fence.claims !== undefined) {
+      store.placements.requireServed(from);
+      if (store.findAtTip(from) === undefined) await catalog.notFound(from, deadlineMs);
+      await catalog.fence.claimSecond(name, deadlineMs);
     }
     const pending = isTemplate ? this.#templates.find(store.findAtTip(from)) : undefined;
     if (pending?.isReady === false) await this.#untilCleaned(pending, deadlineMs);

@@ -85,6 +85,14 @@ export class FirstUse {
     return await change();
   }
 
+  /** Whether the name has had a database, as far as the published state shows. */
+  async isUsed(name: string, deadlineMs: Milliseconds): Promise<boolean> {
+    const placement = this.#deps.store.placements.at(name);
+    // A name gets a placement when it changes its owner, which usually means that some cluster has used it.
+    return this.#unrecorded.has(name) || (placement !== undefined && placement.isUnused !== true) ||
+      await this.#countRows(`${USED_NAMES_TABLE} WHERE name = ?`, [name], deadlineMs) > 0;
+  }
+
   /** Call on every tick of the leader. */
   tick(): void {
     const { clock } = this.#deps;
@@ -100,11 +108,17 @@ export class FirstUse {
     if (driver.role === "leader" && store.findAtTip(name) === undefined) {
       // The database is created in the cluster that has the template.
       store.placements.requireServed(from);
-      if (writes.catalog.fence.claims !== undefined) await writes.catalog.fence.claim(name, deadlineMs);
+      const { fence } = writes.catalog;
+      if (fence.claims !== undefined) await fence.claimIfPlaced(name, deadlineMs);
       // Afterward, the published state includes the record of every earlier drop.
       await writes.catalog.confirmTip(deadlineMs);
       await this.#requireAllowed(request, deadlineMs);
       await this.#requireWithinLimits(request, deadlineMs);
+      if (fence.claims !== undefined) {
+        await fence.claim(name, deadlineMs);
+        // The claim can reveal that another cluster has used the name.
+        await this.#requireAllowed(request, deadlineMs);
+      }
       if (driver.term !== term) throw failure(request, "not_leader", "the leader changed; try again");
     }
     const making = branches.make(request, deadlineMs);
@@ -120,13 +134,11 @@ export class FirstUse {
     const { store, versions } = this.#deps;
     const { name, from } = request;
     // The restore would mistake a new database for one that it has already restored.
-    if (await this.#countRows("unfinished_restores", [], deadlineMs) > 0) {
+    const isRestoring = store.placements.membership()?.isRestoring === true;
+    if (isRestoring || await this.#countRows("unfinished_restores", [], deadlineMs) > 0) {
       throw failure(request, "timeout", "a restore from the archive is unfinished; complete it first");
     }
-    // A name has a placement only if some cluster of the fleet has used it.
-    const isUsed = this.#unrecorded.has(name) || store.placements.at(name) !== undefined ||
-      await this.#countRows(`${USED_NAMES_TABLE} WHERE name = ?`, [name], deadlineMs) > 0;
-    if (isUsed) {
+    if (await this.isUsed(name, deadlineMs)) {
       const message =
         `There is no database ${name}: it was dropped, and only an administrator can recreate it`;
       throw new NodeError("database_not_found", message);

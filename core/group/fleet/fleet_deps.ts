@@ -1,8 +1,10 @@
 import type { ObjectStore } from "../../archive/object_store.ts";
 import { NodeError } from "../../base/errors.ts";
+import { restoringText } from "../../base/failures/move_errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { clusterNamed, type FleetCluster, type FleetMembership } from "../../pages/placements.ts";
 import type { ArchiveService } from "../archive_service.ts";
+import type { FirstUse } from "../branches/first_use.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { ConsumerRetirement } from "../holds/consumer_retirement.ts";
@@ -11,7 +13,7 @@ import type { ReadPath } from "../reads/read_path.ts";
 import type { Storage } from "../storage/storage.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import type { FleetStore } from "./fleet_store.ts";
+import type { FleetStore, OwnerRecord, Ownership, StoreIncomplete } from "./fleet_store.ts";
 
 export interface FleetOptions {
   readonly store: ObjectStore;
@@ -19,23 +21,42 @@ export interface FleetOptions {
   readonly skipsCheck?: boolean;
   /** Replaces `LIMITS.fleetRollCallMs`. */
   readonly rollCallMs?: Milliseconds;
+  /** Replaces `LIMITS.fleetAuditMs`. */
+  readonly auditMs?: Milliseconds;
+}
+
+/** An absent object proves nothing unless the store is complete. `StoreAudit` implements this. */
+export interface Completeness {
+  /** Whether the last check found a loss or an open alarm. */
+  readonly isInDoubt: boolean;
+  /**
+   * Call after a read or write of the store, and before relying on it.
+   * @throws StoreIncomplete
+   */
+  require(): Promise<void>;
+  /** Like `FleetStore.decide`, followed by `require`. */
+  decide(name: string, epoch: number, record: OwnerRecord): Promise<Ownership & { isNew?: true }>;
+  /** Raises an alarm in the background, and returns the error to throw. */
+  report(reason: string): StoreIncomplete;
 }
 
 /** What the components in this directory need from their group. */
 export interface FleetDeps extends
   Pick<
     GroupOptions,
-    "calls" | "clock" | "clusterId" | "events" | "log" | "nodeId" | "pool" | "random" | "store"
+    "calls" | "clock" | "clusterId" | "events" | "log" | "nodeId" | "pool" | "random" | "reserve" | "store"
   > {
   readonly shared: FleetStore;
+  readonly completeness: Completeness;
   readonly driver: Driver;
   readonly known: Pick<KnownMembers, "current" | "httpAddressOf" | "isSpare">;
   readonly reads: ReadPath;
-  readonly writes: Pick<WritePath, "catalog" | "confirmTip">;
+  readonly writes: Pick<WritePath, "catalog" | "changeSettings" | "confirmTip">;
   readonly storage: Pick<Storage, "checkpoints" | "install">;
   readonly systemTables: Pick<SystemTableList, "addFrom">;
   readonly retirement: Pick<ConsumerRetirement, "afterDrop">;
-  readonly archive: Pick<ArchiveService, "archiver">;
+  readonly archive: Pick<ArchiveService, "archiver" | "otherOwner" | "status">;
+  readonly firstUse: Pick<FirstUse, "isUsed">;
 }
 
 export function refusal(action: string, reason: string): NodeError {
@@ -52,6 +73,11 @@ export function requireMembership({ store }: Pick<FleetDeps, "store">, action: s
 /** Returns this cluster's entry in the roster, which may name the cluster that replaced it. */
 export function ownEntry(membership: FleetMembership): FleetCluster {
   return clusterNamed(membership, membership.cluster)!;
+}
+
+/** @throws NodeError if the cluster may own databases that it does not have yet */
+export function requireRestored({ cluster, isRestoring }: FleetMembership, action: string): void {
+  if (isRestoring) throw refusal(action, `cluster ${cluster} ${restoringText(cluster)}`);
 }
 
 /** The mover starts another attempt after this error. */

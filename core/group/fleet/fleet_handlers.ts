@@ -15,10 +15,12 @@ export function fleetHandlers(group: Group): FleetHandlers {
     if (group.fleet !== undefined) return group.fleet;
     throw new NodeError("fleet_refused", `Cannot use a fleet: start node ${nodeId} with --fleet too`);
   };
+  const runStep: FleetHandlers["fleet_step"] = async ({ step, request }, timeoutMs) =>
+    await requireFleet().step(step, request, until(timeoutMs));
   return {
     fleet_report: () => Promise.resolve(group.fleet?.report() ?? { store: null, checked: null }),
-    fleet_step: async ({ step, request }, timeoutMs) =>
-      await requireFleet().step(step, request, until(timeoutMs)),
+    fleet_step: runStep,
+    fleet_step_since_0_8: runStep,
     async fleet_view(_request, timeoutMs) {
       await writes.confirmTip(until(timeoutMs));
       return group.fleet?.view() ?? null;

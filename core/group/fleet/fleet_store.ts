@@ -1,5 +1,6 @@
 /** The write-once objects that the clusters of a fleet share. README.md describes their format. */
 import type { ObjectStore } from "../../archive/object_store.ts";
+import { isWriteOnce } from "../../archive/write_once_probe.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Clock, Random } from "../../base/ports.ts";
 import { messageOf } from "../../base/thrown.ts";
@@ -7,7 +8,13 @@ import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.t
 import type { Arrival, FleetCluster, Roster } from "../../pages/placements.ts";
 
 const VERSION = 1;
+const ROSTERS = "clusters/";
+const CLAIMS = "claims/";
 const MOVES = "moves/";
+const ALARMS = "alarms/";
+const CLOSED = ".closed";
+/** A store that loses the race for one name in two is then detected 99.6% of the time. */
+const PROBE_COUNT = 8;
 const MOVE_OBJECT = /^moves\/([^/]+)\/(\d{8})(\.intent)?$/;
 
 /** Names the owner of a database name in one epoch. */
@@ -15,6 +22,10 @@ export interface OwnerRecord {
   readonly cluster: string;
   /** Set if the epoch began with a completed move. */
   readonly arrival?: Arrival | undefined;
+  /** Set if the previous owner handed over a name that has never had a database. */
+  readonly isUnused?: true | undefined;
+  /** Set if a repair wrote the record without knowing the original, or to overrule earlier records. */
+  readonly isRebuilt?: true | undefined;
 }
 
 export interface Ownership extends OwnerRecord {
@@ -37,6 +48,25 @@ export interface LeaderNote {
   readonly leader: string;
   /** The leader's advertised HTTP address. */
   readonly address: string;
+}
+
+/** Keeps all clusters from creating and moving databases until a repair closes it. */
+export interface Alarm {
+  readonly cluster: string;
+  readonly reason: string;
+}
+
+/** The store responds, but lacks objects that it once had. */
+export class StoreIncomplete extends NodeError {
+  readonly reason: string;
+
+  constructor(store: string, reason: string) {
+    super(
+      "fleet_unavailable",
+      `Cannot use the fleet's store ${store}: ${reason}; check the --fleet option, and run walraft fleet repair`,
+    );
+    this.reason = reason;
+  }
 }
 
 /** Every method rejects with `fleet_unavailable` if the store fails. */
@@ -69,12 +99,26 @@ export class FleetStore {
     // Reading the known revision again detects a store that was emptied or exchanged.
     let newest = await this.#get<Roster>(rosterObject(known?.revision ?? 1));
     if (known !== undefined && newest?.id !== known.id) {
-      throw this.#failure("it does not contain this cluster's fleet; check the --fleet option");
+      throw new StoreIncomplete(this.name, "it does not contain this cluster's fleet");
     }
     for (let next = newest; next !== undefined; next = await this.#get(rosterObject(next.revision + 1))) {
       newest = next;
     }
     return newest;
+  }
+
+  async hasRoster({ id, revision }: Roster): Promise<boolean> {
+    return (await this.#get<Roster>(rosterObject(revision)))?.id === id;
+  }
+
+  rosterRevisions(): Promise<number[]> {
+    return this.#numbersIn(ROSTERS);
+  }
+
+  /** Returns the roster with the highest revision, even if earlier ones are missing. */
+  async lastRoster(): Promise<Roster | undefined> {
+    const revision = (await this.rosterRevisions()).at(-1);
+    return revision === undefined ? undefined : await this.#get(rosterObject(revision));
   }
 
   /** Returns the oldest roster that has a matching cluster. */
@@ -116,6 +160,32 @@ export class FleetStore {
     throw this.#failure(`${ownerObject(name, epoch)} can be neither written nor read`);
   }
 
+  /** Lists the epochs after 0 that have a record, even if earlier ones are missing. */
+  epochsOf(name: string): Promise<number[]> {
+    return this.#numbersIn(`${MOVES}${escapeName(name)}/`);
+  }
+
+  /** Lists the owner records of all names, without reading them. */
+  async *allEpochs(): AsyncGenerator<{ readonly name: string; readonly epoch: number }> {
+    for await (const object of this.#list(CLAIMS)) {
+      yield { name: unescapeName(object.slice(CLAIMS.length)), epoch: 0 };
+    }
+    for await (const object of this.#list(MOVES)) {
+      const [, escaped, digits, intent] = MOVE_OBJECT.exec(object) ?? [];
+      if (escaped === undefined || intent !== undefined) continue;
+      yield { name: unescapeName(escaped), epoch: Number(digits) };
+    }
+  }
+
+  /** Records that the database that a move brought was dropped. */
+  async addDrop(name: string, arrival: Arrival): Promise<void> {
+    await this.#put(dropObject(name, arrival), {});
+  }
+
+  async hasDrop(name: string, arrival: Arrival): Promise<boolean> {
+    return await this.#get(dropObject(name, arrival)) !== undefined;
+  }
+
   /** Announces that the owner may seal the database for this epoch. */
   async announce(name: string, epoch: number): Promise<void> {
     await this.#put(`${ownerObject(name, epoch)}.intent`, {});
@@ -123,33 +193,21 @@ export class FleetStore {
 
   async *movedNames(): AsyncGenerator<MovedName> {
     let last: MovedName | undefined;
-    try {
-      for await (const object of this.#store.list(MOVES)) {
-        const [, escaped, digits, intent] = MOVE_OBJECT.exec(object.name) ?? [];
-        if (escaped === undefined) continue;
-        const [name, epoch] = [unescapeName(escaped), Number(digits)];
-        if (last !== undefined && last.name !== name) yield last;
-        // An epoch's record is listed before its intent.
-        if (intent === undefined) last = { name, epoch, hasIntent: false };
-        else if (last?.name !== name || last.epoch < epoch) {
-          last = { name, epoch: epoch - 1, hasIntent: true };
-        }
-      }
-    } catch (error) {
-      throw this.#failure(messageOf(error), error);
+    for await (const object of this.#list(MOVES)) {
+      const [, escaped, digits, intent] = MOVE_OBJECT.exec(object) ?? [];
+      if (escaped === undefined) continue;
+      const [name, epoch] = [unescapeName(escaped), Number(digits)];
+      if (last !== undefined && last.name !== name) yield last;
+      // An epoch's record is listed before its intent.
+      if (intent === undefined) last = { name, epoch, hasIntent: false };
+      else if (last?.name !== name || last.epoch < epoch) last = { name, epoch: epoch - 1, hasIntent: true };
     }
     if (last !== undefined) yield last;
   }
 
-  /** A cluster's notes are numbered from 0, without gaps. */
+  /** A cluster's notes are numbered from 0. The count includes any that the store has lost. */
   async leaderNoteCount(clusterId: string): Promise<number> {
-    let count = 0;
-    try {
-      for await (const _ of this.#store.list(leaderNotesOf(clusterId))) count++;
-    } catch (error) {
-      throw this.#failure(messageOf(error), error);
-    }
-    return count;
+    return ((await this.#numbersIn(leaderNotesOf(clusterId))).at(-1) ?? -1) + 1;
   }
 
   leaderNote(clusterId: string, number: number): Promise<LeaderNote | undefined> {
@@ -161,19 +219,72 @@ export class FleetStore {
     await this.#put(leaderNotesOf(clusterId) + padded(number), note);
   }
 
-  /** Some S3-compatible servers ignore the condition of a write. Two clusters could then own one database. */
+  async addMark(cluster: string, number: number): Promise<void> {
+    await this.#put(marksOf(cluster) + padded(number), {});
+  }
+
+  async hasMark(cluster: string, number: number): Promise<boolean> {
+    return await this.#get(marksOf(cluster) + padded(number)) !== undefined;
+  }
+
+  marksAfter(cluster: string, number: number): Promise<number[]> {
+    return this.#numbersIn(marksOf(cluster), padded(Math.max(0, number)));
+  }
+
+  /** Ignores failures, because a bucket's policy may forbid deletions. */
+  async removeMarks(cluster: string, numbers: readonly number[]): Promise<void> {
+    if (numbers.length === 0) return;
+    await this.#store.remove(numbers.map((number) => marksOf(cluster) + padded(number))).catch(() => {});
+  }
+
+  /** Returns the IDs of the alarms that have not been closed. */
+  async openAlarms(): Promise<string[]> {
+    const ids = await this.#namesIn(ALARMS);
+    return ids.filter((id) => !id.endsWith(CLOSED) && !ids.includes(id + CLOSED));
+  }
+
+  alarm(id: string): Promise<Alarm | undefined> {
+    return this.#get(ALARMS + id);
+  }
+
+  async addAlarm(id: string, alarm: Alarm): Promise<void> {
+    await this.#put(ALARMS + id, alarm);
+  }
+
+  async closeAlarm(id: string): Promise<void> {
+    await this.#put(ALARMS + id + CLOSED, {});
+  }
+
+  /** With a store that accepts two writes to one name, two clusters could own one database. */
   async requireWriteOnce(random: Random): Promise<void> {
-    const object = `probes/${random.bytes(16).toHex()}`;
-    await this.#put(object, { write: 1 });
-    const isOverwritten = await this.#put(object, { write: 2 });
-    const stored = await this.#get<{ write: number }>(object);
-    await this.#store.remove([object]).catch(() => {});
-    if (!isOverwritten && stored?.write === 1) return;
+    const id = random.bytes(16).toHex();
+    const names = Array.from({ length: PROBE_COUNT }, (_, at) => `probes/${id}-${at}`);
+    const holds = await this.#counted(isWriteOnce(this.#store, names, this.#clock.wallMs()))
+      .catch((error) => Promise.reject(this.#failure(messageOf(error), error)));
+    if (holds) return;
     throw new NodeError(
       "fleet_refused",
       `Cannot use ${this.name} for a fleet: it accepted a second write to the same object; ` +
-        "use a store that supports conditional writes (If-None-Match)",
+        "use a store that supports atomic conditional writes (If-None-Match)",
     );
+  }
+
+  async *#list(prefix: string, after?: string): AsyncGenerator<string> {
+    try {
+      for await (const { name } of this.#store.list(prefix, after)) yield name;
+    } catch (error) {
+      throw this.#failure(messageOf(error), error);
+    }
+  }
+
+  /** Returns the names in a small directory, without the prefix. */
+  #namesIn(prefix: string, after?: string): Promise<string[]> {
+    const names = this.#list(prefix, after && prefix + after);
+    return this.#counted(Array.fromAsync(names, (name) => name.slice(prefix.length)));
+  }
+
+  async #numbersIn(prefix: string, after?: string): Promise<number[]> {
+    return (await this.#namesIn(prefix, after)).filter((name) => /^\d{8}$/.test(name)).map(Number);
   }
 
   async #put(object: string, value: object): Promise<boolean> {
@@ -206,7 +317,15 @@ export class FleetStore {
 }
 
 function rosterObject(revision: number): string {
-  return `clusters/${padded(revision)}`;
+  return ROSTERS + padded(revision);
+}
+
+function marksOf(cluster: string): string {
+  return `marks/${cluster}/`;
+}
+
+function dropObject(name: string, { index }: Arrival): string {
+  return `drops/${escapeName(name)}/${index}`;
 }
 
 function leaderNotesOf(clusterId: string): string {
@@ -215,7 +334,7 @@ function leaderNotesOf(clusterId: string): string {
 
 /** Claims are kept apart from moves, so that the check at startup lists only the names that have moved. */
 function ownerObject(name: string, epoch: number): string {
-  return epoch === 0 ? `claims/${escapeName(name)}` : `${MOVES}${escapeName(name)}/${padded(epoch)}`;
+  return epoch === 0 ? CLAIMS + escapeName(name) : `${MOVES}${escapeName(name)}/${padded(epoch)}`;
 }
 
 function padded(number: number): string {

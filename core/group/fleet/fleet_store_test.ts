@@ -1,9 +1,8 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { ScriptedStore, watch } from "../../../tests/support/call_script.ts";
+import { watch } from "../../../tests/support/call_script.ts";
 import { ARRIVAL, rosterOf, ScriptedFleetNode } from "../../../tests/support/scripted_fleet_node.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.ts";
-import { FleetStore } from "./fleet_store.ts";
 
 const UNAVAILABLE = { code: "fleet_unavailable" };
 const NOTE = { kind: "call", leader: "x", address: "a:1" } as const;
@@ -96,20 +95,18 @@ Deno.test("FleetStore.lateness() blames the store only while a request is in fli
   }
 });
 
-Deno.test("FleetStore.requireWriteOnce() rejects a store that admits or conceals a second write", async () => {
-  for (const [overwrites, admits] of [[false, false], [true, true], [true, false], [false, true]] as const) {
-    const objects = new ScriptedStore();
-    const put = objects.put.bind(objects);
-    objects.put = async (name, ...rest) => {
-      const isNew = !objects.objects.has(name);
-      if (overwrites) objects.objects.delete(name);
-      await put(name, ...rest);
-      return isNew || admits;
-    };
-    const state = watch(new FleetStore(objects, { wallMs: () => 0 }).requireWriteOnce(new SeededRandom(1)));
-    deepStrictEqual([await state(), objects.objects.size], [
-      overwrites || admits ? "fleet_refused" : "done",
-      0,
-    ]);
-  }
+Deno.test("FleetStore.requireWriteOnce() rejects a store that fails the probe", async () => {
+  const { shared, objects, script } = new ScriptedFleetNode();
+  const probe = () => shared.requireWriteOnce(new SeededRandom(1));
+  await probe();
+  script.fail("put");
+  await rejects(probe(), UNAVAILABLE);
+  objects.put = () => Promise.resolve(true);
+  await rejects(probe(), { code: "fleet_refused" });
+});
+
+Deno.test("FleetStore.leaderNoteCount() skips the numbers of lost notes", async () => {
+  const { shared } = new ScriptedFleetNode();
+  await shared.addLeaderNote("id", 4, NOTE);
+  strictEqual(await shared.leaderNoteCount("id"), 5);
 });

@@ -6,16 +6,20 @@ import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { View } from "../../pages/database.ts";
 import { isPending, type Placement } from "../../pages/placements.ts";
 import type { FleetStep, FleetSteps, FleetView, UnfinishedMove } from "../../service/fleet.ts";
-import { type FleetDeps, type FleetOptions, ownEntry } from "./fleet_deps.ts";
+import { type FleetDeps, type FleetOptions, ownEntry, startOver } from "./fleet_deps.ts";
 import { FleetStore } from "./fleet_store.ts";
 import { Locator } from "./locator.ts";
 import { MoveSource } from "./move_source.ts";
 import { MoveTarget } from "./move_target.ts";
+import { handOver } from "./name_handover.ts";
 import { Owners } from "./owners.ts";
 import { CHUNK_BYTES } from "./page_rounds.ts";
 import { RollCall } from "./roll_call.ts";
 import { RosterChanges } from "./roster_changes.ts";
 import { type FleetReport, StartupCheck } from "./startup_check.ts";
+import { StoreAudit } from "./store_audit.ts";
+import { StoreRepair } from "./store_repair.ts";
+import { requireFit } from "./target_fitness.ts";
 
 type StepHandlers = {
   readonly [S in FleetStep]: (
@@ -37,9 +41,13 @@ const EXCLUSIVE_STEPS: Partial<Record<FleetStep, string>> = {
   seal: "move a database from this cluster",
   stage: "move a database to this cluster",
   arrive: "move a database to this cluster",
+  hand_over: "give a name to another cluster",
   advertise: "change the cluster's URLs",
   leave: "remove a cluster from the fleet",
 };
+
+/** The steps that change no owner, and that a cluster needs even if the store prevents its check at startup. */
+const UNCHECKED_STEPS: ReadonlySet<FleetStep> = new Set(["restore_rosters", "restoring"]);
 
 /** A group's part in its fleet. It exists only on nodes that were started with `--fleet`. */
 export class GroupFleet {
@@ -49,6 +57,7 @@ export class GroupFleet {
   readonly owners: Owners;
   readonly locator: Locator;
   readonly #check: StartupCheck;
+  readonly #audit: StoreAudit;
   readonly #roster: RosterChanges;
   readonly #source: MoveSource;
   readonly #target: MoveTarget;
@@ -57,12 +66,14 @@ export class GroupFleet {
   readonly #pending = new WeakMap<Placement, { readonly sinceMs: Milliseconds; nextMs: Milliseconds }>();
   #refreshMs: Milliseconds = 0;
   #rollCall: RollCall | undefined;
-  /** Why the leader's last periodic read of the store failed. */
-  storeProblem: string | undefined;
+  /** Why the leader's last periodic read of the roster failed. */
+  #refreshProblem: string | undefined;
 
-  constructor(options: FleetOptions, group: Omit<FleetDeps, "shared">) {
+  constructor(options: FleetOptions, group: Omit<FleetDeps, "shared" | "completeness">) {
     const { store, skipsCheck = false, rollCallMs = LIMITS.fleetRollCallMs } = options;
-    const deps = this.#deps = { ...group, shared: new FleetStore(store, group.clock) };
+    const shared = new FleetStore(store, group.clock);
+    this.#audit = new StoreAudit({ ...group, shared }, options.auditMs ?? LIMITS.fleetAuditMs);
+    const deps = this.#deps = { ...group, shared, completeness: this.#audit };
     this.#skipsCheck = skipsCheck;
     this.#rollCallMs = rollCallMs;
     const owners = this.owners = new Owners(deps);
@@ -71,7 +82,7 @@ export class GroupFleet {
     this.#roster = new RosterChanges(deps, this.#check);
     this.#source = new MoveSource(deps, owners);
     this.#target = new MoveTarget(deps, owners);
-    this.#steps = { ...this.#rosterSteps(), ...this.#moveSteps() };
+    this.#steps = { ...this.#rosterSteps(), ...this.#moveSteps(), ...this.#repairSteps() };
     deps.store.placements.suspension = () => this.#suspension();
     deps.writes.catalog.fence.claims = owners;
   }
@@ -79,6 +90,11 @@ export class GroupFleet {
   /** Whether the node has passed the check at startup, or need not wait for it. */
   get isChecked(): boolean {
     return this.#check.isPassed || this.#skipsCheck;
+  }
+
+  /** Why the leader can neither create nor move databases. */
+  get storeProblem(): string | undefined {
+    return this.#refreshProblem ?? this.#audit.problem;
   }
 
   #suspension(): NodeError | undefined {
@@ -131,8 +147,8 @@ export class GroupFleet {
     const { store } = this.#deps;
     const membership = store.placements.membership(store.publishedIndex);
     if (membership === undefined) return undefined;
-    const { cluster, roster: { id, clusters } } = membership;
-    const view = { id, cluster, clusters, problem: this.problem };
+    const { cluster, roster: { id, clusters }, isRestoring } = membership;
+    const view = { id, cluster, clusters, problem: this.problem, ...isRestoring && { isRestoring } };
     return store.placements.lostNames().length === 0 ? view : { ...view, hasLost: true };
   }
 
@@ -145,7 +161,7 @@ export class GroupFleet {
       throw new NodeError("not_leader", "Cannot change the fleet: this node is not the leader; try again");
     }
     // A move or a change that starts from an old disk image could give a database two owners.
-    if (!this.#check.isPassed) {
+    if (!this.#check.isPassed && !UNCHECKED_STEPS.has(step)) {
       const reason = this.#check.problem ?? "the leader has just started; try again";
       throw new NodeError("fleet_unavailable", `Cannot change the fleet yet: ${reason}`);
     }
@@ -174,7 +190,10 @@ export class GroupFleet {
     const inTurn = <T>(deadlineMs: Milliseconds, work: () => Promise<T>): Promise<T> =>
       this.owners.inTurn(ROSTER_TURN, () => this.#deps.writes.confirmTip(deadlineMs).then(work));
     return {
-      survey: async () => ({ clusters: (await this.#deps.shared.roster())?.clusters ?? [] }),
+      survey: async () => {
+        const { shared, store } = this.#deps;
+        return { clusters: (await shared.roster(store.placements.membership()?.roster))?.clusters ?? [] };
+      },
       found: async (named, ms) => ({ left: await inTurn(ms, () => roster.found(named, ms)) }),
       join: (named, ms) => inTurn(ms, () => roster.join(named, ms)),
       refresh: (_, ms) => inTurn(ms, () => roster.refresh(ms)),
@@ -182,6 +201,25 @@ export class GroupFleet {
       advertise: ({ urls }, ms) => inTurn(ms, () => roster.advertise(urls, ms)),
       leave: ({ cluster }, ms) => inTurn(ms, () => roster.leave(cluster, ms)),
       replace: (named, ms) => inTurn(ms, () => roster.replace(named, ms)),
+      restoring: ({ isRestoring }, ms) => roster.setRestoring(isRestoring, ms),
+    } satisfies Partial<StepHandlers>;
+  }
+
+  #repairSteps() {
+    const part = new StoreRepair(this.#deps, this.owners, this.#audit);
+    return {
+      restore_rosters: async () => ({ clusters: await part.restoreRosters() }),
+      begin_repair: ({ repair }) => part.begin(repair),
+      inventory: async (request, ms) => ({ names: await part.inventory(request, ms) }),
+      conclude: (request, ms) => part.conclude(request, ms),
+      rebuild: async (request, ms) => ({ written: await part.rebuild(request, ms) }),
+      yield: (request, ms) => part.yield(request, ms),
+      accept_repair: ({ repair }) => part.accept(repair),
+      end_repair: async ({ repair }) => {
+        await part.end(repair);
+        // The store may have lost the leaders' notes too.
+        [this.#rollCall, this.#refreshProblem, this.#refreshMs] = [undefined, undefined, 0];
+      },
     } satisfies Partial<StepHandlers>;
   }
 
@@ -194,21 +232,34 @@ export class GroupFleet {
     return {
       unfinished: async (_, ms) => {
         await this.#deps.writes.confirmTip(ms);
-        return { moves: this.unfinished() };
+        const { isRestoring } = this.#deps.store.placements.membership() ?? {};
+        return { moves: this.unfinished(), ...isRestoring && { isRestoring } };
       },
+      hand_over: (request, ms) => handOver(this.#deps, this.owners, request, ms),
+      vet: ({ bytes }) => requireFit(this.#deps, bytes),
       open: (request, ms) => source.open(request, ms),
       round: (request) => source.round(request),
       read: (request) => source.read(request),
       seal: (request, ms) => source.seal(request, ms),
       release: (request, ms) => source.release(request, ms),
-      stage: (request, ms) => target.stage(request, ms),
+      stage: async (request, ms) => ({ receipt: await target.stage(request, ms) }),
+      settings: (request, ms) => target.settings(request, ms),
       store: (request, ms) => target.store(request, ms),
       arrive: async (request, ms) => outcome(await target.arrive(request, ms)),
       archive: async (request, ms) => ({ done: await target.archive(request, ms) }),
       digest: async (request) => ({ digest: await this.#digest(request) }),
       settle: async ({ name, abort }, ms) => outcome(await this.owners.settle(name, abort, ms)),
+      ping: (request) => Promise.try(() => this.#ping(request)),
       close: ({ move }) => Promise.resolve([source, target].forEach(({ sessions }) => sessions.end(move))),
     } satisfies Partial<StepHandlers>;
+  }
+
+  #ping({ move, name }: FleetSteps["ping"]["request"]): void {
+    const side = [this.#source, this.#target].find(({ sessions }) => sessions.has(move));
+    if (side !== undefined) return void side.sessions.use(move);
+    if (this.#deps.store.placements.at(name)?.state !== "arriving") {
+      throw startOver(name, "the attempt has ended");
+    }
   }
 
   async #digest({ move, first, count, chunks }: FleetSteps["digest"]["request"]): Promise<string> {
@@ -246,16 +297,19 @@ export class GroupFleet {
   tick(): void {
     const { clock, driver, store: { placements } } = this.#deps;
     this.#check.tick();
-    if (driver.role !== "leader" || !this.#check.isPassed || placements.membership() === undefined) return;
+    const membership = placements.membership();
+    if (driver.role !== "leader" || !this.#check.isPassed || membership === undefined) return;
+    // A founder has not claimed all its names yet.
+    if (ownEntry(membership).state === "member" && this.problem === undefined) this.#audit.tick();
     this.#currentRollCall.tick();
     this.#source.sessions.endIdle();
     this.#target.sessions.endIdle();
     for (const name of placements.mayBePending) this.#settleIfDue(name);
     if (clock.nowMs() < this.#refreshMs || this.owners.isBusy(ROSTER_TURN)) return;
     this.#refreshMs = clock.nowMs() + REFRESH_MS;
-    this.step("refresh", {}, this.#refreshMs).then(() => this.storeProblem = undefined, (error) => {
+    this.step("refresh", {}, this.#refreshMs).then(() => this.#refreshProblem = undefined, (error) => {
       const isStoreDown = error instanceof NodeError && error.code === "fleet_unavailable";
-      if (isStoreDown && driver.role === "leader") this.storeProblem = error.message;
+      if (isStoreDown && driver.role === "leader") this.#refreshProblem = error.message;
     });
   }
 
@@ -275,7 +329,8 @@ export class GroupFleet {
   }
 
   onLeadershipLost(): void {
-    this.storeProblem = undefined;
+    this.#refreshProblem = undefined;
+    this.#audit.reset();
     this.#rollCall = undefined;
     this.#deps.store.placements.unappendedIndex = 0;
     this.#source.sessions.endAll();

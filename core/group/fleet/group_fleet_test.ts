@@ -318,3 +318,34 @@ Deno.test("GroupFleet waits for every call that a move needs", async () => {
     await step("arrive", { move: "m", name: "blog", epoch: 1, count: 0, chunks: 0 });
   }, /^closeWriter/);
 });
+
+Deno.test("GroupFleet writes an attempt's settings in order, and never for a session that was rebuilt", async () => {
+  const { script, step } = await start();
+  const { receipt } = await step("stage", STAGE);
+  const write = (sequence: number, sql: string) =>
+    step("settings", { move: "m", receipt: receipt!, sequence, statements: [{ sql, parameters: [] }] });
+  const conflict = { code: "transaction_conflict" };
+  await rejects(write(1, "early"), conflict);
+  for (const [sequence, sql] of [[0, "first"], [1, "second"], [0, "first"]] as const) {
+    await write(sequence, sql);
+  }
+  const release = script.hold("changeSettings");
+  const slow = write(2, "slow");
+  await idle();
+  const rival = watch(step("stage", { ...STAGE, move: "rival" }));
+  strictEqual(await rival(), "pending");
+  release();
+  await slow;
+  strictEqual(await rival(), "done");
+  await step("stage", STAGE);
+  await rejects(write(0, "first"), conflict);
+  await rejects(
+    step("arrive", { move: "m", receipt, name: "blog", epoch: 1, count: 0, chunks: 0 }),
+    conflict,
+  );
+  deepStrictEqual(script.take(/changeSettings/).map((call) => call.split(" ")[1]), [
+    "first",
+    "second",
+    "slow",
+  ]);
+});

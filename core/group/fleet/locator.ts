@@ -30,7 +30,7 @@ export class Locator {
 
   /** Returns undefined if the store names this cluster in an epoch that it lacks. The leader must then reconcile. */
   async locate(name: string, deadlineMs: Milliseconds): Promise<Location | undefined> {
-    const { store } = this.#deps;
+    const { completeness, store } = this.#deps;
     requireValidName(name);
     if (name === SETTINGS_DATABASE) return { state: "here" };
     await this.#decided(name, deadlineMs);
@@ -44,7 +44,9 @@ export class Locator {
     const owner = this.#pointer(name, placement, membership) ??
       await this.#lookUp(name, placement, deadlineMs);
     if (owner?.cluster === membership.cluster && ownEntry(membership).state !== "left") {
-      return owner.epoch === 0 ? { state: "here" } : undefined;
+      if (owner.epoch > 0) return undefined;
+      await this.#inTime(name, deadlineMs, completeness.require());
+      return { state: "here" };
     }
     const cluster = owner && clusterNamed(membership, owner.cluster);
     if (cluster !== undefined && cluster.state !== "left") return { state: "away", cluster };
@@ -52,7 +54,9 @@ export class Locator {
     // Only a member can create the database.
     const member = membership.roster.clusters.find(({ state }) => state === "member");
     const hasLeft = ownEntry(membership).state === "left";
-    return hasLeft && member !== undefined ? { state: "away", cluster: member } : { state: "unowned" };
+    if (hasLeft && member !== undefined) return { state: "away", cluster: member };
+    await this.#inTime(name, deadlineMs, completeness.require());
+    return { state: "unowned" };
   }
 
   /** Catches up, and waits until the node has passed its check and no move of the name is pending. */
@@ -119,13 +123,14 @@ export class Locator {
     }
     this.#lookupCount++;
     const reading = shared.recordsFrom(name, known?.epoch ?? 0).finally(() => this.#lookupCount--);
-    const message = `Cannot find database ${name}: the fleet's store ${shared.name} did not respond in time`;
-    const records = await this.#before(
-      deadlineMs,
-      reading,
-      () => new NodeError("fleet_unavailable", message),
-    );
+    const records = await this.#inTime(name, deadlineMs, reading);
     return records.length === 0 ? undefined : this.#remember(name, records.at(-1)!);
+  }
+
+  #inTime<T>(name: string, deadlineMs: Milliseconds, request: Promise<T>): Promise<T> {
+    const message =
+      `Cannot find database ${name}: the fleet's store ${this.#deps.shared.name} did not respond in time`;
+    return this.#before(deadlineMs, request, () => new NodeError("fleet_unavailable", message));
   }
 
   #before<T>(deadlineMs: Milliseconds, work: Promise<T>, timeout: () => NodeError): Promise<T> {

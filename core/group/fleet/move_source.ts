@@ -5,7 +5,7 @@ import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import { clusterNamed, databaseMoving, type Placement } from "../../pages/placements.ts";
 import type { FleetSteps, PageChunk, Round, UnfinishedMove } from "../../service/fleet.ts";
-import { type FleetDeps, refusal, requireMembership, startOver } from "./fleet_deps.ts";
+import { type FleetDeps, refusal, requireMembership, requireRestored, startOver } from "./fleet_deps.ts";
 import { assertMayBegin } from "./invariants.ts";
 import { type MoveSession, MoveSessions } from "./move_sessions.ts";
 import type { Owners } from "./owners.ts";
@@ -49,6 +49,7 @@ export class MoveSource {
     await this.#owners.settle(name, true, deadlineMs);
     await reads.copied(name, deadlineMs);
     const membership = requireMembership(this.#deps, action);
+    requireRestored(membership, action);
     if (to === membership.cluster) throw refusal(action, "it is already there");
     if (clusterNamed(membership, to)?.state !== "member") {
       throw refusal(action, `the fleet has no member named ${to}; walraft fleet lists the clusters`);
@@ -127,12 +128,13 @@ export class MoveSource {
 
   /** @returns the epoch that the move competes for */
   async #seal(move: string, session: Sending, deadlineMs: Milliseconds): Promise<number> {
-    const { clock, shared, store: { placements }, writes: { catalog } } = this.#deps;
+    const { clock, completeness, shared, store: { placements }, writes: { catalog } } = this.#deps;
     const { name, cluster, rounds } = session;
     placements.requireServed(name);
     const before = placements.at(name);
     const epoch = (before?.epoch ?? 0) + 1;
-    // This also keeps a move from sealing a database while the store is down.
+    // A seal could not end while the store is down or incomplete.
+    await completeness.require();
     await shared.announce(name, epoch);
     placements.sealing.add(name);
     try {

@@ -7,14 +7,19 @@ import type { Database } from "../../pages/database.ts";
 import { encodePart } from "../../pages/entry_body.ts";
 import { databaseLost, type Placement } from "../../pages/placements.ts";
 import type { FleetSteps, PageChunk } from "../../service/fleet.ts";
-import { type FleetDeps, refusal, requireMembership, startOver } from "./fleet_deps.ts";
+import { type FleetDeps, refusal, requireMembership, requireRestored, startOver } from "./fleet_deps.ts";
 import { assertMayBegin } from "./invariants.ts";
 import { type MoveSession, MoveSessions } from "./move_sessions.ts";
 import type { Owners } from "./owners.ts";
 import { CHUNK_BYTES, readPages } from "./page_rounds.ts";
+import { requireArchiving } from "./target_fitness.ts";
 
 interface Receiving extends MoveSession {
+  /** A random ID. Delayed requests can rebuild an ended session, but not with this ID. */
+  readonly receipt: string;
   readonly copy: Promise<Database>;
+  /** The number of changes to the settings that have been written. */
+  settingsCount: number;
   /** The number of chunks received. */
   count: number;
   /** Resolves when those chunks are committed and verified. After a failure, it stays rejected. */
@@ -46,13 +51,26 @@ export class MoveTarget {
     await writes.catalog.abortImport(id, clock.nowMs() + LIMITS.requestMsDefault);
   }
 
-  async stage(request: FleetSteps["stage"]["request"], deadlineMs: Milliseconds): Promise<void> {
-    const { archive, writes } = this.#deps;
+  /** @returns the session's receipt */
+  async stage(request: FleetSteps["stage"]["request"], deadlineMs: Milliseconds): Promise<string> {
+    const { move, name } = request;
+    await this.#owners.settle(name, false, deadlineMs);
+    // The turn orders this attempt after the last write to the settings by an earlier one.
+    const { copy, receipt } = await this.#owners.inTurn(
+      name,
+      () =>
+        Promise.resolve(this.sessions.has(move) ? this.sessions.use(move) : this.#begin(request, deadlineMs)),
+    );
+    await copy;
+    return receipt;
+  }
+
+  #begin(request: FleetSteps["stage"]["request"], deadlineMs: Milliseconds): Receiving {
+    const { archive, random, writes } = this.#deps;
     const { move, name, from, to, size } = request;
     const action = `move ${name} to ${to}`;
-    await this.#owners.settle(name, false, deadlineMs);
-    if (this.sessions.has(move)) return void await this.sessions.use(move).copy;
-    const { cluster, roster } = requireMembership(this.#deps, action);
+    const membership = requireMembership(this.#deps, action);
+    const { cluster, roster } = membership;
     if (roster.id !== request.fleet || cluster !== to) {
       throw refusal(action, `its URL leads to cluster ${cluster} of fleet ${roster.id}; correct the URL`);
     }
@@ -62,19 +80,48 @@ export class MoveTarget {
         `cluster ${from} has an archive, but ${to} has none; start its nodes with --archive`,
       );
     }
+    requireRestored(membership, action);
+    requireArchiving(this.#deps, action);
     this.#requireFree(name, Infinity);
     const copy = Promise.withResolvers<Database>();
     this.sessions.add(move, {
       name,
       cluster: from,
       usedMs: 0,
+      receipt: random.bytes(8).toHex(),
       copy: copy.promise,
+      settingsCount: 0,
       count: 0,
       stored: copy.promise,
       hasArrived: false,
     });
     copy.resolve(writes.catalog.beginMove(name, size, deadlineMs));
-    await copy.promise;
+    return this.sessions.use(move);
+  }
+
+  /** Writes to the settings database only while the attempt lasts, and only in the mover's order. */
+  async settings(
+    { move, receipt, sequence, statements }: FleetSteps["settings"]["request"],
+    deadlineMs: Milliseconds,
+  ): Promise<void> {
+    const { name } = this.#use(move, receipt);
+    await this.#owners.inTurn(name, async () => {
+      const session = this.#use(move, receipt);
+      if (sequence < session.settingsCount) return;
+      if (sequence > session.settingsCount) throw startOver(name, "a change to its settings is missing");
+      this.#requireFree(name, Infinity);
+      await this.#deps.writes.changeSettings(statements, deadlineMs);
+      session.settingsCount++;
+    });
+  }
+
+  /** @param receipt omitted by release 0.7 */
+  #use(move: string, receipt: string | undefined): Receiving {
+    const session = this.sessions.use(move);
+    if ((receipt ?? session.receipt) !== session.receipt) {
+      throw startOver(session.name, "the attempt has ended");
+    }
+    return session;
   }
 
   /** Requires that this cluster serves databases, and does not have the name in `epoch` or later. */
@@ -137,14 +184,14 @@ export class MoveTarget {
   }
 
   async arrive(
-    { move, name, epoch, count, chunks }: FleetSteps["arrive"]["request"],
+    { move, receipt, name, epoch, count, chunks }: FleetSteps["arrive"]["request"],
     deadlineMs: Milliseconds,
   ): Promise<Placement> {
     const { clock, store, systemTables, writes: { catalog } } = this.#deps;
     await this.#owners.inTurn(name, async () => {
       // A retry only needs the outcome.
       if ((store.placements.at(name)?.epoch ?? 0) >= epoch) return;
-      const session = this.sessions.use(move);
+      const session = this.#use(move, receipt);
       const copy = await this.copyOf(move, chunks);
       // The activation does this too, but a failure at that point would leave no cluster with the database.
       await systemTables.addFrom(copy);

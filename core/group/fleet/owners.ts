@@ -3,12 +3,14 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { databaseMoved } from "../../base/failures/move_errors.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import type { Database } from "../../pages/database.ts";
 import { clusterNamed, databaseMoving, isPending, type Placement } from "../../pages/placements.ts";
 import { requireValidName } from "../database_name.ts";
 import type { NameClaims } from "../writes/write_fence.ts";
 import { type FleetDeps, requireMembership } from "./fleet_deps.ts";
-import type { Ownership } from "./fleet_store.ts";
+import { type Ownership, StoreIncomplete } from "./fleet_store.ts";
 import { assertFollowsRecord, assertMayCompete } from "./invariants.ts";
+import { lostOwner } from "./store_audit.ts";
 
 /** A claim is needed only until its database exists. A forgotten one costs three requests. */
 const CLAIMS_MAX = 10_000;
@@ -30,10 +32,11 @@ export class Owners implements NameClaims {
   }
 
   needsClaim(name: string): boolean {
-    const { store } = this.#deps;
+    const { completeness, store } = this.#deps;
     if (name === SETTINGS_DATABASE || store.findAtTip(name) !== undefined) return false;
     if (store.placements.membership() === undefined) return false;
     const placement = store.placements.at(name);
+    if (completeness.isInDoubt && (placement?.state ?? "here") === "here") return true;
     return placement === undefined ? this.#claimed.get(name) === undefined : placement.state === "away";
   }
 
@@ -44,28 +47,48 @@ export class Owners implements NameClaims {
   }
 
   async #claim(name: string, deadlineMs: Milliseconds): Promise<void> {
-    const { shared, store: { placements } } = this.#deps;
+    const { completeness, shared, store: { placements } } = this.#deps;
     requireValidName(name);
     const suspension = placements.suspension?.();
     if (suspension !== undefined) throw suspension;
     if (!this.needsClaim(name)) return;
     const membership = requireMembership(this.#deps, `create database ${name}`);
     const { cluster } = membership;
-    const first = await shared.decide(name, 0, { cluster });
+    const first = await completeness.decide(name, 0, { cluster });
     let owner: Ownership = first.isNew ? first : (await shared.recordsFrom(name, 1)).at(-1) ?? first;
     // A cluster can leave only without databases, so its names are free.
     if (clusterNamed(membership, owner.cluster)?.state === "left") {
-      owner = await shared.decide(name, owner.epoch + 1, { cluster });
+      owner = await completeness.decide(name, owner.epoch + 1, { cluster });
     }
     if (owner.cluster !== cluster) {
       const other = clusterNamed(membership, owner.cluster);
       throw other === undefined ? databaseMoving(name) : databaseMoved(name, other);
     }
+    if (!first.isNew) await completeness.require();
     if (owner.epoch === 0) return void this.#claimed.set(name, true);
     // The outcome of a failed entry does not matter to the caller, whose own change has not begun.
     await this.#reconcile(name, false, deadlineMs).catch((error) => {
       throw error instanceof NodeError && error.mayHaveCommitted ? databaseMoving(name) : error;
     });
+  }
+
+  async isClaimed(name: string): Promise<boolean> {
+    return await this.#deps.shared.record(name, 0) !== undefined;
+  }
+
+  onDropped(name: string): void {
+    const { shared, store } = this.#deps;
+    this.#claimed.delete(name);
+    const placement = store.placements.at(name, store.publishedIndex);
+    if (placement?.state !== "here" || placement.arrival === undefined) return;
+    // Without this record, a replacement of this cluster learns of the drop only from the archive.
+    shared.addDrop(name, placement.arrival).catch(() => {});
+  }
+
+  /** Waits for the decisions in progress, and makes every later creation ask the store again. */
+  async forgetClaims(): Promise<void> {
+    await Promise.allSettled(this.#turns.values());
+    this.#claimed.clear();
   }
 
   /**
@@ -80,30 +103,50 @@ export class Owners implements NameClaims {
   }
 
   async #settle(name: string, aborts: boolean, deadlineMs: Milliseconds): Promise<void> {
-    const { driver, events, shared, store, writes } = this.#deps;
-    const { term } = driver;
+    const { completeness, driver: { term }, shared, store, writes } = this.#deps;
     const before = store.placements.at(name);
     // A cluster may act only on a placement that a majority has stored.
     await writes.confirmTip(deadlineMs);
     if (before === undefined || !isPending(before)) return;
     assertMayCompete(store, before);
     const { cluster } = requireMembership(this.#deps, `move ${name}`);
-    const { epoch, databaseId, arrival } = before;
-    const stored = store.get(databaseId ?? 0);
-    const copy = stored?.droppedAt === undefined ? stored : undefined;
+    const { epoch, arrival } = before;
     let record: Ownership | undefined;
-    if (before.state === "sealed") {
-      record = aborts ? await shared.decide(name, epoch, { cluster }) : await shared.record(name, epoch);
-    } else {
+    if (before.state === "arriving") {
       // `walraft recover` discards staged databases.
-      const bid = copy === undefined ? { cluster: before.cluster } : { cluster, arrival };
-      record = await shared.decide(name, epoch, bid);
+      const bid = this.#copyOf(before) === undefined ? { cluster: before.cluster } : { cluster, arrival };
+      record = await completeness.decide(name, epoch, bid);
+    } else if (aborts) record = await completeness.decide(name, epoch, { cluster });
+    else {
+      record = await shared.record(name, epoch);
+      if (record !== undefined) await completeness.require();
     }
-    if (record === undefined) return;
+    if (record !== undefined) await this.#apply(before, record, term, deadlineMs);
+  }
+
+  /** Ends a pending move with an outcome that does not come from a complete store. Only a repair may decide one. */
+  conclude(name: string, outcome: Ownership, deadlineMs: Milliseconds): Promise<void> {
+    return this.inTurn(name, () => this.#conclude(name, outcome, deadlineMs));
+  }
+
+  async #conclude(name: string, outcome: Ownership, deadlineMs: Milliseconds): Promise<void> {
+    const { driver: { term }, store, writes } = this.#deps;
+    const before = store.placements.at(name);
+    await writes.confirmTip(deadlineMs);
+    if (before?.epoch === outcome.epoch && isPending(before)) {
+      await this.#apply(before, outcome, term, deadlineMs);
+    }
+  }
+
+  async #apply(before: Placement, record: Ownership, term: number, deadlineMs: Milliseconds): Promise<void> {
+    const { events, writes } = this.#deps;
+    const { name, epoch, arrival, isUnused } = before;
+    const { cluster } = requireMembership(this.#deps, `move ${name}`);
     this.#requireUnchanged(name, before, term);
+    const copy = this.#copyOf(before);
     const hasData = before.state === "sealed" || copy !== undefined;
     const after: Placement = record.cluster === cluster
-      ? { name, state: hasData ? "here" : "lost", epoch, cluster, arrival }
+      ? { name, state: hasData ? "here" : "lost", epoch, cluster, arrival, ...isUnused && { isUnused } }
       : { name, state: "away", epoch, cluster: record.cluster };
     assertFollowsRecord(cluster, before, after, record);
     if (copy?.isStaged === true) await writes.catalog.finishMove(copy, after, deadlineMs);
@@ -117,13 +160,27 @@ export class Owners implements NameClaims {
     });
   }
 
+  #copyOf({ databaseId = 0 }: Placement): Database | undefined {
+    const stored = this.#deps.store.get(databaseId);
+    return stored?.droppedAt === undefined ? stored : undefined;
+  }
+
   /**
-   * Brings a placement up to date with the store, after this cluster may have forgotten part of its past.
+   * Brings a placement up to date with the store, after this cluster may have forgotten part of its past. With an
+   * incomplete store, it follows the records that exist, and competes for nothing.
    * @param hasIntent whether the store announces a move that has no outcome
+   * @throws StoreIncomplete if a pending move or a contradiction remains
    */
   reconcile(name: string, hasIntent: boolean, deadlineMs: Milliseconds): Promise<void> {
+    const { shared, store } = this.#deps;
     return this.inTurn(name, async () => {
-      await this.#settle(name, true, deadlineMs);
+      await this.#settle(name, true, deadlineMs).catch(async (error) => {
+        if (!(error instanceof StoreIncomplete)) throw error;
+        // A later epoch shows that a cluster has already relied on the outcome.
+        const [outcome, later] = await shared.recordsFrom(name, store.placements.at(name)?.epoch ?? 0);
+        if (later === undefined) throw error;
+        await this.#conclude(name, outcome!, deadlineMs);
+      });
       await this.#reconcile(name, hasIntent, deadlineMs);
     });
   }
@@ -132,23 +189,38 @@ export class Owners implements NameClaims {
   catchUp(name: string, deadlineMs: Milliseconds): Promise<void> {
     return this.inTurn(name, async () => {
       await this.#deps.writes.confirmTip(deadlineMs);
-      if (this.needsClaim(name)) await this.#reconcile(name, false, deadlineMs);
+      if (!this.needsClaim(name)) return;
+      await this.#deps.completeness.require();
+      await this.#reconcile(name, false, deadlineMs);
     });
   }
 
   async #reconcile(name: string, hasIntent: boolean, deadlineMs: Milliseconds): Promise<void> {
-    const { driver: { term }, events, shared, store, writes } = this.#deps;
+    const { completeness, driver: { term }, events, shared, store, writes } = this.#deps;
     const { cluster } = requireMembership(this.#deps, `check ${name}`);
     const before = store.placements.at(name);
     const records = await shared.recordsFrom(name, before?.epoch ?? 0);
-    let newest = records.at(-1);
-    // This cluster may have sealed the database and forgotten that. Its target could then still win the epoch.
-    if (hasIntent && newest?.cluster === cluster) {
-      records.push(newest = await shared.decide(name, newest.epoch + 1, { cluster }));
+    if (records.length === 0) return;
+    // Another cluster has taken the place of a lost record. Following it would give up the original database.
+    const isServed = store.findAtTip(name) !== undefined && (before?.state ?? "here") === "here";
+    if (isServed && records[0]!.cluster !== cluster && !records.some(({ isRebuilt }) => isRebuilt)) {
+      throw completeness.report(lostOwner(name));
     }
-    if (newest === undefined || newest.epoch === (before?.epoch ?? 0)) return;
+    // This cluster may have sealed the database and forgotten that. Its target could then still win the epoch.
+    if (hasIntent && records.at(-1)!.cluster === cluster) {
+      await completeness.decide(name, records.at(-1)!.epoch + 1, { cluster }).then(
+        (record) => records.push(record),
+        (error) => error instanceof StoreIncomplete || Promise.reject(error),
+      );
+    }
+    const newest = records.at(-1)!;
+    if (newest.epoch === (before?.epoch ?? 0)) return;
+    const arrival = records.findLast((record) => record.arrival !== undefined)?.arrival;
+    const isDropped = newest.cluster === cluster && arrival !== undefined &&
+      await shared.hasDrop(name, arrival);
     this.#requireUnchanged(name, before, term);
-    const after = placementFrom(name, cluster, before, records, store.findAtTip(name) !== undefined);
+    const hasCopy = store.findAtTip(name) !== undefined;
+    const after = placementFrom(name, cluster, before, records, { hasCopy, isDropped });
     assertFollowsRecord(cluster, before, after, newest);
     await writes.catalog.fence.place({ placements: [after] }, deadlineMs);
     if (after.state === "lost") events.event("database_lost", { database: name, epoch: after.epoch });
@@ -179,20 +251,24 @@ export class Owners implements NameClaims {
 /**
  * @param records the owner records from the epoch of `before` onward
  * @param hasCopy whether this cluster has a database with the name
+ * @param isDropped whether the database that the last move brought was dropped
  */
 function placementFrom(
   name: string,
   cluster: string,
   before: Placement | undefined,
   records: readonly Ownership[],
-  hasCopy: boolean,
+  { hasCopy, isDropped }: { readonly hasCopy: boolean; readonly isDropped: boolean },
 ): Placement {
   const { epoch, cluster: owner } = records.at(-1)!;
   if (owner !== cluster) return { name, state: "away", epoch, cluster: owner };
   const ownFrom = records.findLastIndex((record) => record.cluster !== cluster) + 1;
   // Every move since then was aborted.
   if (ownFrom === 0) return { name, state: "here", ...before, epoch, cluster };
-  // Without an arrival, this cluster took over the free name of one that has left.
-  const { arrival } = records[ownFrom]!;
-  return { name, state: arrival !== undefined || hasCopy ? "lost" : "here", epoch, cluster, arrival };
+  const own = records.slice(ownFrom);
+  const arrival = own.find((record) => record.arrival !== undefined)?.arrival;
+  const { isRebuilt, isUnused } = own[0]!;
+  // Without an arrival, the name was handed over, or was taken from a cluster that has left.
+  const isLost = hasCopy || (arrival === undefined ? isRebuilt === true : !isDropped);
+  return { name, state: isLost ? "lost" : "here", epoch, cluster, arrival, ...isUnused && { isUnused } };
 }

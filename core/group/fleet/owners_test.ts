@@ -1,5 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { watch } from "../../../tests/support/call_script.ts";
+import { idle, watch } from "../../../tests/support/call_script.ts";
 import { ARRIVAL, ScriptedFleetNode, shop, SUSPENDED } from "../../../tests/support/scripted_fleet_node.ts";
 import type { Placement } from "../../pages/placements.ts";
 import { Owners } from "./owners.ts";
@@ -216,4 +216,44 @@ Deno.test("Owners changes one name at a time, also after a failure", async () =>
   deepStrictEqual([await turns[0]!(), owners.isBusy("shop"), script.take()], ["fleet_unavailable", true, []]);
   second.resolve();
   deepStrictEqual([await turns[1]!(), await turns[5]!(), owners.isBusy("shop")], ["done", "done", false]);
+});
+
+Deno.test("Owners neither claims a name nor ends a move with an incomplete store", async () => {
+  const sealed = shop("sealed", 1, "b");
+  const { node, owners } = await start(["a", "b"], sealed);
+  node.completeness.loss = "it is old";
+  const unavailable = { code: "fleet_unavailable" };
+  await rejects(owners.claim("blog", Infinity), unavailable);
+  for (const aborts of [true, false]) await rejects(owners.settle("shop", aborts, Infinity), unavailable);
+  await rejects(owners.reconcile("shop", false, Infinity), unavailable);
+  deepStrictEqual(node.shop, sealed);
+  // Old disks still learn that the database has moved on.
+  await node.addOwners(["a", "a", "b"], "blog");
+  node.place({ ...sealed, name: "blog" });
+  await owners.reconcile("blog", false, Infinity);
+  strictEqual(node.placements.at("blog")?.state, "away");
+});
+
+Deno.test("Owners.reconcile() gives up a database to a contradicting record only after a repair", async () => {
+  for (
+    const [last, outcome] of [["d", "fleet_unavailable"], [
+      { cluster: "d", isRebuilt: true },
+      "done",
+    ]] as const
+  ) {
+    const { node, owners } = await start(["b", last]);
+    node.create("shop");
+    strictEqual(await watch(owners.reconcile("shop", false, Infinity))(), outcome);
+    strictEqual(node.shop?.state, outcome === "done" ? "away" : undefined);
+  }
+});
+
+Deno.test("Owners.reconcile() does not count a recorded drop as a loss", async () => {
+  const { node, owners } = await start(["b", ARRIVED], shop("here", 1, "a", { arrival: ARRIVAL }));
+  owners.onDropped("shop");
+  const replacement = await start(["b", ARRIVED]);
+  await idle();
+  for (const [name, object] of node.objects.objects) replacement.node.objects.objects.set(name, object);
+  await replacement.owners.reconcile("shop", false, Infinity);
+  deepStrictEqual(replacement.node.shop, node.shop);
 });

@@ -13,7 +13,7 @@ import {
   type FleetMembership,
   type Roster,
 } from "../../pages/placements.ts";
-import type { NamedCluster } from "../../service/fleet.ts";
+import type { FleetSteps, NamedCluster } from "../../service/fleet.ts";
 import { beginIndexRange } from "../storage/range_change.ts";
 import { pagesOf } from "../system_tables/kept_revocations.ts";
 import { type FleetDeps, ownEntry, refusal, requireMembership } from "./fleet_deps.ts";
@@ -55,7 +55,7 @@ export class RosterChanges {
       await this.#log({ cluster: name, roster }, deadlineMs);
     }
     const { state } = ownEntry(this.#requireName(name, action));
-    if (state === "member") return 0;
+    if (state === "member") return await this.#deps.completeness.require().then(() => 0);
     if (state !== "founding") throw refusal(action, "it already belongs to a fleet");
     const left = await this.#claimSome(name, deadlineMs);
     if (left === 0) await this.#changeOwn(action, { state: "member" }, deadlineMs);
@@ -96,11 +96,14 @@ export class RosterChanges {
   }
 
   async join({ cluster: name, urls }: NamedCluster, deadlineMs: Milliseconds): Promise<void> {
-    const { clusterId, store } = this.#deps;
+    const { archive, clusterId, completeness, store } = this.#deps;
     const action = `join the fleet as ${name}`;
     if (store.placements.membership() === undefined) {
       this.#requireEmpty(action, "only a new cluster can join");
       await this.#requireUsableStore(action);
+      await completeness.require();
+      // An archive that is down does not prevent joining. Moves check it again.
+      const archiveOwner = await archive.otherOwner().catch(() => undefined);
       const roster = await this.#change(action, ({ clusters }) => {
         const same = clusters.find((each) => each.name === name || each.clusterId === clusterId);
         if (same?.name === name && same.clusterId === clusterId) return clusters;
@@ -112,6 +115,13 @@ export class RosterChanges {
           throw refusal(
             action,
             `${founder.name} has not claimed all its names; run walraft fleet init there again`,
+          );
+        }
+        const sharing = clusters.find((each) => each.clusterId === archiveOwner && each.state !== "left");
+        if (sharing !== undefined) {
+          throw refusal(
+            action,
+            `it has the archive of cluster ${sharing.name}; give its nodes their own --archive`,
           );
         }
         return [...clusters, {
@@ -150,6 +160,8 @@ export class RosterChanges {
     if (name !== membership.cluster) return await this.#removeJoining(name, action, deadlineMs);
     if (ownEntry(membership).state === "left") return;
     if (membership.change !== "leaving") {
+      // A repair may need what this cluster knows about the databases that it sent away.
+      await this.#deps.completeness.require();
       const suspension = ownEntry(membership).state === "joining"
         ? undefined
         : store.placements.suspension?.();
@@ -158,7 +170,7 @@ export class RosterChanges {
       if (!membership.roster.clusters.some((each) => each.name !== name && each.state === "member")) {
         throw refusal(action, "it is the fleet's only member");
       }
-      await this.#log({ ...membership, change: "leaving" }, deadlineMs);
+      await this.#log({ ...requireMembership(this.#deps, action), change: "leaving" }, deadlineMs);
     }
     await this.#changeOwn(action, { state: "left" }, deadlineMs);
   }
@@ -176,7 +188,8 @@ export class RosterChanges {
   }
 
   /** A new cluster changes its leader as it enters its index range, so it needs this step twice. */
-  async replace({ cluster: name, urls }: NamedCluster, deadlineMs: Milliseconds): Promise<void> {
+  async replace(request: FleetSteps["replace"]["request"], deadlineMs: Milliseconds): Promise<void> {
+    const { cluster: name, urls } = request;
     const { clusterId, store } = this.#deps;
     const action = `replace cluster ${name}`;
     const requireFormer = (clusters: readonly FleetCluster[]): FleetCluster => {
@@ -191,13 +204,16 @@ export class RosterChanges {
       const roster = await this.#read(action);
       const former = requireFormer(roster.clusters);
       if (former.clusterId === clusterId) return;
-      if (!isSuccessor(clusterId, former.clusterId)) {
+      const isNew = !isSuccessor(clusterId, former.clusterId);
+      if (isNew) {
         if (membership !== undefined) {
           throw refusal(action, "this cluster was itself replaced; use a new one");
         }
         this.#requireEmpty(action, "only a new or recovered cluster can replace another");
       }
-      await this.#log(membership = { cluster: name, roster, change: "replacing" }, deadlineMs);
+      const restoring = isNew && request.restores === true ? { isRestoring: true as const } : {};
+      membership = { ...membership, cluster: name, roster, change: "replacing", ...restoring };
+      await this.#log(membership, deadlineMs);
     }
     const formerId = ownEntry(membership).clusterId;
     const roster = await this.#change(action, ({ clusters }) => {
@@ -212,7 +228,17 @@ export class RosterChanges {
       throw new NodeError("not_leader", `Cannot ${action} yet: the cluster is electing a leader; try again`);
     }
     await this.#check.reconcileAll(true);
-    await this.#log({ cluster: name, roster }, this.#deps.clock.nowMs() + LIMITS.requestMsDefault);
+    const { change: _, ...replaced } = requireMembership(this.#deps, action);
+    await this.#log({ ...replaced, roster }, this.#deps.clock.nowMs() + LIMITS.requestMsDefault);
+  }
+
+  /** Unlike the other changes, this one needs no store. Other clusters learn of it when they are listed with this one. */
+  async setRestoring(isRestoring: boolean, deadlineMs: Milliseconds): Promise<void> {
+    await this.#deps.writes.confirmTip(deadlineMs);
+    const { isRestoring: was = false, ...membership } = requireMembership(this.#deps, "restore this cluster");
+    if (was !== isRestoring) {
+      await this.#log({ ...membership, ...isRestoring && { isRestoring } }, deadlineMs);
+    }
   }
 
   /** Copies the newest roster into the Raft log. */

@@ -6,7 +6,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { FleetCluster, Roster } from "../../pages/placements.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
-import type { MovedName } from "./fleet_store.ts";
+import { type MovedName, StoreIncomplete } from "./fleet_store.ts";
 import type { Owners } from "./owners.ts";
 
 /** A node's response to `fleet_report`. */
@@ -91,7 +91,12 @@ export class StartupCheck {
     const leads = driver.role === "leader";
     if (leads) await writes.confirmTip(this.#deadlineMs);
     const logged = store.placements.membership(store.publishedIndex);
-    const roster = await shared.roster(logged?.roster);
+    const roster = await shared.roster(logged?.roster).catch(async (error) => {
+      // A store that has gone back does not stop this cluster from serving. One without the fleet proves nothing.
+      const isOlder = error instanceof StoreIncomplete &&
+        (await shared.lastRoster())?.id === logged?.roster.id;
+      return isOlder ? logged?.roster : Promise.reject(error);
+    });
     // The disks may even be older than the fleet, and the newest roster may list only their replacement.
     const isOwn = (each: FleetCluster): boolean =>
       each.state !== "joining" && (each.clusterId === clusterId || isSuccessor(clusterId, each.clusterId));
@@ -151,7 +156,11 @@ export class StartupCheck {
     await forEachConcurrently(
       differing,
       LIMITS.fleetRequestsAtOnceMax,
-      ({ name, hasIntent }) => this.#owners.reconcile(name, hasIntent, this.#deadlineMs),
+      ({ name, hasIntent }) =>
+        this.#owners.reconcile(name, hasIntent, this.#deadlineMs).catch((error) => {
+          // The name is left to the repair, which needs this cluster to have passed the check.
+          if (!(error instanceof StoreIncomplete)) throw error;
+        }),
     );
     await writes.confirmTip(this.#deadlineMs);
     if (driver.term !== term) throw new NodeError("not_leader", "Cannot check the fleet: the leader changed");

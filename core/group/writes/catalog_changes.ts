@@ -79,14 +79,18 @@ export class CatalogChanges {
     const found = this.fence.foundAgain(name);
     const database = this.#deps.store.findAtTip(name);
     if (database === undefined && found) {
-      return { index: await this.fence.place({ placements: [found] }, deadlineMs) };
+      const index = await this.fence.place({ placements: [found] }, deadlineMs);
+      this.fence.claims?.onDropped(name);
+      return { index };
     }
     if (database === undefined) return await this.notFound(name, deadlineMs);
     if ((expectedId ?? database.id) !== database.id) {
       throw new NodeError("timeout", `Cannot drop database ${name}: another request replaced it; try again`);
     }
     if (name === SETTINGS_DATABASE && this.#deps.systemTables.areInUse) throw settingsNeeded();
-    return { index: await this.#drop(name, database, deadlineMs, found) };
+    const index = await this.#drop(name, database, deadlineMs, found);
+    this.fence.claims?.onDropped(name);
+    return { index };
   }
 
   /** Drops the old copy of a database that is away in `epoch`. Returns undefined if there is none. */
@@ -130,6 +134,12 @@ export class CatalogChanges {
     );
     await this.#stagingCommitted(created, deadlineMs);
     return created.database;
+  }
+
+  /** Creates an empty, staged database that is never activated, and so needs no claim. */
+  async beginEmpty(name: string, deadlineMs: Milliseconds): Promise<Database> {
+    this.#deps.store.placements.requireServed(name);
+    return await this.beginMove(name, PAGE_SIZE_DEFAULT, deadlineMs);
   }
 
   #stagingCommitted(
@@ -215,10 +225,10 @@ export class CatalogChanges {
 
   /** Creates a staged database, which is invisible until `finishImport`. */
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
-    const claiming = this.fence.claim(name, deadlineMs);
+    const claiming = this.fence.claimIfPlaced(name, deadlineMs);
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
-    if (this.fence.foundAgain(name) === undefined) this.fence.requireOwned(name);
+    this.fence.foundAgain(name);
     return await this.#stagingCommitted(this.#create(name, true, pageSize), deadlineMs);
   }
 
@@ -298,6 +308,8 @@ export class CatalogChanges {
     this.#log.requireLeadership();
     const { systemTables } = this.#deps;
     const upload = this.stagedOrThrow(databaseId);
+    const claiming = options.placement === undefined ? this.fence.claim(upload.name, deadlineMs) : undefined;
+    if (claiming !== undefined) await claiming;
     const own = await systemTables.addFrom(upload);
     const activate = () => this.#activate(databaseId, own, deadlineMs, options);
     return await (upload.name === SETTINGS_DATABASE ? systemTables.carryOver(upload, activate) : activate());
@@ -320,6 +332,7 @@ export class CatalogChanges {
     if (since !== undefined) this.#requireUnchanged(name, since);
     const replaced = store.findAtTip(name);
     const after = placement ?? this.fence.foundAgain(name);
+    if (after === undefined) this.fence.requireOwned(name);
     const bodies = [
       encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }),
       ...after === undefined ? [] : [this.fence.encode({ placements: [after] })],

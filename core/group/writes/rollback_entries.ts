@@ -45,10 +45,7 @@ export class RollbackEntries {
    * @throws NodeError if `swap` would fail now
    */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
-    if (this.#deps.catalog.fence.claims !== undefined) {
-      await this.#deps.catalog.fence.claimSecond(names.keepAs, deadlineMs);
-    }
-    const { log, quotas, reads } = this.#deps;
+    const { catalog: { fence }, log, quotas, reads } = this.#deps;
     log.requireLeadership();
     // Confirm leadership, because a newer leader may have different databases.
     await log.confirmed(log.tip(), deadlineMs);
@@ -60,6 +57,7 @@ export class RollbackEntries {
     // so the check would prevent the rollback of any database that exceeds the default.
     if (!isUndoneNameOf(name, keepAs)) await this.#checkQuotaAs(undone, keepAs, deadlineMs);
     if (to !== undefined) await quotas.requireFit(name, this.#findVisible(name, to), deadlineMs);
+    if (fence.claims !== undefined) await fence.claimSecond(keepAs, deadlineMs);
   }
 
   /**
@@ -69,8 +67,11 @@ export class RollbackEntries {
   async swap(names: RollbackNames, deadlineMs: Milliseconds, findStaged?: () => Database): Promise<LogIndex> {
     const { log, writers, clock, events, systemTables } = this.#deps;
     const { name, keepAs, to } = names;
-    const find = () =>
-      [this.#findUndone(names), findStaged?.() ?? this.#findVisible(name, to ?? "")] as const;
+    const find = () => {
+      const undone = this.#findUndone(names);
+      this.#deps.catalog.fence.requireOwned(keepAs);
+      return [undone, findStaged?.() ?? this.#findVisible(name, to ?? "")] as const;
+    };
     await this.check(names, deadlineMs);
     const [undone, next] = find();
     const undoneTables = await systemTables.addFrom(undone, keepAs);
@@ -127,7 +128,6 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    this.#deps.catalog.fence.requireOwned(keepAs);
     return undone;
   }
 

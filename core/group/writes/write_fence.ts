@@ -22,6 +22,10 @@ export interface NameClaims {
   needsClaim(name: string): boolean;
   /** @throws NodeError `database_moved` if another cluster owns the name */
   claim(name: string, deadlineMs: Milliseconds): Promise<void>;
+  /** Whether any cluster has ever claimed the name. */
+  isClaimed(name: string): Promise<boolean>;
+  /** Call once the drop of a database is committed. */
+  onDropped(name: string): void;
 }
 
 /** The leader's side of a fleet's fence. It decides which names may be written, and logs changes to that. */
@@ -29,6 +33,8 @@ export class WriteFence {
   readonly #deps: WriteFenceDeps;
   /** Undefined without `--fleet`. */
   claims: NameClaims | undefined;
+  /** The last write that waits for the claim of each name. */
+  readonly #firstWrites = new Map<string, Promise<void>>();
 
   constructor(deps: WriteFenceDeps) {
     this.#deps = deps;
@@ -41,9 +47,36 @@ export class WriteFence {
     return this.claims.claim(name, deadlineMs);
   }
 
-  /** Like `claim`, for a write that creates its database implicitly. */
-  claimForWrite(name: string, deadlineMs: Milliseconds): Promise<void> | undefined {
-    return this.#deps.createDatabases ? this.claim(name, deadlineMs) : undefined;
+  /**
+   * Like `claim`, but leaves a name without a placement for later, when the request can no longer fail its checks.
+   * The fence rejects a name that is away until its claim has found the owner.
+   */
+  claimIfPlaced(name: string, deadlineMs: Milliseconds): Promise<void> | undefined {
+    return this.#deps.store.placements.at(name) && this.claim(name, deadlineMs);
+  }
+
+  /**
+   * Like `claim`, for a write that creates its database implicitly. Concurrent writes keep their order.
+   * @param rehearse returns the error with which the write would fail in an empty database
+   */
+  claimForWrite(
+    name: string,
+    deadlineMs: Milliseconds,
+    rehearse?: () => Promise<NodeError | undefined>,
+  ): Promise<void> | undefined {
+    const { claims } = this;
+    if (!this.#deps.createDatabases || claims?.needsClaim(name) !== true) return undefined;
+    const claim = async (): Promise<void> => {
+      const isNew = claims.needsClaim(name) && this.#deps.store.placements.at(name) === undefined;
+      const failure = isNew ? await rehearse?.() : undefined;
+      if (failure !== undefined && !await claims.isClaimed(name)) throw failure;
+      await this.claim(name, deadlineMs);
+    };
+    const own: Promise<void> = (this.#firstWrites.get(name)?.then(claim, claim) ?? claim()).finally(() => {
+      if (this.#firstWrites.get(name) === own) this.#firstWrites.delete(name);
+    });
+    this.#firstWrites.set(name, own);
+    return own;
   }
 
   /** Like `claim`, for the new name in a request that concerns another database. */

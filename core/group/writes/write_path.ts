@@ -68,6 +68,15 @@ interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGat
   readonly memory?: MemoryShares | undefined;
 }
 
+/** A first write that takes longer claims its name without a complete rehearsal, instead of running twice. */
+const REHEARSAL_MS_MAX = 1_000;
+/** The errors that depend only on a write and its database, so that the real write would get them too. */
+const REHEARSED_CODES: ReadonlySet<string> = new Set([
+  "sql_error",
+  "constraint_failed",
+  "parameter_mismatch",
+]);
+
 /**
  * The leader's entry point for all writes. On other nodes, every call throws `not_leader`. The exception is a
  * transaction that has not written yet, which can run on any node that has data.
@@ -160,7 +169,7 @@ export class WritePath {
     const { clock, quotas, quarantine, store } = this.#deps;
     const queuedMs = clock.nowMs();
     const mayCreate = request.isDry !== true && request.mustExist !== true;
-    const claiming = mayCreate ? this.catalog.fence.claimForWrite(request.database, deadlineMs) : undefined;
+    const claiming = mayCreate ? this.#claimFor(request, deadlineMs) : undefined;
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
     const runsAlone = quarantine.admit(request);
@@ -204,6 +213,39 @@ export class WritePath {
     } catch (error) {
       this.#deps.statistics.addFailure(database, request.statements.at(-1)?.sql ?? "COMMIT", error);
       throw await this.#afterFailure(database, error, deadlineMs);
+    }
+  }
+
+  #claimFor(request: WriteRequest, deadlineMs: Milliseconds): Promise<void> | undefined {
+    const { fence } = this.catalog;
+    // A queued write is acknowledged before it runs.
+    const rehearses = fence.claims !== undefined && request.isQueued !== true;
+    const rehearse = rehearses ? () => this.#rehearse(request, deadlineMs) : undefined;
+    return fence.claimForWrite(request.database, deadlineMs, rehearse);
+  }
+
+  /** Does a dry run in an invisible, empty database. Returns the error if SQLite rejects the write. */
+  async #rehearse(request: WriteRequest, deadlineMs: Milliseconds): Promise<NodeError | undefined> {
+    const { clock, quarantine } = this.#deps;
+    this.#log.requireLeadership();
+    const runsAlone = quarantine.admit(request);
+    const empty = await this.catalog.beginEmpty(request.database, deadlineMs);
+    try {
+      const queuedMs = clock.nowMs();
+      const timeoutMs = Math.min(REHEARSAL_MS_MAX, (deadlineMs - queuedMs) / 4);
+      const dry = { ...request, isDry: true, timeoutMs };
+      const write = { request: dry, runsAlone, bytes: statementsSize(request.statements), queuedMs };
+      this.catalog.requireOpen(empty);
+      await new Promise((resolve, reject) =>
+        this.#writers.open(empty).add({ ...write, deadlineMs: queuedMs + timeoutMs, resolve, reject })
+      );
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof NodeError)) throw error;
+      return REHEARSED_CODES.has(error.code) ? error : undefined;
+    } finally {
+      // If this fails, the next leader drops the database.
+      this.catalog.abortImport(empty.id, deadlineMs).catch(() => {});
     }
   }
 

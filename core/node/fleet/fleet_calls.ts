@@ -6,9 +6,15 @@ import { sleepUntil } from "../../base/async/sleep.ts";
 import type { Group } from "../../group/group.ts";
 import { databaseMoving } from "../../pages/placements.ts";
 import type { Fleet, FleetStep, FleetSteps, FleetView, Location } from "../../service/fleet.ts";
+import { isUnknownCall } from "../calls/peer_calls.ts";
 import type { NodeRuntime } from "../node_runtime.ts";
 
 const CHECK_MS_MAX = 1_000;
+
+const STEPS_OF_0_7: ReadonlySet<string> = new Set(
+  ("survey found join refresh admit advertise leave replace unfinished open round read seal release stage store " +
+    "arrive archive digest settle close").split(" "),
+);
 
 /** Implements `Fleet`. A spare has no placements, so it asks the leader. */
 export class FleetCalls implements Fleet {
@@ -67,10 +73,15 @@ export class FleetCalls implements Fleet {
       );
     }
     const response = await this.#member.calls.atLeader(
-      "fleet_step",
+      STEPS_OF_0_7.has(step) ? "fleet_step" : "fleet_step_since_0_8",
       { step, request },
       this.#deadline(timeoutMs),
-    );
+    ).catch((error) => {
+      if (!isUnknownCall(error)) throw error;
+      // An older node reports an unknown step with the same code and field.
+      const message = `Cannot run step ${step}: the leader runs an older version of walraft; upgrade it`;
+      throw new NodeError("bad_request", message, { field: "step" });
+    });
     return response as FleetSteps[S]["response"];
   }
 

@@ -1,4 +1,5 @@
 /** Reports a node's part in its fleet to `walraft status` and to Prometheus. */
+import { restoringText } from "../../base/failures/move_errors.ts";
 import type { Group } from "../../group/group.ts";
 import type { Metric, Problem } from "../../service/cluster.ts";
 import type { UnfinishedMove } from "../../service/fleet.ts";
@@ -7,7 +8,9 @@ export function fleetProblems(group: Group): Problem[] {
   const { driver, fleet, options: { store: { placements } } } = group;
   const suspension = suspensionOf(group);
   const lost = driver.role === "leader" ? placements.lostNames() : [];
+  const membership = driver.role === "leader" ? placements.membership() : undefined;
   const messages = [
+    membership?.isRestoring && `leads a cluster that ${restoringText(membership.cluster)}`,
     suspension && `serves no databases: ${suspension}`,
     fleet?.storeProblem && `can neither create nor move databases: ${fleet.storeProblem}`,
     lost[0] && `lacks databases that were moved to its cluster, such as ${lost[0]}; see walraft fleet`,
@@ -34,7 +37,11 @@ export function fleetMetrics(group: Group): Metric[] {
     unfinished.filter(({ state }) => states.includes(state)).length;
   const metrics: [name: string, help: string, value: number | boolean][] = [
     ["suspended", "1 while the fleet's state keeps this node from serving databases", !!suspensionOf(group)],
-    ["store_failing", "1 while the leader cannot read the fleet's store", fleet.storeProblem !== undefined],
+    [
+      "store_failing",
+      "1 while the leader cannot read the fleet's store, or the store needs a repair",
+      fleet.storeProblem !== undefined,
+    ],
     ["copying_databases", "Databases that the leader is sending or receiving", count("sending", "receiving")],
     [
       "paused_databases",

@@ -250,7 +250,11 @@ export async function runStatus(
   const client = cluster === first || address === undefined
     ? openClient(options, output, fetch)
     : openMember(address, options.timeoutMs);
-  const databases = await listDatabases(client, signal, options.prefix);
+  let databases = await listDatabases(client, signal, options.prefix);
+  // In a fleet, only a complete listing finds every name that is lost or that two clusters serve.
+  if (options.check && typeof databases !== "string" && databases[SHOWN_MAX]?.cluster !== undefined) {
+    databases = await client.databases({ signal, prefix: options.prefix }).catch(messageOf);
+  }
   const trouble = [...others, ...findTrouble(cluster, responses, options.urls.join())].map(({ text }) =>
     text
   );

@@ -138,6 +138,7 @@ async function restoreDirectory(options: Connected<CopyOptions>, given: ClientCo
     for (const { name, file } of restored) await restoreRelease(name, () => savedRelease(file), context);
     await fleet?.copyTokens();
   });
+  await fleet?.setRestoring(false);
   await fleet?.requireNoneLost();
   return code;
 }

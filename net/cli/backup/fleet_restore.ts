@@ -5,7 +5,7 @@ import { type Client, type DatabaseLocation, type FleetInfo, isWalraftError } fr
 import type { ClientContext } from "../connection/client_command.ts";
 import { copyRevocations, copyTokens } from "../fleet/copy_tokens.ts";
 import { onAvailable, OPTIONAL_MS_MAX, ownPeer, type Peer, peersOf } from "../fleet/peers.ts";
-import { stepsOf } from "../fleet/run_step.ts";
+import { isUnknownStep, stepsOf } from "../fleet/run_step.ts";
 import { findContent } from "./upload.ts";
 
 /** The log index and the wall-clock time of a saved state. */
@@ -64,6 +64,24 @@ export class FleetRestore {
       `not restored, because this copy precedes its move from cluster ${arrival.from}. Use a later backup, or get ` +
         `its state at the move from the archive of ${arrival.from}: walraft restore ${name} ARCHIVE --as-of ${time}`,
     );
+  }
+
+  /**
+   * Ends the state `lost` of a database that the archive shows as dropped. An earlier state belongs to an old copy,
+   * which is dropped after every move.
+   */
+  async acceptDrop(name: string, lastState: SavedState | undefined): Promise<void> {
+    const { client, call } = this.#own;
+    const { state, arrival } = await client.locate(name, call);
+    if (state !== "lost" || arrival === undefined || lastState === undefined) return;
+    if (isAfter(lastState, arrival)) await client.dropDatabase(name, call);
+  }
+
+  /** While a cluster is being restored, commands for the whole fleet fail. */
+  async setRestoring(isRestoring: boolean): Promise<void> {
+    await this.#own.step("restoring", { isRestoring }).catch((error) => {
+      if (!isUnknownStep(error) && !isWalraftError(error, "forbidden")) throw error;
+    });
   }
 
   /** Call before restoring tokens. A completed revocation is in every cluster, so one that responds is enough. */

@@ -14,6 +14,7 @@ const ACTIONS = {
   leave: { isNamed: true, options: [] },
   replace: { isNamed: true, options: ["urls", "nodes-stopped"] },
   advertise: { isNamed: false, options: ["urls"] },
+  repair: { isNamed: false, options: [] },
   routes: { isNamed: false, options: ["proxy-listen", "map", "tls-name"] },
 } as const satisfies Record<string, { isNamed: boolean; options: readonly string[] }>;
 
@@ -23,7 +24,7 @@ const CHOICES = Object.keys(ACTIONS);
 
 export const FLEET = clientCommand({
   name: "fleet",
-  summary: "show the clusters of a fleet, or add, remove or replace one",
+  summary: "show a fleet's clusters, add, remove or replace one, or repair its store",
   args: [
     URL_ARGUMENT,
     { name: "[action]", help: `${CHOICES.join(", ")} (default: status)`, choices: CHOICES },
@@ -62,6 +63,7 @@ export const FLEET = clientCommand({
   leave      removes a cluster that has no databases, or that never finished joining
   replace    lets the new or recovered cluster at --url take the place of a lost one
   advertise  changes the URLs of the cluster at --url, for example after its nodes have changed
+  repair     rebuilds the fleet's store from the clusters, after it has lost objects or was restored
   routes     prints nginx rules that route libSQL clients to the cluster that has their database
 
 Every action is safe to interrupt; run it again to finish.`,
@@ -97,6 +99,7 @@ Every action is safe to interrupt; run it again to finish.`,
     const { action, name, clusterUrls } = options;
     if (action === "status") return await (await import("./fleet_status.ts")).showFleet(options, context);
     if (action === "routes") return await printRoutes(options.routes, context);
+    if (action === "repair") return await (await import("./repair.ts")).repairFleet(context);
     const membership = await import("./membership.ts");
     if (action === "init") await membership.foundFleet(options, context);
     else if (action === "join") await membership.joinFleet(options, context);

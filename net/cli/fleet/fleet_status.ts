@@ -21,12 +21,18 @@ interface ClusterReport extends Pick<Peer, "name" | "clusterId" | "urls" | "stat
   readonly problems: readonly string[];
 }
 
+interface Found extends ClusterReport {
+  readonly names: readonly string[];
+}
+
 /** The time after which a cluster is shown as unreachable. */
 const CLUSTER_MS_MAX = 5_000;
 /** The load is the average over this period. */
 const LOAD_MS = 60_000;
 /** The number of unfinished moves that the text shows per cluster. `--json` shows all. */
 const MOVES_SHOWN_MAX = 20;
+/** The number of names with two owners that are confirmed per cluster. `walraft fleet repair` lists all. */
+const CONFLICTS_SHOWN_MAX = 20;
 
 export async function showFleet(
   { json, timeoutMs }: { readonly json: boolean; readonly timeoutMs: number },
@@ -34,9 +40,9 @@ export async function showFleet(
 ): Promise<number> {
   const { output } = context;
   const { id, cluster, clusters: listed } = await requireFleet(context, "stale");
-  const clusters = await Promise.all(
-    peersOf(listed, context, Math.min(timeoutMs, CLUSTER_MS_MAX)).map(reportOn),
-  );
+  const peers = peersOf(listed, context, Math.min(timeoutMs, CLUSTER_MS_MAX));
+  const found = await Promise.all(peers.map(reportOn));
+  const clusters = await withConflicts(found, timeoutMs, context);
   const problems = clusters.flatMap(({ name, problems }) =>
     problems.map((problem) => `cluster ${name}: ${problem}`)
   );
@@ -59,7 +65,29 @@ export async function showFleet(
   return problems.length === 0 ? EXIT.ok : EXIT.failure;
 }
 
-async function reportOn({ name, clusterId, urls, state, client, step, call }: Peer): Promise<ClusterReport> {
+/** Adds a problem for each name that two clusters serve. A database that is moving can be in two lists too. */
+async function withConflicts(
+  found: readonly Found[],
+  timeoutMs: number,
+  { client, signal }: FleetContext,
+): Promise<ClusterReport[]> {
+  const seen = new Set<string>();
+  const reports: ClusterReport[] = [];
+  for (const { names, ...report } of found) {
+    const problems = [...report.problems];
+    for (const prefix of names.filter((name) => seen.has(name)).slice(0, CONFLICTS_SHOWN_MAX)) {
+      const call = { signal, timeoutMs: Math.min(timeoutMs, CLUSTER_MS_MAX) };
+      await client.databases({ ...call, prefix, limit: 1 }).catch((error) =>
+        problems.push(describeError(error))
+      );
+    }
+    for (const name of names) seen.add(name);
+    reports.push({ ...report, problems });
+  }
+  return reports;
+}
+
+async function reportOn({ name, clusterId, urls, state, client, step, call }: Peer): Promise<Found> {
   const errors: string[] = [];
   const ask = <T>(request: Promise<T>): Promise<T | undefined> =>
     request.catch((error) => {
@@ -91,6 +119,7 @@ async function reportOn({ name, clusterId, urls, state, client, step, call }: Pe
     readsPerSecond: traffic && rateOf(traffic, "reads"),
     writesPerSecond: traffic && rateOf(traffic, "writes"),
     moves: unfinished?.moves,
+    names: databases?.map((database) => database.name) ?? [],
     // A cluster with a known problem usually fails the other requests for the same reason.
     problems: found.length > 0 ? found : errors.slice(0, 1),
   };

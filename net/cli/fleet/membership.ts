@@ -21,6 +21,7 @@ import {
   requireFleet,
 } from "./peers.ts";
 import { releaseCopies } from "./release_copies.ts";
+import { isUnknownStep } from "./run_step.ts";
 
 export interface MembershipOptions extends ConnectionOptions {
   readonly name: string;
@@ -53,6 +54,8 @@ export async function joinFleet(
   const before = await survey(own, context);
   const members = before.others.filter(({ state }) => state !== "joining");
   await requireSameOptions(own, members, `join the fleet as ${name}`);
+  // This fails if the store has lost the newest list of clusters, whose place the next one would take.
+  await onEach(members, "update", ({ step }) => step("refresh", {}));
   await own.step("join", { cluster: name, urls: clusterUrls ?? await nodeUrls(own) });
 
   // From here on, a command that creates or revokes a token also finds this cluster.
@@ -65,8 +68,11 @@ export async function joinFleet(
     const advice = `Run the command again, or cancel it with walraft fleet leave ${name}`;
     throw new Error(`${(cause as Error).message}. ${advice}`, { cause });
   }
-  if (before.listed?.state !== "member") await copyDefaults(members[0]!, own);
+  if (before.listed?.state !== "member" && members.length > 0) await copyDefaults(members[0]!, own);
   await own.step("admit", {});
+  await own.step("restoring", { isRestoring: false }).catch((error) =>
+    isUnknownStep(error) || Promise.reject(error)
+  );
   await onEach(others, "update", ({ step }) => step("refresh", {}));
   await printMember(context);
 }
@@ -137,9 +143,14 @@ export async function replaceCluster(options: MembershipOptions, context: FleetC
       client.cluster(call).catch((error) => isWalraftError(error, "unauthorized") || Promise.reject(error)),
   );
   await requireSameOptions(own, others, `replace cluster ${name}`);
+  await onEach(others, "update", ({ step }) => step("refresh", {}));
   // A recovered cluster has tokens already, and serves them as soon as it has replaced the former one.
   await onEach(others, "copy the revoked tokens of", (other) => copyRevocations(other, own));
-  await own.step("replace", { cluster: name, urls: clusterUrls ?? await nodeUrls(own) });
+  const named = { cluster: name, urls: clusterUrls ?? await nodeUrls(own) };
+  await own.step("replace", { ...named, restores: true }).catch((error) => {
+    // Release 0.7 rejects that field.
+    return isWalraftError(error, "bad_request") ? own.step("replace", named) : Promise.reject(error);
+  });
   await onEach(others, "update", ({ step }) => step("refresh", {}));
   await onEach(others, "copy the revoked tokens of", (other) => copyRevocations(other, own));
   // Without tokens, applications cannot write to a new cluster before its databases are restored.
@@ -150,7 +161,7 @@ export async function replaceCluster(options: MembershipOptions, context: FleetC
   if (hasData) return;
   context.output.stdout(
     "Now restore its databases and tokens with walraft restore --all. If there is nothing to restore, " +
-      `copy the fleet's tokens with walraft fleet join ${name}\n`,
+      `run walraft fleet join ${name}. Until then, commands for the whole fleet fail\n`,
   );
 }
 

@@ -2,6 +2,7 @@
  * Drives one attempt to move a database. It keeps no state that matters: if it stops at any point, the two leaders
  * finish or abort the move. It uses only its ports, so the simulator runs it too.
  */
+import type { Clock } from "../../../core/base/ports.ts";
 import type { FleetStep, FleetSteps, PageChunk, Round } from "../../../core/service/fleet.ts";
 
 /** Runs a step on a cluster's leader. It may retry, because every step is idempotent. */
@@ -9,6 +10,9 @@ export type RunStep = <S extends FleetStep>(
   step: S,
   request: FleetSteps[S]["request"],
 ) => Promise<FleetSteps[S]["response"]>;
+
+/** Writes to the target's settings database, unless the attempt has ended. Calls must not overlap. */
+export type WriteSettings = (statements: FleetSteps["settings"]["request"]["statements"]) => Promise<void>;
 
 export interface MovePlan {
   readonly name: string;
@@ -18,8 +22,12 @@ export interface MovePlan {
   readonly move: string;
   readonly source: RunStep;
   readonly target: RunStep;
-  /** Copies the database's settings. It is called before the seal, and again while the database is sealed. */
-  readonly copySettings: () => Promise<void>;
+  /**
+   * Copies the database's settings. It is called before the seal, and again while the database is sealed.
+   * @param write undefined if the target runs release 0.7
+   */
+  readonly copySettings: (write: WriteSettings | undefined) => Promise<void>;
+  readonly clock: Pick<Clock, "after">;
   readonly onProgress?: (progress: MoveProgress) => void;
 }
 
@@ -41,6 +49,10 @@ export interface MoveResult {
 const LAST_ROUND_BYTES = 512 * 1024;
 const ROUNDS_MAX = 8;
 const DIGEST_BYTES = 1024 * 1024;
+/** The interval between pings, of which several fit in `LIMITS.moveAbandonedMs`. */
+const PING_MS = 500;
+/** The source gets this many more pings after the target's last response. A target that is down then ends the pause. */
+const UNCONFIRMED_PINGS_MAX = 4;
 
 export class PagesDiffer extends Error {
   override name = "PagesDiffer";
@@ -53,9 +65,9 @@ export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
   const { move } = opened;
   const plan = { ...requested, move };
   try {
-    await target("stage", { name, to, ...opened });
-    const copy = new Copy(plan, opened.size);
-    await Promise.all([copy.catchUp(), plan.copySettings()]);
+    const { receipt } = await target("stage", { name, to, ...opened });
+    const copy = new Copy(plan, opened.size, receipt);
+    await Promise.all([copy.catchUp(), plan.copySettings(copy.writeSettings)]);
     await copy.verify();
     await copy.catchUp();
     return await switchOwner(plan, copy);
@@ -66,37 +78,63 @@ export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
 
 async function switchOwner(plan: MovePlan, copy: Copy): Promise<MoveResult> {
   const { move, name, source, target, onProgress } = plan;
+  const stopPings = startPings(plan);
+  let arrived: FleetSteps["arrive"]["response"];
   try {
     const { epoch, ...last } = await source("seal", { move, round: ++copy.rounds });
     onProgress?.({ phase: "sealed", bytes: 0, totalBytes: last.pages * copy.pageSize });
-    await Promise.all([copy.send(last), plan.copySettings()]);
-    await target("arrive", { move, name, epoch, count: last.count, chunks: copy.chunkCount });
+    await Promise.all([copy.send(last), plan.copySettings(copy.writeSettings)]);
+    const { chunkCount: chunks, receipt } = copy;
+    arrived = await target("arrive", { move, name, epoch, count: last.count, chunks, receipt });
   } catch (error) {
     // Clients are waiting, so do not leave the abort to the source's timer.
     await source("settle", { name, abort: true }).catch(() => {});
     throw error;
+  } finally {
+    stopPings();
   }
   // The target has decided, so the source only has to read the record. Some stores delay a second write to one key.
   let { state } = await source("settle", { name, abort: false });
   if (state === "sealed") ({ state } = await source("settle", { name, abort: true }));
   const bytes = copy.pageCount * copy.pageSize;
   onProgress?.({ phase: "decided", bytes, totalBytes: bytes });
-  return { isMoved: state === "away", bytes, rounds: copy.rounds };
+  // After an abort, another mover may have sent the database to a third cluster.
+  return { isMoved: state === "away" && arrived.state !== "away", bytes, rounds: copy.rounds };
 }
 
-/** Copies pages. The target reads each chunk back, and compares it with the source's digest. */
+/** Keeps the source from aborting the move while the mover waits for the target. Returns a function that stops. */
+function startPings({ move, name, source, target, clock }: MovePlan): () => void {
+  let unconfirmedCount = 0;
+  const ping = (): void => {
+    // A ping does not wait for the previous one, and release 0.7 rejects them all.
+    target("ping", { move, name }).then(() => unconfirmedCount = 0, () => {});
+    if (unconfirmedCount++ < UNCONFIRMED_PINGS_MAX) source("ping", { move, name }).catch(() => {});
+    cancel = clock.after(PING_MS, ping);
+  };
+  let cancel = clock.after(PING_MS, ping);
+  return () => cancel();
+}
+
+/** Sends pages and settings. The target reads each chunk back, and compares it with the source's digest. */
 class Copy {
   readonly #plan: MovePlan;
   readonly pageSize: number;
+  readonly receipt: string | undefined;
+  readonly writeSettings: WriteSettings | undefined;
   rounds = 0;
   pageCount = 0;
   /** The number of chunks that the source has announced. */
   chunkCount = 0;
   #sequence = 0;
 
-  constructor(plan: MovePlan, pageSize: number) {
+  constructor(plan: MovePlan, pageSize: number, receipt: string | undefined) {
     this.#plan = plan;
     this.pageSize = pageSize;
+    this.receipt = receipt;
+    let sequence = 0;
+    this.writeSettings = receipt === undefined ? undefined : async (statements) => {
+      await plan.target("settings", { move: plan.move, receipt, sequence: sequence++, statements });
+    };
   }
 
   async catchUp(): Promise<void> {

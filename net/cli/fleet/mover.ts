@@ -1,5 +1,6 @@
 /** Moves databases to one cluster. It starts new attempts, and finds out what became of a failed one. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "../../client/client.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { moveDatabase, type MovePlan, type RunStep } from "./move_database.ts";
@@ -20,7 +21,7 @@ const ATTEMPTS_MAX = 5;
 /** The client has already retried such an attempt until its timeout. */
 const UNAVAILABLE_ATTEMPTS_MAX = 2;
 const PAUSE_MS = 200;
-/** The time limit for the steps that end an attempt. They also run after Ctrl-C, because clients are waiting. */
+/** The time limit for pings, and for the steps that end an attempt. Those run after Ctrl-C too, because clients are waiting. */
 const ENDING_MS_MAX = 5_000;
 
 export class Mover {
@@ -44,12 +45,14 @@ export class Mover {
     source: Peer,
     onProgress: NonNullable<MovePlan["onProgress"]>,
   ): Promise<MoveOutcome> {
+    const { runtime } = Client.depsOf(source.client).runner;
     const plan = {
       name,
       to: this.#target.name,
       source: endingSteps(source),
       target: endingSteps(this.#target),
       copySettings: this.copierFrom(source).copying(name),
+      clock: { after: (ms: number, action: () => void) => runtime.startTimer(ms, action) },
       onProgress,
     };
     for (let [attempt, unavailableCount] = [1, 0];; attempt++) {
@@ -88,5 +91,5 @@ export class Mover {
 
 function endingSteps({ client, step }: Peer): RunStep {
   const ending = stepsOf(client, { timeoutMs: ENDING_MS_MAX });
-  return (name, request) => (name === "settle" || name === "close" ? ending : step)(name, request);
+  return (name, request) => (["settle", "close", "ping"].includes(name) ? ending : step)(name, request);
 }

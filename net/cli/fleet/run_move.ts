@@ -1,5 +1,6 @@
 /** Implements `walraft move`: selects the databases, checks them, moves them, and drops the old copies. */
 import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
+import { restoringText } from "../../../core/base/failures/move_errors.ts";
 import { matches } from "../../../core/base/names/name_pattern.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { matchDatabases } from "../../client/database_patterns.ts";
@@ -11,6 +12,7 @@ import { type MoveOutcome, Mover } from "./mover.ts";
 import { optionDifference, optionsOf, versionDifference } from "./node_options.ts";
 import { type FleetContext, onEach, type Peer, peersOf, requireFleet } from "./peers.ts";
 import { releaseCopies, type Released } from "./release_copies.ts";
+import { isUnknownStep } from "./run_step.ts";
 import { MoveRefused } from "./settings_changes.ts";
 
 export interface MoveOptions {
@@ -50,6 +52,7 @@ export async function runMove(options: MoveOptions, context: FleetContext): Prom
   const selected = await select(patterns, peers, target, context);
   const moving = selected.filter(({ source, refusal }) => source !== target && refusal === undefined);
   await requireCompatible([...new Set(moving.map(({ source }) => source))], target);
+  if (moving.length > 0) await requireFit(target, moving.reduce((sum, { bytes }) => sum + bytes, 0));
   const mover = new Mover(target, context.signal);
   await forEachConcurrently(
     moving,
@@ -100,7 +103,7 @@ async function select(
   { output }: FleetContext,
 ): Promise<Selected[]> {
   const list = async (source: Peer) => {
-    const { moves } = await source.step("unfinished", {});
+    const { moves, isRestoring } = await source.step("unfinished", {});
     for (const { name, state } of moves) {
       // A listing omits a database while it arrives.
       if (state === "arriving") await source.step("settle", { name, abort: false });
@@ -108,7 +111,8 @@ async function select(
     const lost = moves.filter(({ name, state }) =>
       state === "lost" && patterns.some((each) => matches(each, name))
     );
-    return { source, moves, lost, ...matchDatabases(await source.client.databases(source.call), patterns) };
+    const matched = matchDatabases(await source.client.databases(source.call), patterns);
+    return { source, moves, isRestoring, lost, ...matched };
   };
   const listings = [
     ...await onEach(peers.filter((peer) => peer !== target), "list the databases of", list),
@@ -136,6 +140,13 @@ async function select(
   // A database may have been dropped before an earlier run could drop its old copy.
   const known = [...found.keys(), ...listings.flatMap(({ moves }) => moves.map(({ name }) => name))];
   const unmatched = patterns.find((pattern) => !known.some((name) => matches(pattern, name)));
+  // Only names that were found in other clusters cannot concern a cluster that is being restored.
+  const involved = [target, ...found.values().map(({ source }) => source)];
+  const isExact = unmatched === undefined && patterns.every((pattern) => !pattern.includes("*"));
+  for (const { source, isRestoring } of listings) {
+    if (!isRestoring || (isExact && !involved.includes(source))) continue;
+    throw new Error(`Cannot move ${patterns.join()}: cluster ${source.name} ${restoringText(source.name)}`);
+  }
   if (unmatched !== undefined) throw new Error(`Cannot move ${unmatched}: no database matches`);
   return [...found.values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
@@ -153,6 +164,14 @@ async function requireCompatible(sources: readonly Peer[], target: Peer): Promis
     const reason = versionDifference(from, to!) ?? optionDifference(from, to!) ?? lacksArchive;
     if (reason !== undefined) throw new Error(`Cannot move databases to ${target.name}: ${reason}`);
   }
+}
+
+async function requireFit(target: Peer, bytes: number): Promise<void> {
+  await onEach(
+    [target],
+    "move databases to",
+    ({ step }) => step("vet", { bytes }).catch((error) => isUnknownStep(error) || Promise.reject(error)),
+  );
 }
 
 /** Records each outcome in `entries`. */

@@ -3,6 +3,7 @@ import { readSettings, writeSettings } from "../../client/cluster/settings_rows.
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { copyRevocations } from "./copy_tokens.ts";
 import { type DatabaseSettings, SettingsReader } from "./database_settings.ts";
+import type { MovePlan, WriteSettings } from "./move_database.ts";
 import type { Peer } from "./peers.ts";
 import { hasAccess, isSame, settingsChanges } from "./settings_changes.ts";
 
@@ -28,10 +29,15 @@ export class SettingsCopier {
     await this.#compare(name, await this.#source.read(name, []));
   }
 
-  /** Returns `MovePlan.copySettings`. If nothing has changed since the previous call, it costs one read. */
-  copying(name: string): () => Promise<void> {
-    let copied: Reading | undefined;
-    const copy = async (): Promise<void> => {
+  /**
+   * If nothing has changed since the attempt's previous call, a call costs one read. Revocations and module code
+   * need no fence, because they are only ever added, and all databases share them.
+   */
+  copying(name: string): MovePlan["copySettings"] {
+    let copied: Reading & { readonly write: WriteSettings | undefined } | undefined;
+    const copy = async (write: WriteSettings | undefined): Promise<void> => {
+      // Between two attempts, another mover may have written to the target.
+      if (copied?.write !== write) copied = undefined;
       const settings = await this.#source.read(name, copied?.tokenIds ?? []);
       const { revocationCount, rows } = settings;
       if (revocationCount > 0) {
@@ -46,13 +52,20 @@ export class SettingsCopier {
       for (const [hash] of reading.settings.rows.own_tables ?? []) {
         await this.#once(`code ${hash}`, () => this.#copyCode(String(hash)));
       }
-      const { client, call } = this.#target.peer;
-      if (statements.length > 0) await writeSettings(client, statements, call);
-      copied = reading;
+      if (statements.length > 0) await this.#write(statements, write);
+      copied = { ...reading, write };
     };
     // A call from a failed attempt may still be running, and must not write after a later one.
     let last = Promise.resolve();
-    return () => last = last.then(copy, copy);
+    return (write) => last = last.catch(() => {}).then(() => copy(write));
+  }
+
+  async #write(statements: readonly SqlStatement[], write: WriteSettings | undefined): Promise<void> {
+    const { client, call } = this.#target.peer;
+    if (write === undefined) return void await writeSettings(client, statements, call);
+    await write(
+      statements.map(({ sql, params = [] }) => ({ sql, parameters: params as (string | number | null)[] })),
+    );
   }
 
   /** Reads both copies of every MySQL account that has access to the database in either cluster. */

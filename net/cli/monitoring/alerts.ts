@@ -266,9 +266,10 @@ const RULES: readonly Alert[] = [
     when: "max by (job, fleet_cluster) (walraft_fleet_store_failing) > 0",
     lasts: "2m",
     severity: "critical",
-    summary: "The fleet's store is unavailable, so databases can be neither created nor moved",
+    summary:
+      "The fleet's store is unavailable or needs a repair, so databases can be neither created nor moved",
     whatToDo:
-      "Run walraft status for the store's error. Do not stop all nodes of a cluster until it is fixed.",
+      "Run walraft status for the store's error and its fix. Do not stop all nodes of a cluster until it is fixed.",
   },
   {
     name: "WalraftFleetMoveStuck",

@@ -75,6 +75,10 @@ export class FleetPolls {
       const cluster = routes.named(name);
       if (cluster === undefined) return await this.#pause();
       const databases = await poll(cluster).catch((error) => {
+        // A replacement may not have the tokens yet. Only the home cluster ends a worker whose token was revoked.
+        if (cluster !== routes.home && isWalraftError(error, "unauthorized")) {
+          return this.#pause().then(() => []);
+        }
         // The cluster was replaced, and the next list has its new ID.
         if (cluster === routes.home || !isWalraftError(error, "wrong_cluster")) throw error;
         routes.forget(cluster);

@@ -1,4 +1,5 @@
 /** Lists the databases of all clusters in a fleet. */
+import { twoCopiesText } from "../../../core/base/failures/move_errors.ts";
 import type { NameRange } from "../../../core/base/names/name_range.ts";
 import type { Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
@@ -44,7 +45,7 @@ export class FleetListing {
     this.#deadlineMs = runner.runtime.nowMs() + timeoutMs;
   }
 
-  /** @throws WalraftError if a cluster is unavailable, or has lost a database in the range */
+  /** @throws WalraftError if a cluster is unavailable or being restored, or a database in the range is lost or has two owners */
   async list({ prefix, after, limit }: NameRange): Promise<DatabaseInfo[]> {
     const clusters = await this.#clusters();
     let found: DatabaseInfo[] = [];
@@ -86,23 +87,57 @@ export class FleetListing {
     const path = `/v1/fleet/moved${listQuery(range)}`;
     if (!this.#isStale) return (await this.#read(path, cluster)).names as string[];
     // This needs a leader, and a stale listing must work without one.
-    return await this.#read(path, cluster, LEADER_MS_MAX).then(({ names }) => names as string[], () => []);
+    return await this.#read(path, cluster, LEADER_MS_MAX).then(
+      ({ names }) => names as string[],
+      (error) => isWalraftError(error, "fleet_unavailable") ? Promise.reject(error) : [],
+    );
   }
 
   async #describeAll(names: readonly string[], parts: readonly Part[]): Promise<DatabaseInfo[]> {
     const { routes } = this.#runner.router;
+    // Every cluster has its own settings database, and the client's calls reach only the home cluster's.
+    const copies = Map.groupBy(
+      parts.flatMap(({ databases }) => databases)
+        .filter(({ name, cluster }) => name !== SETTINGS_DATABASE || routes.named(cluster!) === routes.home),
+      ({ name }) => name,
+    );
     const listed = new Map<string, DatabaseInfo | undefined>();
-    for (const each of parts.flatMap(({ databases }) => databases)) {
-      // Every cluster has its own settings database, and the client's calls reach only the home cluster's.
-      if (each.name === SETTINGS_DATABASE && routes.named(each.cluster!) !== routes.home) continue;
-      listed.set(each.name, listed.has(each.name) && !this.#isStale ? undefined : each);
+    for (const [name, found] of copies) {
+      if (found.length === 1 || this.#isStale) listed.set(name, found.at(-1));
     }
-    const unsure = names.filter((name) => listed.get(name) === undefined && name !== SETTINGS_DATABASE);
+    const unsure = names.filter((name) => !listed.has(name) && name !== SETTINGS_DATABASE);
     while (unsure.length > 0) {
-      const lookups = unsure.splice(0, LOOKUPS_MAX);
-      await Promise.all(lookups.map(async (name) => listed.set(name, await this.#describe(name))));
+      await Promise.all(
+        unsure.splice(0, LOOKUPS_MAX).map(async (name) => {
+          await this.#requireOneOwner(name, copies.get(name)?.map(({ cluster }) => cluster!) ?? []);
+          listed.set(name, await this.#describe(name));
+        }),
+      );
     }
     return names.flatMap((name) => listed.get(name) ?? []);
+  }
+
+  /** A database that moves is in one cluster at a time, so no other may serve it during one stay in the first. */
+  async #requireOneOwner(name: string, clusters: readonly string[]): Promise<void> {
+    const path = `/v1/databases/${encodeURIComponent(name)}`;
+    const ask = (cluster: string, route = ""): Promise<Json | undefined> =>
+      this.#read(path + route, this.#runner.router.routes.named(cluster) ?? changed(cluster)).catch(
+        (error) => {
+          if (isWalraftError(error, "database_moved") || isWalraftError(error, "database_not_found")) {
+            return undefined;
+          }
+          throw error;
+        },
+      );
+    for (const [at, first] of clusters.entries()) {
+      for (const second of clusters.slice(at + 1)) {
+        const stay = JSON.stringify(await ask(first, "/location"));
+        if (!await ask(first) || !await ask(second)) continue;
+        if (JSON.stringify(await ask(first, "/location")) !== stay) continue;
+        const message = twoCopiesText(name, [first, second]);
+        throw new WalraftError({ code: "data_damaged", message, retry: "never", mayHaveCommitted: false });
+      }
+    }
   }
 
   /** Returns undefined if the database was dropped. */

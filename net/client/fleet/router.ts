@@ -2,7 +2,7 @@
 import type { Call, Json } from "../calls/attempt.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
 import { type FleetInfo, toDatabaseLocation, toFleetInfo } from "../cluster/fleet_types.ts";
-import { amended, type WalraftError } from "../walraft_error.ts";
+import { amended, isWalraftError, type WalraftError } from "../walraft_error.ts";
 import { Routes } from "./routes.ts";
 
 export type CallLimits = Pick<Call, "timeoutMs" | "signal">;
@@ -86,6 +86,29 @@ export class Router {
     this.#rechecking.delete(database);
   }
 
+  /**
+   * Asks the owner of a name without a database to give it to the template's cluster. Both routes must be current.
+   * @returns false if the owner is too old for that
+   */
+  async handOver(name: string, template: string, limits: CallLimits): Promise<boolean> {
+    const body = JSON.stringify({
+      step: "hand_over",
+      name,
+      to: this.routes.nameOf(template),
+      ifUnused: false,
+    });
+    const call = { method: "POST", path: "/v1/fleet/steps", repeat: "always", purpose: "leader" } as const;
+    // The caller's own change has not begun, so an unknown outcome is of no concern to it.
+    return await this.#run({
+      ...call,
+      body: () => body,
+      isWrite: false,
+      cluster: this.routes.of(name),
+      ...limits,
+    })
+      .then(() => true, (error) => isWalraftError(error, "bad_request") ? false : Promise.reject(error));
+  }
+
   #ask(path: string, isForAnyNode: boolean, limits: CallLimits): Promise<Json> {
     const purpose = isForAnyNode ? "any" : "leader";
     const cluster = this.routes.home;
@@ -102,11 +125,11 @@ export function notFollowed(error: WalraftError): WalraftError {
   return amended(error, { message });
 }
 
-/** Explains why a dropped database cannot be recreated from a template in another cluster. */
+/** Explains why a database cannot be created from a template in another cluster than its name. */
 export function templateElsewhere(error: WalraftError, template: string): WalraftError {
   const { database, cluster } = error.details;
   const message =
-    `Cannot create database ${database} from ${template}: the name of a dropped database stays with its ` +
-    `cluster; move ${template} to cluster ${cluster}, or choose another name`;
+    `Cannot create database ${database} from ${template}: cluster ${cluster} owns that name and did not give it ` +
+    `up; upgrade that cluster, move ${template} to it, or choose another name`;
   return amended(error, { code: "fleet_refused", message });
 }

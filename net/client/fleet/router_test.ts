@@ -257,10 +257,13 @@ Deno.test("creating a copy of a template finds a database of that name in anothe
   await fleet.move("template", "a", "b");
   equal((await create("stayed", true)).created, false);
   await fleet.finish(fixture.client("a").dropDatabase("stayed"));
-  for (const ifNotExists of [true, false]) {
-    await rejects(create("stayed", ifNotExists), {
-      code: "fleet_refused",
-      message: /move template to cluster a/,
-    });
-  }
+  // A cluster that runs release 0.7 keeps the name of a dropped database.
+  const error = { code: "bad_request", message: "Unknown step", retry: "never", details: { field: "step" } };
+  fixture.intercept = (url, _init, send) =>
+    url.endsWith("/steps") ? Promise.resolve(Response.json({ error }, { status: 400 })) : send();
+  await rejects(create("stayed", true), { code: "fleet_refused", message: /cluster a owns that name/ });
+  fixture.intercept = (_url, _init, send) => send();
+  equal((await create("stayed", false)).created, true);
+  deepStrictEqual(await fleet.rows("b", "stayed", "SELECT count(*) FROM t"), [[0]]);
+  await rejects(fleet.execute("a", "stayed", "CREATE TABLE u (a)"), { code: "database_moved" });
 });

@@ -203,13 +203,27 @@ export class Access {
   }
 
   #admit(token: string, digest: Uint8Array, id: string): Principal | Promise<Principal> {
-    const judge = (kept: KeptToken | undefined): Principal => {
+    const judge = (kept: KeptToken | undefined): Principal | Promise<Principal> => {
+      if (kept === undefined && this.#node.hasFleetStore()) return this.#rejectUnknown();
       if (kept === undefined || !isSame(digest, kept.digest)) throw wrongToken();
       this.#digests.set(token, digest);
       return principalOf(kept);
     };
     const kept = this.tokens.find(id);
     return kept instanceof Promise ? kept.then(judge) : judge(kept);
+  }
+
+  /** A cluster that is joining its fleet or being restored does not have all tokens yet. */
+  async #rejectUnknown(): Promise<never> {
+    const { cluster, clusters = [], isRestoring } = await this.#node.fleetView("stale") ?? {};
+    const isJoining = clusters.some(({ name, state }) => name === cluster && state === "joining");
+    if (!isJoining && !isRestoring) throw wrongToken();
+    throw new NodeError(
+      "fleet_unavailable",
+      `Cannot check the token: this cluster is ${
+        isJoining ? "joining its fleet" : "being restored"
+      }; try again later`,
+    );
   }
 
   /**

@@ -99,11 +99,20 @@ export class TenantCreation {
   }
 
   /**
-   * Sends the call to the template's cluster, which alone can create the database. Returns if the name already has
-   * an owner, because that cluster would send the call back.
+   * Sends the call to the template's cluster, which alone can create the database. Returns if another
+   * cluster owns the name, or if this one has dropped its database.
    */
   async #redirect(name: string, { details }: NodeError): Promise<void> {
-    if ((await this.#node.locate(name, LIMITS.moveHoldMsMax)).state !== "unowned") return;
+    const { state } = await this.#node.locate(name, LIMITS.moveHoldMsMax);
+    if (state === "here") {
+      // A request that failed after its claim must not keep the tenant from being created.
+      const request = { name, to: details.cluster!, ifUnused: true };
+      await this.#node.fleetStep("hand_over", request, LIMITS.moveHoldMsMax).catch((error) => {
+        // An older leader keeps the name.
+        if (!(error instanceof NodeError) || error.code !== "bad_request") throw this.#failed(name, error);
+      });
+    }
+    if (state !== "unowned") return;
     const message =
       `Database ${name} must be created in cluster ${details.cluster}, which has its template; ` +
       `send the request to ${details.location}`;

@@ -1,5 +1,5 @@
 /** Tests end users in a fleet, through the client. */
-import { deepStrictEqual, rejects } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { AUDIENCE, ISSUER, keySetText, SigningKey } from "../../../tests/support/identity_provider.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
@@ -43,6 +43,19 @@ Deno.test("a tenant is created once in its template's cluster, follows moves, an
   const { promise, resolve, reject } = Promise.withResolvers();
   const stop = desk("b", "green").team!.watch(null, resolve, { onError: reject });
   deepStrictEqual(await fleet.finish(promise).finally(stop), "green");
+
+  // A transaction that is rolled back keeps its claim, as a crash or release 0.7 would.
+  const access = { access: "write", timeoutMs: 10_000 } as const;
+  await fleet.finish(
+    fleet.service("b").beginTransaction("team-blue", access).then((each) => each.rollback()),
+  );
+  strictEqual((await fleet.finish(admin("b").locate("team-blue"))).state, "here");
+  await fleet.finish(desk("b", "blue").add!());
+  deepStrictEqual(await fleet.rows("a", "team-blue", "SELECT count(*) FROM ticket"), [[1]]);
+
+  template.countMax = 1;
+  await rejects(fleet.finish(desk("a", "late").add!()), { code: "bad_request" });
+  strictEqual((await fleet.finish(admin("b").locate("team-late"))).state, "unowned");
 
   await fleet.finish(admin("b").dropDatabase("team-red"));
   for (const cluster of ["a", "b"]) {

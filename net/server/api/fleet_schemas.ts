@@ -10,6 +10,11 @@ const urls = z.array(z.string().refine(isClusterUrl, "must be an http:// or http
     CLUSTER_URLS_MAX,
   );
 const move = z.string().min(1).max(64);
+const repair = z.string().regex(/^[0-9a-z-]{1,64}$/);
+const statement = z.strictObject({
+  sql: z.string(),
+  parameters: z.array(z.union([z.string(), z.number(), z.null()])),
+});
 const natural = z.int().min(0).max(2 ** 32 - 1);
 const positive = natural.min(1);
 const epoch = positive.max(99_999_999);
@@ -28,7 +33,7 @@ export const FleetStepRequestBody = z.discriminatedUnion("step", [
   step("admit", {}),
   step("advertise", { urls }),
   step("leave", { cluster }),
-  step("replace", { cluster, urls }),
+  step("replace", { cluster, urls, restores: z.boolean().optional() }),
   step("unfinished", {}),
   step("open", { move, name, to: cluster }),
   step("round", { move, round: positive }),
@@ -52,11 +57,24 @@ export const FleetStepRequestBody = z.discriminatedUnion("step", [
     count: positive,
     digest: z.string().max(64),
   }),
-  step("arrive", { move, name, epoch, count: natural, chunks: natural }),
+  step("arrive", { move, name, epoch, count: natural, chunks: natural, receipt: move.optional() }),
   step("archive", { name, archived: z.boolean().optional() }),
   step("digest", { move, first: positive, count: positive, chunks: natural }),
   step("settle", { name, abort: z.boolean() }),
   step("close", { move }),
+  step("vet", { bytes: z.int().min(0) }),
+  step("settings", { move, receipt: move, sequence: natural, statements: z.array(statement).min(1) }),
+  step("ping", { move, name }),
+  step("hand_over", { name, to: cluster, ifUnused: z.boolean() }),
+  step("restoring", { isRestoring: z.boolean() }),
+  step("restore_rosters", {}),
+  step("begin_repair", { repair }),
+  step("inventory", { repair, after: name.optional() }),
+  step("conclude", { repair, name, epoch, cluster }),
+  step("rebuild", { repair, names: z.array(z.strictObject({ name, epoch: epoch.or(z.literal(0)) })) }),
+  step("yield", { repair, name }),
+  step("accept_repair", { repair }),
+  step("end_repair", { repair }),
 ]);
 
 const FleetCluster = z.strictObject({

@@ -3,6 +3,7 @@ import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { sleep } from "../../../core/base/async/sleep.ts";
+import { restoringText } from "../../../core/base/failures/move_errors.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { KeyedRequest } from "../../../core/service/request_keys.ts";
 import type { Access } from "../access/access.ts";
@@ -347,12 +348,19 @@ export class Exchange {
   }
 
   /**
-   * Rejects a listing that would silently omit a lost database. The client then lists as in a fleet of several
-   * clusters, and fails only if such a database is in its range.
+   * Rejects a listing that would silently omit a database that is lost or not restored yet. The client then lists as
+   * in a fleet of several clusters, where a lost database matters only if it is in the listing's range.
    * @throws NodeError fleet_refused
    */
-  async requireNoneLost(): Promise<void> {
-    if (this.#isScoped || (await this.node.fleetView("stale"))?.hasLost !== true) return;
+  async requireNoneMissing(): Promise<void> {
+    const view = this.#isScoped ? undefined : await this.node.fleetView("stale");
+    if (view?.isRestoring) {
+      throw new NodeError(
+        "fleet_refused",
+        `Cannot list the databases: the cluster ${restoringText(view.cluster)}`,
+      );
+    }
+    if (view?.hasLost !== true) return;
     throw new NodeError(
       "fleet_refused",
       "Cannot list the databases: this cluster lacks one that was moved to it; run walraft fleet to see which, " +

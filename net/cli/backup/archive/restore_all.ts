@@ -84,6 +84,7 @@ export async function runRestoreAll(
   const isResumed = wasBegun && !(replace && !isFromOtherLog(1, commitIndex) && await range.isPlanned());
   // Nothing changes until a database has been fetched and has passed its checks.
   const begin = once(async (): Promise<number> => {
+    await fleet?.setRestoring(true);
     const index = await beginRestore(store.name, time, context);
     if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);
     return index;
@@ -110,6 +111,7 @@ export async function runRestoreAll(
   await fleet?.copyTokens();
   if (!isOwn) await restoreReleases(source, sinceIndex, context);
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
+  await fleet?.setRestoring(false);
   await endRestore(context);
   if (run.older.length > 0) {
     throw new Error(
@@ -310,6 +312,7 @@ class DatabasesRun {
       if (!(error instanceof NoState) || error.reason === "lost") throw error;
       if (error.reason === "never") return await this.#skipNonDatabase(name);
       const reason = error.reason === "dropped" ? "dropped" : "created later";
+      if (reason === "dropped") await fleet?.acceptDrop(name, error.lastState);
       this.#counts[reason]++;
       return `${reason}, skipped`;
     }

@@ -27,7 +27,7 @@ export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
   await exchange.requireClusterScope("list the databases", "stale");
   const databases = await exchange.node.listDatabases(level, range);
   await exchange.requireClusterScope("list the databases", "stale");
-  await exchange.requireNoneLost();
+  await exchange.requireNoneMissing();
   return await exchange.respondWithList(
     "databases" satisfies keyof ResponseBody<"DatabaseList">,
     databases,

@@ -1,4 +1,5 @@
 import { NodeError } from "../../../../core/base/errors.ts";
+import { restoringText } from "../../../../core/base/failures/move_errors.ts";
 import type { FleetCluster, FleetStep, FleetSteps } from "../../../../core/service/fleet.ts";
 import { FleetStepRequestBody } from "../../api/fleet_schemas.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
@@ -29,6 +30,11 @@ export function fleetOptions(exchange: Exchange): HttpResponse {
 /** `GET /v1/fleet/moved` */
 export async function listMoved(exchange: Exchange): Promise<HttpResponse> {
   const names = await exchange.node.listMoved(exchange.query(MovedQuery));
+  // Every client needs this route to list a fleet, whereas a restore needs only the cluster's own listing.
+  const view = await exchange.node.fleetView();
+  if (view?.isRestoring) {
+    throw new NodeError("fleet_unavailable", `The cluster ${restoringText(view.cluster)}`);
+  }
   return exchange.respond(200, { names } satisfies ResponseBody<"MovedList">);
 }
 

@@ -196,12 +196,20 @@ export async function restored(
   store: ObjectStore,
   options: RestoreDatabaseOptions,
 ): Promise<PageSums | undefined> {
+  const file = await restoredFile(store, options);
+  return file && sumsOfFile(file);
+}
+
+export async function restoredFile(
+  store: ObjectStore,
+  options: RestoreDatabaseOptions,
+): Promise<Uint8Array | undefined> {
   const disk = new SimDisk({ seed: 1 });
   const unpack = ({ ltx, into }: { ltx: string; into: string }) =>
     Promise.resolve(unpackFile(disk, ltx, into));
   try {
     await restoreDatabase({ store, disk, unpack }, options);
-    return sumsOfFile(readWholeFile(disk, options.into) as Uint8Array);
+    return readWholeFile(disk, options.into);
   } catch (error) {
     if (error instanceof NodeError && error.code === "database_not_found") return undefined;
     throw error;

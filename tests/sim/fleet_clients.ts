@@ -1,17 +1,18 @@
-/** The applications and the operator in a simulated fleet. They follow redirects, as the real client does. */
+/** The applications in a simulated fleet. They check every result against what they have seen before. */
 import { NodeError } from "../../core/base/errors.ts";
-import { AS_ROWS, toRows } from "../../core/base/settings.ts";
-import { sleep } from "../../core/base/async/sleep.ts";
-import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../core/base/settings.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
-import { moveDatabase, PagesDiffer, type RunStep } from "../../net/cli/fleet/move_database.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
-import { Clients, Lost } from "./clients.ts";
-import type { SimCluster } from "./sim_cluster.ts";
+import { codeOf, type SimFleet, TIMEOUT_MS } from "./sim_fleet.ts";
 
+/** The databases that move. */
 export const FLEET_DATABASES = ["one", "two", "Two"];
+/** The databases that a write creates during the run, in any cluster. They never move. */
+export const NEW_DATABASES = ["new-1", "new-2", "new-3"];
+/** Every write to this name fails. */
+export const FAILING_NAME = "never";
 
-const OPTIONS = { timeoutMs: 3_000, ...AS_ROWS } as const;
+const OPTIONS = { timeoutMs: TIMEOUT_MS, ...AS_ROWS } as const;
 const SCHEMA = ["CREATE TABLE list (id INTEGER PRIMARY KEY, item)", "CREATE TABLE ballast (bytes)"];
 /** These make a database grow and shrink between the rounds of a move. */
 const RESIZES = [
@@ -20,10 +21,8 @@ const RESIZES = [
   "DELETE FROM ballast",
   "VACUUM",
 ];
-const STEP_ATTEMPTS_MAX = 8;
-const SQLITE_ABORT_ROLLBACK = 516;
-
-class Abandoned extends Error {}
+/** Every quota is larger than this, so that it never rejects a write. */
+const QUOTA_BYTES_MIN = 2 ** 30;
 
 /** What the clients know about one database. */
 interface Known {
@@ -32,39 +31,30 @@ interface Known {
   readonly rejected: Set<number>;
   /** The longest list that any read has returned. */
   longest: readonly number[];
+  /** The last acknowledged quota. */
+  quota: number;
+  /** The quotas of failed requests, which can take effect at any time. */
+  readonly failedQuotas: Set<number>;
+  isSettingQuota: boolean;
 }
 
 export class FleetClients {
-  readonly connections = new Clients();
-  readonly #clusters: ReadonlyMap<string, SimCluster>;
+  readonly #fleet: SimFleet;
   readonly #random: SeededRandom;
-  readonly #count: (what: string) => void;
   readonly #known = new Map<string, Known>();
+  /** The cluster that has acknowledged a write to each of `NEW_DATABASES`. */
+  readonly creators = new Map<string, string>();
   #lastNumber = 0;
-  /** Whether a mover may stop at any step, or lose a response. */
-  areMoversFlaky = false;
-  /** Called as a mover sends a step. */
-  onStep: (cluster: string, step: string) => void = () => {};
 
-  constructor(
-    clusters: ReadonlyMap<string, SimCluster>,
-    random: SeededRandom,
-    count: (what: string) => void,
-  ) {
-    this.#clusters = clusters;
-    this.#random = random;
-    this.#count = count;
-  }
-
-  /** Sends a request to a random node of a cluster. */
-  ask<T>(cluster: string, request: (service: NodeService) => T | Promise<T>): Promise<T> {
-    const machine = this.#random.pick(this.#clusters.get(cluster)!.machines);
-    return this.connections.ask(machine, async (node) => await request(withFleetRouting(node)));
+  constructor(fleet: SimFleet) {
+    this.#fleet = fleet;
+    this.#random = fleet.random.fork();
   }
 
   async create(cluster: string, database: string): Promise<void> {
-    this.#known.set(database, { acknowledged: new Set(), rejected: new Set(), longest: [] });
-    await this.ask(cluster, (service) => service.write(writeOf(database, SCHEMA)));
+    const quotas = { quota: 0, failedQuotas: new Set<number>(), isSettingQuota: false };
+    this.#known.set(database, { acknowledged: new Set(), rejected: new Set(), longest: [], ...quotas });
+    await this.#fleet.ask(cluster, (service) => service.write(writeOf(database, SCHEMA)));
   }
 
   /** Runs one random operation. It rejects only if a guarantee was violated. */
@@ -77,25 +67,89 @@ export class FleetClients {
       ["transaction", () => this.#transact(database)],
       ["read", () => this.read(database)],
       ["resize", () => this.#follow((service) => service.write(resize))],
+      [
+        "first write",
+        () => this.#random.chance(0.2) ? this.#fail() : this.writeNew(this.#random.pick(NEW_DATABASES)),
+      ],
+      [
+        "quota",
+        () => this.#fleet.plan.fleet?.hasSettings ? this.#changeQuota(database) : this.read(database),
+      ],
     ]);
     await operation().then(
-      () => this.#count(`${name} ok`),
-      (error) => this.#count(`${name} ${codeOf(error)}`),
+      () => this.#fleet.count(`${name} ok`),
+      (error) => this.#fleet.count(`${name} ${codeOf(error)}`),
     );
   }
 
-  /** Starts at a random cluster. */
-  async #follow<T>(request: (service: NodeService) => T | Promise<T>): Promise<T> {
-    let cluster = this.#random.pick([...this.#clusters.keys()]);
-    for (let hops = 0;; hops++) {
-      try {
-        return await this.ask(cluster, request);
-      } catch (error) {
-        if (codeOf(error) !== "database_moved" || hops === 4) throw error;
-        cluster = (error as NodeError).details.cluster!;
-        this.#count("redirect");
+  #follow<T>(request: (service: NodeService) => T | Promise<T>): Promise<T> {
+    return this.#fleet.follow((cluster) => this.#fleet.ask(cluster, request));
+  }
+
+  /** Creates the database unless some cluster has it. */
+  async writeNew(database: string, first?: string): Promise<void> {
+    const write = async (cluster: string): Promise<void> => {
+      await this.#fleet.ask(
+        cluster,
+        (service) => service.write(writeOf(database, ["CREATE TABLE IF NOT EXISTS t (a)"])),
+      );
+      const creator = this.creators.getOrInsert(database, cluster);
+      if (creator !== cluster) {
+        throw new Error(`Database ${database} was created in ${creator} and in ${cluster}`);
       }
+    };
+    await (first === undefined ? this.#fleet.follow(write) : write(first));
+  }
+
+  async #fail(): Promise<void> {
+    await this.#follow((service) => service.write(writeOf(FAILING_NAME, ["DELETE FROM missing"])))
+      .catch((error) => codeOf(error, "sql_error", "database_not_found"));
+  }
+
+  /** Only one request at a time changes a database's quota, so the last acknowledged one must apply. */
+  async #changeQuota(database: string): Promise<void> {
+    const known = this.#known.get(database)!;
+    if (known.isSettingQuota) return;
+    known.isSettingQuota = true;
+    try {
+      const owner = await this.checkQuota(database);
+      const sizeBytes = QUOTA_BYTES_MIN + ++this.#lastNumber;
+      known.failedQuotas.add(sizeBytes);
+      await this.#fleet.client(owner, 1).pinned().setQuota(database, { sizeBytes });
+      known.failedQuotas.delete(known.quota = sizeBytes);
+    } finally {
+      known.isSettingQuota = false;
     }
+  }
+
+  /** @returns the cluster that had the database */
+  checkQuota(database: string): Promise<string> {
+    const { quota, failedQuotas } = this.#known.get(database)!;
+    const sql = "SELECT coalesce(max(size_bytes), 0) FROM quotas WHERE database = ?";
+    const query = {
+      database: SETTINGS_DATABASE,
+      sql,
+      parameters: [database],
+      level: "linearizable",
+      ...OPTIONS,
+    } as const;
+    return this.#fleet.follow((cluster) =>
+      this.#fleet.ask(cluster, async (service) => {
+        const stay = JSON.stringify(await service.locate(database, TIMEOUT_MS));
+        await service.describeDatabase(database);
+        if (quota === 0) return cluster;
+        const found = await Promise.resolve(service.query(query)).then(
+          ({ fields }) => toRows<[number]>(fields.bytes)[0]![0],
+          (error) => isNothingSet(error) ? 0 : Promise.reject(error),
+        );
+        const hasStayed = stay.includes('"here"') &&
+          JSON.stringify(await service.locate(database, TIMEOUT_MS)) === stay;
+        if (!hasStayed || found === quota || failedQuotas.has(found)) return cluster;
+        throw new Error(
+          `Database ${database} has the quota ${found} in cluster ${cluster}, instead of ${quota}`,
+        );
+      })
+    );
   }
 
   async #append(database: string): Promise<void> {
@@ -112,7 +166,7 @@ export class FleetClients {
     const item = ++this.#lastNumber;
     const request = { ...writeOf(database, [insertOf(item)]), idempotencyKey: `${item}` };
     for (const pauseMs of [0, this.#random.integer(0, 600)]) {
-      await this.#sleep(pauseMs);
+      await this.#fleet.sleep(pauseMs);
       await this.#follow((service) => service.write(request)).then(
         () => this.#known.get(database)!.acknowledged.add(item),
         codeOf,
@@ -132,7 +186,7 @@ export class FleetClients {
           { sql: "SELECT count(*) FROM list", parameters: [] },
           OPTIONS,
         );
-        await this.#sleep(pauseMs);
+        await this.#fleet.sleep(pauseMs);
         const sql = `INSERT INTO list VALUES (${toRows<[number]>(bytes)[0]![0] + 1}, ${item})`;
         await transaction.run({ sql, parameters: [] }, { ...OPTIONS, needsWriter: true });
         await transaction.commit(OPTIONS.timeoutMs);
@@ -166,7 +220,7 @@ export class FleetClients {
         level: "linearizable",
         ...OPTIONS,
       });
-    const { fields } = await (cluster === undefined ? this.#follow(query) : this.ask(cluster, query));
+    const { fields } = await (cluster === undefined ? this.#follow(query) : this.#fleet.ask(cluster, query));
     const items = toRows<[number]>(fields.bytes).map(([item]) => item);
     const present = new Set(items);
     const fail = (problem: string): never => {
@@ -191,98 +245,13 @@ export class FleetClients {
     const [row] = toRows<[string]>((await this.#follow((service) => service.query(request))).fields.bytes);
     if (row![0] !== "ok") throw new Error(`Database ${database} is malformed: ${row}`);
   }
-
-  /** Tries once to move a database to another cluster. It rejects only if a guarantee was violated. */
-  async move(name: string): Promise<void> {
-    try {
-      let from = this.#random.pick([...this.#clusters.keys()]);
-      const location = await this.ask(from, (service) => service.locate(name, OPTIONS.timeoutMs));
-      if (location.state === "away") from = location.cluster.name;
-      const to = this.#random.pick([...this.#clusters.keys()].filter((each) => each !== from));
-      const life = {
-        stepsLeft: this.areMoversFlaky && this.#random.chance(0.25) ? this.#random.integer(1, 14) : Infinity,
-      };
-      const [source, target] = [this.steps(from, life), this.steps(to, life)];
-      const copySettings = () => this.#sleep(this.#random.chance(0.03) ? 2_500 : 0);
-      const { isMoved } = await moveDatabase({
-        name,
-        to,
-        move: `${++this.#lastNumber}`,
-        source,
-        target,
-        copySettings,
-      });
-      this.#count(isMoved ? "move ok" : "move aborted");
-      if (!isMoved) return;
-      const { epoch } = await source("settle", { name, abort: false });
-      if ((await target("archive", { name })).done) await source("release", { name, epoch });
-    } catch (error) {
-      if (error instanceof PagesDiffer || /differs from the original/.test(`${error}`)) throw error;
-      this.#count(error instanceof Abandoned ? "move abandoned" : `move ${codeOf(error)}`);
-    }
-  }
-
-  /** Runs steps, and repeats those whose outcome is unknown. */
-  steps(cluster: string, life = { stepsLeft: Infinity }): RunStep {
-    return async (step, request) => {
-      if (life.stepsLeft-- <= 0) throw new Abandoned();
-      this.onStep(cluster, step);
-      for (let attempt = 1;; attempt++) {
-        const run = () => this.ask(cluster, (service) => service.fleetStep(step, request, OPTIONS.timeoutMs));
-        try {
-          const response = await run();
-          if (!this.areMoversFlaky || !this.#random.chance(0.03)) return response;
-          // A copy of the request is delayed in the network.
-          this.#sleep(this.#random.integer(0, 1_000)).then(run).catch(() => {});
-        } catch (error) {
-          const isFinal = error instanceof NodeError &&
-            !/leader|quorum|unknown|timeout|unavailable/.test(error.code);
-          if (isFinal || attempt >= STEP_ATTEMPTS_MAX) throw error;
-          await this.#sleep(200);
-        }
-      }
-    };
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return sleep(this.#clusters.values().next().value!.clock, ms);
-  }
-}
-
-/** The errors that faults and moves explain. In particular, a database is never missing or lost. */
-const EXPECTED = new Set([
-  "cancelled",
-  "commit_unknown",
-  "database_moved",
-  "database_moving",
-  "disk_full",
-  "engine_failed",
-  "fleet_unavailable",
-  "index_not_reached",
-  "no_leader",
-  "no_quorum",
-  "not_leader",
-  "queue_full",
-  "statement_timeout",
-  "stopping",
-  "timeout",
-  "transaction_conflict",
-  "view_expired",
-]);
-
-/** @throws the error unless it is expected */
-export function codeOf(error: unknown): string {
-  if (error instanceof Lost) return "lost";
-  if (error instanceof NodeError && EXPECTED.has(error.code)) return error.code;
-  if (error instanceof NodeError && error.details.sqlite_code === SQLITE_ABORT_ROLLBACK) return "rolled back";
-  throw error;
 }
 
 function insertOf(item: number): string {
   return `INSERT INTO list (item) VALUES (${item})`;
 }
 
-function writeOf(database: string, texts: readonly string[]) {
+export function writeOf(database: string, texts: readonly string[]) {
   const statements = texts.map((sql) => ({ sql, parameters: [] }));
   return { database, kind: texts.length === 1 ? "execute" : "batch", statements, ...OPTIONS } as const;
 }

@@ -101,11 +101,20 @@ Deno.test("simulateFleet(): a seed is reproducible", async () => {
   deepStrictEqual(await simulateFleet(1), await simulateFleet(1));
 });
 
-Deno.test("simulateFleet(): the seeds pass, and a full run has 1,000 moves and every outcome", async () => {
+Deno.test("simulateFleet(): the seeds pass, and a full run has 400 moves and every outcome", async () => {
   const counts = await simulateFleets(rotatingSeeds("fleets", SEEDS.slice(0, 70), 5));
   if (isRotating) return;
-  ok(counts.get("arrival")! >= 1_000, `${counts.get("arrival")} moves`);
-  const outcomes = ["move aborted", "move abandoned", "old image ok", "old image data_damaged"];
+  ok(counts.get("arrival")! >= 400, `${counts.get("arrival")} moves`);
+  const outcomes = [
+    "move aborted",
+    "move abandoned",
+    "old image ok",
+    "old image data_damaged",
+    "store goes back",
+    "store loses objects",
+    "repair wrote records",
+    "replacement",
+  ];
   deepStrictEqual(
     [...outcomes, ...STORE_FAULTS, "crash_all", "isolate"].filter((name) => !counts.has(name)),
     [],

@@ -2,7 +2,7 @@ import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
-import { MemoryObjectStore } from "../support/memory_object_store.ts";
+import { MemoryObjectStore, type StoredObject } from "../support/memory_object_store.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import type { Life } from "./life.ts";
 
@@ -33,15 +33,25 @@ export class SimStore {
   /** The stored objects. Direct access bypasses all faults. */
   readonly memory = new MemoryObjectStore();
   /** The active faults. */
-  readonly faults = new Set<StoreFault>();
+  readonly faults: Set<StoreFault>;
   onPut: (name: string, bytes: Uint8Array, slot: number, cluster: string) => void = () => {};
   onRemove: (names: readonly string[], slot: number, cluster: string) => void = () => {};
   readonly #clock: Clock;
   readonly #random: SeededRandom;
+  #restoreCount = 0;
 
-  constructor(clock: Clock, random: SeededRandom) {
+  /** @param faults those of another store, if both fail together */
+  constructor(clock: Clock, random: SeededRandom, faults = new Set<StoreFault>()) {
     this.#clock = clock;
     this.#random = random;
+    this.faults = faults;
+  }
+
+  /** Replaces all objects, as a restore from a backup does. The requests in flight fail. */
+  restore(objects: ReadonlyMap<string, StoredObject>): void {
+    this.#restoreCount++;
+    this.memory.objects.clear();
+    for (const [name, object] of objects) this.memory.objects.set(name, object);
   }
 
   /**
@@ -91,8 +101,11 @@ export class SimStore {
     return this.memory.remove(names);
   }
 
-  async #ask<T>(life: Life, clock: Clock, request: () => Promise<T>): Promise<T> {
+  async #ask<T>(life: Life, clock: Clock, send: () => Promise<T>): Promise<T> {
     if (life.isOver) return new Promise(() => {});
+    const restoreCount = this.#restoreCount;
+    const request = (): Promise<T> =>
+      restoreCount === this.#restoreCount ? send() : Promise.reject(failure("it was restarted"));
     const fails = this.faults.has("store_away") || this.#hits("failing_store");
     if (fails && this.#random.chance(FAULT_CHANCE)) {
       // The client has timed out, but the request is still in flight.

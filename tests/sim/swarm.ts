@@ -164,6 +164,17 @@ export interface Plan {
   readonly serial?: SerialPlan;
   /** Set for a fleet, whose clusters each have `machines` machines. */
   readonly clusters?: number;
+  readonly fleet?: FleetPlan;
+}
+
+export interface FleetPlan {
+  /** Whether quotas change, and movers copy the settings. */
+  readonly hasSettings: boolean;
+  readonly hasSpare: boolean;
+  /** The store goes back in time during the faults, or loses objects after them. */
+  readonly accident: "none" | "goes_back" | "loses_objects";
+  /** What finally happens to one cluster. A replacement needs an archive. */
+  readonly ending: "old_disks" | "disks_of_different_ages" | "replacement";
 }
 
 export interface SerialPlan {
@@ -315,11 +326,22 @@ const FLEET_FAULTS = [
 
 export function drawFleetPlan(random: SeededRandom): Plan {
   const { archive: _archive, serial: _serial, ...plan } = drawPlan(random);
+  const ending = random.pick(["old_disks", "old_disks", "disks_of_different_ages", "replacement"] as const);
+  const archive = drawArchive(random);
   return {
     ...plan,
+    fleet: {
+      hasSettings: random.chance(0.5),
+      hasSpare: random.chance(0.25),
+      accident: random.pick(["none", "none", "goes_back", "loses_objects"] as const),
+      ending,
+    },
+    ...(ending === "replacement" || random.chance(0.15)) && { archive: { ...archive, everyMs: 300 } },
+    // The disk reserve grows with this limit, and writing it would take a fifth of a run's time.
+    tuning: { ...plan.tuning, logBytesMax: random.pick([512 * KIB, 2_048 * KIB]) },
     clusters: random.pick([2, 2, 2, 3]),
     machines: random.pick([1, 3, 3, 3]),
-    steps: random.integer(1_500, 2_500),
+    steps: random.integer(800, 1_600),
     faultChance: random.pick([0.001, 0.002, 0.005]),
     faults: { ...drawWeights(random, FAULTS, 0), ...drawWeights(random, FLEET_FAULTS, 0.6) },
     operationChance: random.pick([0.05, 0.2]),

@@ -43,6 +43,7 @@ export interface ReadJobFields {
   /** The time that SQL date functions return. Defaults to the current time. */
   readonly wallMs?: Milliseconds | undefined;
   readonly rehearsal?: Rehearsal | undefined;
+  readonly isMeasured?: boolean | undefined;
   /** If set, a query sends its rows in `ResultPart` messages before its result. */
   readonly parts?: PartTiming | undefined;
 }

@@ -14,6 +14,8 @@ export interface PackedResults {
    */
   readonly heads: readonly HeadValue[];
   readonly bytes: Uint8Array;
+  /** Absent unless a response has a footprint. */
+  readonly footprints?: readonly EncodedFields["footprint"][];
 }
 
 /**
@@ -44,10 +46,13 @@ export function packResponses(outcomes: readonly Outcome<EncodedFields>[]): Pack
     end += bytes.length;
     heads.push(format, count, end, rowCount, changes, lastInsertRowid, totalChanges);
   }
-  return { heads, bytes: join(outcomes, end) };
+  const packed = { heads, bytes: join(outcomes, end) };
+  const footprintOf = (each: Outcome<EncodedFields>): EncodedFields["footprint"] =>
+    each.ok ? each.value.footprint : undefined;
+  return outcomes.some(footprintOf) ? { ...packed, footprints: outcomes.map(footprintOf) } : packed;
 }
 
-export function unpackResponses({ heads, bytes }: PackedResults): Outcome<EncodedFields>[] {
+export function unpackResponses({ heads, bytes, footprints }: PackedResults): Outcome<EncodedFields>[] {
   const outcomes: Outcome<EncodedFields>[] = [];
   let start = 0;
   for (let at = 0; at < heads.length; at += HEAD_LENGTH) {
@@ -61,7 +66,9 @@ export function unpackResponses({ heads, bytes }: PackedResults): Outcome<Encode
         ...(heads[at + 6] !== NO_TOTAL && { totalChanges: heads[at + 6] as number }),
       };
       const count = heads[at + 1] as number;
-      outcomes.push({ ok: true, value: { format, count, bytes: bytes.subarray(start, end), outcome } });
+      const fields = { format, count, bytes: bytes.subarray(start, end), outcome };
+      const footprint = footprints?.[outcomes.length];
+      outcomes.push({ ok: true, value: footprint === undefined ? fields : { ...fields, footprint } });
     } else {
       outcomes.push({ ok: false, error: format });
     }

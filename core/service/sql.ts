@@ -265,8 +265,9 @@ export interface TransactionRunOptions {
    */
   readonly mayRehearse?: boolean | undefined;
   /**
-   * With `mayRehearse`, marks a no-op that announces a locking read. A concurrent transaction then takes turns for its
-   * next statement, instead of the write lock.
+   * Marks a no-op that announces a locking read. A concurrent transaction then takes turns for its next statement,
+   * instead of the write lock. With `noWait`, that statement fails if it would wait, and otherwise takes the lock.
+   * An older leader needs `mayRehearse` too, and knows only the first case.
    */
   readonly isRowLock?: boolean | undefined;
   /** See `TransactionOptions.noWait`. It applies if the statement has to take the write lock. */
@@ -332,13 +333,19 @@ export interface Transaction {
    * `commit_unknown` and `not_leader`. If a deferred foreign key is violated, the transaction stays open, as
    * in SQLite.
    */
-  commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }>;
+  commit(timeoutMs: Milliseconds): Promise<Committed>;
   /**
    * Rolls back, unless the transaction has already ended.
    * @param timeoutMs if given, also waits until any provisional results are confirmed, and fails if they
    * cannot be. Without this argument, the call never fails.
    */
   rollback(timeoutMs?: Milliseconds): Promise<void>;
+}
+
+export interface Committed {
+  readonly index: LogIndex;
+  /** The client's `total_changes()` after a concurrent transaction, whose replay may have changed other rows. */
+  readonly totalChanges?: number;
 }
 
 /** What happened to the deferred transactions that this node has held as the leader. */

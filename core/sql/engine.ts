@@ -259,7 +259,15 @@ export type AddedFunctions = ReadonlyMap<string, AddedFunction | AddedAggregate 
 
 /** The kind of change made to a row. */
 export type RowChange = "added" | "changed" | "removed";
-export type RowWatcher = (change: RowChange, table: string, schema: string) => void;
+export type RowWatcher = (change: RowChange, table: string, schema: string, row: ChangedRow) => void;
+
+/** A removed row as it was, or any other row as it will be. It is valid only during the watcher's call. */
+export interface ChangedRow {
+  /** Meaningless for a table that is declared WITHOUT ROWID. */
+  readonly rowid: number | bigint;
+  /** The column must not be a virtual generated column. */
+  value(column: number): SqlValue;
+}
 
 /** All of a connection's state inside SQLite. It may be used only between calls. */
 export interface EngineMemory {
@@ -388,6 +396,8 @@ export interface EngineStatement {
   takeFullScanRows(): number;
   /** Returns the number of rows inserted into automatic indexes since the last call. */
   takeAutoIndexRows(): number;
+  /** Returns the number of virtual machine operations since the last call. */
+  takeOperations(): number;
   /** The number and names of columns may change when `step` recompiles the statement. */
   columnCount(): number;
   columnName(column: number): string;

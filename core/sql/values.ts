@@ -1,7 +1,7 @@
 /** SQLite's five storage classes as JavaScript values. */
 import type { Caller } from "../base/caller.ts";
 import type { Milliseconds, NodeId } from "../base/ids.ts";
-import type { Recorded } from "./journal/recorded.ts";
+import type { Footprint, Recorded } from "./journal/recorded.ts";
 
 /** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
@@ -21,7 +21,7 @@ export interface Statement {
   /** The caller of a CALL in a query or transaction. The statements of a write share `WriteRequest.caller`. */
   readonly caller?: Caller | undefined;
   /**
-   * The rowids that the leader reserved for a plain INSERT. Unless they are exact, the executor raises them above the
+   * The rowids that the leader reserved for an INSERT. Unless they are exact, the executor raises them above the
    * table's largest rowid. Two reservations can overlap only if they belong to different series.
    */
   readonly rowids?:
@@ -81,6 +81,8 @@ export interface EncodedFields {
   readonly outcome?: StatementOutcome;
   /** Set if the rows are on disk. `bytes` then holds the result without its rows. */
   readonly spooled?: SpooledResult;
+  /** Set for a rehearsal or a measured query. It never leaves the node. */
+  readonly footprint?: Footprint;
 }
 
 /**

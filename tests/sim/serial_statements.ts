@@ -32,9 +32,9 @@ export const TABLES = [
   "notes",
 ] as const;
 
-/** Appends to `commits`. Its result is the same in any order, so it causes no conflicts. */
+/** Appends to `commits`. A trigger chooses the position, so the statement causes no waits or conflicts. */
 function mark(label: string): string {
-  return `INSERT INTO commits SELECT coalesce(max(position), 0) + 1, ${label} FROM commits`;
+  return `INSERT INTO marks VALUES (${label})`;
 }
 
 /**
@@ -53,7 +53,9 @@ export function schemaOf({ accounts, hasAutoincrementTags, hasFees }: SerialPlan
     ),
   ];
   return [
-    "CREATE TABLE commits (position INTEGER PRIMARY KEY, label) WITHOUT ROWID",
+    "CREATE TABLE commits (position INTEGER PRIMARY KEY, label)",
+    "CREATE VIEW marks AS SELECT label FROM commits",
+    "CREATE TRIGGER marked INSTEAD OF INSERT ON marks BEGIN INSERT INTO commits (label) VALUES (NEW.label); END",
     "CREATE TABLE inserts (name, id, value)",
     "CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance CHECK (balance >= 0), stamp)",
     "CREATE TABLE audit (id INTEGER PRIMARY KEY, account, change)",
@@ -67,6 +69,9 @@ export function schemaOf({ accounts, hasAutoincrementTags, hasFees }: SerialPlan
     "CREATE VIEW totals AS SELECT account, count(*) AS n FROM lines JOIN orders ON orders.id = parent GROUP BY 1",
     `CREATE TRIGGER audited AFTER UPDATE OF balance ON accounts BEGIN
       INSERT INTO audit (account, change) VALUES (NEW.id, NEW.balance - OLD.balance); END`,
+    "CREATE VIEW new_orders AS SELECT account, value FROM orders",
+    `CREATE TRIGGER ordered INSTEAD OF INSERT ON new_orders BEGIN
+      INSERT INTO orders (account, value) VALUES (NEW.account, NEW.value); END`,
     ...hasFees ? [FEE_TRIGGER] : [],
     ...logging("orders"),
     ...logging("tags"),
@@ -131,6 +136,16 @@ function insert(
   };
 }
 
+function copyAccount(account: number, value: number): SerialStatement {
+  const text = (column: string, rowid: string): string =>
+    `INSERT INTO orders (${column}account, value) SELECT ${rowid}id, ? FROM accounts WHERE id = ?`;
+  return {
+    ...plain(text("", ""), value, account),
+    withChoices: ({ rowidOf }) => text("rowid, ", `${rowidOf(0)}, `),
+    inserts: { table: "orders", rowCount: 1, value },
+  };
+}
+
 /** Stores a value that differs in the serial run unless it is given. */
 function stamp(expression: string): Template {
   const text = (value: unknown): string =>
@@ -154,14 +169,16 @@ export const MARKING: readonly Template[] = [
 
 const ORDERS: readonly Template[] = [
   ({ key, value }) => insert("INSERT", "orders", "account", [[key(), value()], [key(), value()]]),
-  ({ key, value }) =>
-    plain("INSERT INTO orders (account, value) SELECT id, ? FROM accounts WHERE id = ?", value(), key()),
+  ({ key, value }) => copyAccount(key(), value()),
 ];
 
 /** Uses up IDs that a concurrent transaction may have reserved, and leaves no row that it could collide with. */
 export function churn(inputs: Inputs): SerialStatement[] {
-  const insert = inputs.random.pick(ORDERS)(inputs);
-  return [insert, plain("DELETE FROM orders WHERE id > last_insert_rowid() - 2")];
+  const { random, key, value } = inputs;
+  const insert = random.chance(0.7)
+    ? plain("INSERT INTO new_orders VALUES (?, ?)", key(), value())
+    : random.pick(ORDERS)(inputs);
+  return [insert, plain(`DELETE FROM orders WHERE id > ${LAST_ORDER} - 2`)];
 }
 
 /** Statements whose choices are stored in the database, so that they can be repeated even if the response is lost. */

@@ -6,15 +6,15 @@ Deno.test("simulate(): concurrent transactions equal a serial run", async () => 
   const serial = {
     setting: "on",
     clients: 8,
-    accounts: 10,
+    accounts: 20,
     hasAutoincrementTags: true,
     hasFees: false,
     pauseMsMax: 10,
     lockChance: 0.05,
     killChance: 0,
   } as const;
-  const { responses } = await simulate(1, undefined, {
-    ...planOf(1, true),
+  const { responses } = await simulate(2, undefined, {
+    ...planOf(2, true),
     machines: 3,
     faultChance: 0,
     serial,

@@ -102,6 +102,8 @@ export const SQL_LIMITS = {
    * all of them while other writers wait.
    */
   journalBytesMax: 256 * KIB,
+  /** A concurrent transaction takes the write lock when its statements have run for this long, for the same reason. */
+  journalMsMax: 1_000,
   /** Memory for the statements of all concurrent transactions on a node. Further transactions take the write lock. */
   journalsBytesMax: 64 * MIB,
   /**
@@ -112,8 +114,8 @@ export const SQL_LIMITS = {
   /** A concurrent transaction takes the write lock for a statement that changes more rows, which would be slow to repeat. */
   rehearsedRowsMax: 1_000,
   /**
-   * Maximum time that a locking read in a concurrent transaction waits for another transaction with the same read. It
-   * then continues, and may conflict.
+   * Maximum time that a concurrent transaction waits for another one that has written or locked the same row. It then
+   * continues, and either one may conflict.
    */
   rowTurnMsMax: 2_000,
   /**

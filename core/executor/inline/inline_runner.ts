@@ -47,7 +47,7 @@ export class InlineRunner {
   query(
     session: ReaderSession,
     database: DatabaseKey,
-    { sql, parameters, format, rowShape, wallMs, rehearsal }: InlineQuery,
+    { sql, parameters, format, rowShape, wallMs, rehearsal, isMeasured }: InlineQuery,
     viewIndex: LogIndex,
     schemaCookie: number,
   ): EncodedFields | undefined {
@@ -69,6 +69,7 @@ export class InlineRunner {
         schemaCookie,
         wallMs,
         rehearsal,
+        isMeasured,
       };
       session.meter.isInline = true;
       const { fields } = session.query(job);

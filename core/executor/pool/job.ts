@@ -28,6 +28,8 @@ export interface InlineQuery {
   /** Whether the query only verifies an earlier result, so that statistics must not count it again. */
   readonly isRerun?: boolean;
   readonly rehearsal?: Rehearsal | undefined;
+  /** Asks for the query's `Footprint`, which a rehearsal always has. */
+  readonly isMeasured?: boolean | undefined;
 }
 
 /** Rehearsals have their own connection, so that the one for queries stays read-only. */

@@ -1,4 +1,3 @@
-import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -11,7 +10,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { TransactionCounts } from "../../service/sql.ts";
 import { SELECT_CONCURRENT } from "../../sql_text/concurrent_pragma.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
-import { RowTurns } from "./row_turns.ts";
+import { TurnTable } from "./row_turns.ts";
 import { RowidReservations } from "./rowid_reservations.ts";
 
 interface ConcurrentDatabasesDeps {
@@ -32,7 +31,6 @@ export interface Participant {
 export interface SharedState {
   readonly participants: Set<Participant>;
   readonly rowids: RowidReservations;
-  readonly turns: RowTurns;
   /** The database whose tables `rowids` describes. */
   database: Database | undefined;
 }
@@ -53,6 +51,7 @@ export class ConcurrentDatabases {
     conflicts: 0,
     locks: { statement: 0, random: 0, virtual_table: 0, error: 0, size: 0, memory: 0, retry: 0 },
   };
+  readonly turns: TurnTable;
   readonly #deps: ConcurrentDatabasesDeps;
   readonly #settings = new WeakMap<Database, Setting>();
   /** Only databases that have participants, by name. */
@@ -61,6 +60,7 @@ export class ConcurrentDatabases {
 
   constructor(deps: ConcurrentDatabasesDeps) {
     this.#deps = deps;
+    this.turns = new TurnTable(deps.clock);
   }
 
   /** Returns the value of `PRAGMA concurrent_transactions`. After an error it returns false, which is always safe. */
@@ -93,7 +93,6 @@ export class ConcurrentDatabases {
       {
         participants: new Set(),
         rowids: new RowidReservations(() => ++this.#lastSeries),
-        turns: new RowTurns(this.#deps.clock),
         database: this.#deps.store.find(name),
       };
     this.#shared.set(name, shared);
@@ -103,11 +102,9 @@ export class ConcurrentDatabases {
 
   leave(name: string, participant: Participant): void {
     const shared = this.#shared.get(name);
-    if (shared?.participants.delete(participant) !== true) return;
-    shared.turns.release(participant);
-    if (shared.participants.size > 0) return;
-    assert(shared.turns.isIdle, "A turn outlived its transaction");
-    this.#shared.delete(name);
+    if (shared?.participants.delete(participant) === true && shared.participants.size === 0) {
+      this.#shared.delete(name);
+    }
   }
 
   /** Returns undefined while the database has no participant. SQLite then chooses rowids as usual. */

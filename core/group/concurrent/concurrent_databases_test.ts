@@ -93,13 +93,3 @@ Deno.test("ConcurrentDatabases shares state within a database until its last par
   const reservations = [shared.rowids, concurrent.rowidsOf("other")!, concurrent.join("main", a).rowids];
   deepStrictEqual(reservations.map((each) => each.reserve(INSERT).rowids?.series), [1, 2, 3]);
 });
-
-Deno.test("ConcurrentDatabases passes a leaving participant's turn to the next one", async () => {
-  const { clock, concurrent } = open();
-  const [a, b] = [participant("a"), participant("b")];
-  await concurrent.join("main", a).turns.take(a, INSERT, 100);
-  const turn = concurrent.join("main", b).turns.take(b, INSERT, 100);
-  concurrent.leave("main", a);
-  await turn;
-  strictEqual(clock.timerCount, 0);
-});

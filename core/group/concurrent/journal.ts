@@ -6,6 +6,7 @@ import { hexDigestOf } from "../../codec/page_digest.ts";
 import { isExpected, type JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Expected, Recorded } from "../../sql/journal/recorded.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
+import { JOURNAL_COST_MAX } from "../../sql/journal/statement_cost.ts";
 import { copiedParameters } from "../../sql/parameters.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
@@ -17,7 +18,7 @@ export interface JournalBudgets {
   readonly statements: ByteBudget;
 }
 
-type Result = Pick<EncodedFields, "bytes" | "outcome">;
+type Result = Pick<EncodedFields, "bytes" | "outcome" | "footprint">;
 
 /** Limits the results that one transaction keeps, so that a few transactions cannot use the whole budget. */
 const KEPT_BYTES_MAX = 64 * 1024;
@@ -35,7 +36,10 @@ export class Journal {
   readonly #budgets: JournalBudgets;
   /** Undefined once the entries have been discarded. */
   #entries: JournalEntry[] | undefined = [];
-  #hasFailure = false;
+  /** Set by a query that a replay could not repeat. */
+  #lockReason: LockReason | undefined;
+  /** The work of running every statement once. */
+  cost = 0;
   #statementBytes = 0;
   #responseBytes = 0;
   /** This journal's parts of the two budgets. */
@@ -51,9 +55,10 @@ export class Journal {
   }
 
   /** Makes space for a statement of a concurrent transaction, or returns the reason why it needs the write lock. */
-  makeSpace(statement: Statement, resultBytes: number): LockReason | undefined {
+  makeSpace(statement: Statement, resultBytes: number, cost = 0): LockReason | undefined {
     if (this.#entries === undefined) return "size";
-    if (this.#hasFailure) return "error";
+    if (this.#lockReason !== undefined) return this.#lockReason;
+    if (this.cost + cost > JOURNAL_COST_MAX) return "size";
     const statementBytes = this.#statementBytes + sizeOf(statement);
     if (statementBytes + this.#responseBytes + resultBytes > LIMITS.journalBytesMax) return "size";
     return this.#charge("statements", statementBytes - this.#charged.statements) ? undefined : "memory";
@@ -66,7 +71,7 @@ export class Journal {
   addQuery(query: Statement, recorded: Recorded, outcome: EncodedFields | NodeError): void {
     const result = resultOf(outcome);
     if (result === undefined || this.#entries === undefined) return;
-    this.#hasFailure ||= outcome instanceof NodeError;
+    this.#lockReason ??= outcome instanceof NodeError ? "error" : outcome.footprint?.lockReason;
     const isTooMuch = this.#statementBytes + sizeOf(query) > LIMITS.transactionReadsBytesMax ||
       this.#responseBytes + result.bytes.length > LIMITS.transactionAnswersBytesMax;
     if (isTooMuch) this.close();
@@ -89,13 +94,22 @@ export class Journal {
       bytes: this.#keep(result.bytes) ?? hexDigestOf(result.bytes),
       counters: counters && result.outcome,
     };
-    const recorded = { format, rowShape, wallMs, counters, expected };
+    const { cost = 0, usesTime = false } = result?.footprint ?? {};
+    const recorded = {
+      format,
+      rowShape,
+      wallMs,
+      counters,
+      expected,
+      ...result?.footprint && { cost, usesTime },
+    };
+    this.cost += cost;
     const entry = { sql, parameters: copiedParameters(parameters), caller, rowids, recorded };
     entries.push(entry);
     this.#statementBytes += sizeOf(entry);
     this.#responseBytes += expected?.size ?? 0;
     if (counters !== undefined) {
-      assert(!this.#hasFailure, "A journal with a failed query cannot be replayed");
+      assert(this.#lockReason === undefined, "A journal has a query that cannot be replayed");
       assert(this.#statementBytes <= this.#charged.statements, "A statement is recorded without space");
     }
     return entry;
@@ -150,6 +164,13 @@ function sizeOf(statement: Statement): number {
 function resultOf(outcome: EncodedFields | NodeError): Result | undefined {
   if (!(outcome instanceof NodeError)) return outcome;
   return outcome.code === "sql_error" ? { bytes: UTF8.encode(outcome.message) } : undefined;
+}
+
+/** Returns the result for the client. */
+export function withoutFootprint(fields: EncodedFields): EncodedFields {
+  if (fields.footprint === undefined) return fields;
+  const { footprint: _, ...rest } = fields;
+  return rest;
 }
 
 export async function outcomeOf(response: Promise<EncodedFields>): Promise<EncodedFields | NodeError> {

@@ -10,11 +10,15 @@ import type { TransactionOptions, TransactionRunOptions } from "../../service/sq
 import type { JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Counters } from "../../sql/journal/recorded.ts";
 import { type LockReason, lockReasonOf } from "../../sql/journal/lock_reason.ts";
+import { REQUEST_COST } from "../../sql/journal/statement_cost.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
+import { hashRequest } from "../../sql/writer/request_hash.ts";
 import { type Control, parseControl } from "../../sql_text/control.ts";
+import { insertOf } from "../../sql_text/insert_statement.ts";
 import { SavepointStack } from "../../sql_text/savepoint_stack.ts";
 import { COUNTS_CHANGES, keywordOf } from "../../sql_text/statements.ts";
-import { type Journal, outcomeOf } from "./journal.ts";
+import { type Journal, outcomeOf, withoutFootprint } from "./journal.ts";
+import type { RowTurns } from "./row_turns.ts";
 import type { RowidReservations } from "./rowid_reservations.ts";
 
 interface RehearsalsDeps extends Pick<TransactionOptions, "client" | "tokenId"> {
@@ -22,15 +26,45 @@ interface RehearsalsDeps extends Pick<TransactionOptions, "client" | "tokenId"> 
   readonly clock: Clock;
   readonly journal: Journal;
   readonly rowids: RowidReservations;
+  readonly turns: RowTurns;
+  /**
+   * Returns the transaction's view, after moving it to the latest state if asked to.
+   * @throws NodeError if the transaction has ended
+   */
+  readonly view: (needsLatest: boolean) => View;
 }
 
 export interface RehearsalOptions extends TransactionRunOptions {
-  readonly view: View;
   readonly deadlineMs: Milliseconds;
+  /** Whether the statement must see the latest rows, and take turns for them. With `noWait`, it needs the lock. */
+  readonly isLockingRead?: boolean | undefined;
 }
+
+/** A statement is rehearsed again if another transaction had its rows or rowids. After this many tries, it may conflict. */
+const TRIES_MAX = 4;
+/**
+ * Repeating earlier statements may cost this share of the work that the transaction would need under the lock. With the
+ * rehearsal and the replay, the transaction then stays below three times that work.
+ */
+const REPEATED_SHARE = 0.75;
 
 /** A statement's result, or the reason why the statement needs the write lock. */
 export type Rehearsed = EncodedFields | LockReason;
+
+/** One try of a statement. */
+interface Attempt {
+  readonly statement: Statement;
+  readonly isWrite: boolean;
+  readonly needsLatest: boolean;
+  /** Starts at 1. */
+  readonly count: number;
+}
+
+interface Tried {
+  readonly fields: EncodedFields;
+  readonly view: View;
+  readonly wallMs: Milliseconds;
+}
 
 /** Runs the statements of one concurrent transaction on its view, and records them in its journal. */
 export class Rehearsals {
@@ -41,6 +75,7 @@ export class Rehearsals {
   readonly #savepoints = new SavepointStack<number>();
   #counters: Counters;
   #writeCount = 0;
+  #repeatedCost = 0;
   /** The view on which all results in the journal are known to hold. */
   #checkedView: View | undefined;
 
@@ -65,7 +100,7 @@ export class Rehearsals {
   run(statement: Statement, options: RehearsalOptions): MaybePromise<Rehearsed> {
     const control = parseControl(statement.sql);
     return control === undefined
-      ? this.#rehearse(statement, options, true)
+      ? this.#start(statement, options)
       : this.#savepoint(statement, control, options);
   }
 
@@ -85,40 +120,88 @@ export class Rehearsals {
     return noResult(format, this.#counters);
   }
 
-  #rehearse(sent: Statement, options: RehearsalOptions, isFirstTry: boolean): MaybePromise<Rehearsed> {
-    const { pool, clock, journal, rowids, client, tokenId } = this.#deps;
-    const { view, deadlineMs, format, rowShape, signal } = options;
-    const isNewView = view !== (this.#checkedView ??= view);
+  #start(sent: Statement, options: RehearsalOptions): MaybePromise<Rehearsed> {
     const isWrite = options.needsWriter === true && COUNTS_CHANGES.test(keywordOf(sent.sql));
     if (isWrite && this.#writeCount >= LIMITS.rehearsedWritesMax) return "size";
-    const statement = isWrite ? rowids.reserve(sent) : sent;
-    const [counters, wallMs] = [this.#counters, clock.wallMs()];
+    // Any other INSERT that generates a rowid takes the lock, and gets its reservation there.
+    const statement = isWrite && insertOf(sent.sql)?.plain !== undefined
+      ? this.#deps.rowids.reserve(sent)
+      : sent;
+    return this.#try({ statement, isWrite, needsLatest: options.isLockingRead === true, count: 1 }, options);
+  }
+
+  #try(attempt: Attempt, options: RehearsalOptions): MaybePromise<Rehearsed> {
+    const { pool, clock, journal, client, tokenId } = this.#deps;
+    const { deadlineMs, format, rowShape, signal, isLockingRead } = options;
+    const { statement: { sql, parameters, rowids }, isWrite } = attempt;
+    const view = this.#deps.view(attempt.needsLatest);
+    const isNewView = view !== (this.#checkedView ??= view);
+    const lockedCost = journal.cost + REQUEST_COST * (journal.entries.length + 1);
     const rehearsal = {
       earlier: isNewView ? journal.entries : this.#writes,
       isNewView,
       isWrite,
-      counters,
-      rowids: statement.rowids,
+      isLockingRead,
+      repeatedCostMax: lockedCost * REPEATED_SHARE - this.#repeatedCost,
+      counters: this.#counters,
+      rowids,
       foreignKeys: client?.foreignKeys !== false,
     };
-    const query = { sql: sent.sql, parameters: sent.parameters, format, rowShape, wallMs, rehearsal };
+    const wallMs = clock.wallMs();
+    const query = { sql, parameters, format, rowShape, wallMs, rehearsal, isRerun: attempt.count > 1 };
     const running =
       (signal?.aborted === true ? undefined : pool.readInline(view.database, query, view.index)) ??
         outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
     return andThen(running, (fields) => {
       if (fields instanceof NodeError) return reasonFor(fields, isNewView);
       this.#checkedView = view;
-      const { outcome } = fields;
-      const used = rowids.noteResult(statement, outcome, counters.lastInsertRowid);
-      // The first inserts into a table race, because none of them knows yet where the table ends.
-      if (used === "taken" && isFirstTry) return this.#rehearse(sent, options, false);
-      const problem = journal.makeSpace(sent, fields.bytes.length);
-      if (problem !== undefined) return problem;
-      const recorded = { format, rowShape, wallMs, counters };
-      const entry = journal.add({ ...statement, ...used !== "taken" && { rowids: used } }, recorded, fields);
-      if (isWrite) this.#addWrite(entry, outcome!);
-      return fields;
+      this.#repeatedCost += fields.footprint?.repeatedCost ?? 0;
+      return this.#takeTurns(attempt, options, { fields, view, wallMs });
     });
+  }
+
+  /** Waits for the transactions that have the statement's rows. If any of them commits, the statement runs again. */
+  #takeTurns(attempt: Attempt, options: RehearsalOptions, tried: Tried): MaybePromise<Rehearsed> {
+    const { rowids, turns } = this.#deps;
+    const { statement, count } = attempt;
+    const { isLockingRead = false, deadlineMs, timeoutMs, signal } = options;
+    const used = rowids.noteResult(statement, tried.fields.outcome, this.#counters.lastInsertRowid);
+    // The first inserts into a table race, because none of them knows yet where the table ends.
+    if (used === "taken" && count < TRIES_MAX) {
+      return this.#try({ ...attempt, statement: rowids.reserve(statement), count: count + 1 }, options);
+    }
+    const own = used === "taken" ? statement : { ...statement, rowids: used };
+    const { keys: rows = [], lockReason } = tried.fields.footprint ?? {};
+    // Identical locking reads take turns even if they find no row.
+    const keys = isLockingRead ? [hashRequest("execute", [statement]).join(), ...rows] : rows;
+    if (isLockingRead && options.noWait === true) {
+      if (turns.areTaken(rows)) throw rowsTaken();
+      return "statement";
+    }
+    const waiting = turns.take(keys, deadlineMs - timeoutMs / 2, signal);
+    return andThen(waiting, () => {
+      if (lockReason !== undefined) return lockReason;
+      const isOutdated = (waiting !== undefined && (isLockingRead || signal?.aborted === true)) ||
+        turns.haveChanged(keys, tried.view.index);
+      return isOutdated && count < TRIES_MAX
+        ? this.#try({ ...attempt, needsLatest: true, count: count + 1 }, options)
+        : this.#record({ ...attempt, statement: own }, options, tried);
+    });
+  }
+
+  #record(
+    { statement, isWrite }: Attempt,
+    { format, rowShape }: RehearsalOptions,
+    { fields, wallMs }: Tried,
+  ): Rehearsed {
+    const { journal, view } = this.#deps;
+    // The transaction may have ended while the statement ran or waited.
+    view(false);
+    const problem = journal.makeSpace(statement, fields.bytes.length, fields.footprint?.cost);
+    if (problem !== undefined) return problem;
+    const entry = journal.add(statement, { format, rowShape, wallMs, counters: this.#counters }, fields);
+    if (isWrite) this.#addWrite(entry, fields.outcome!);
+    return withoutFootprint(fields);
   }
 
   #addWrite(entry: JournalEntry, { changes, lastInsertRowid, totalChanges }: Counters): void {
@@ -126,6 +209,13 @@ export class Rehearsals {
     this.#writeCount++;
     this.#counters = { changes, lastInsertRowid, totalChanges };
   }
+}
+
+function rowsTaken(): NodeError {
+  return new NodeError(
+    "timeout",
+    "Cannot lock the rows without waiting: another transaction has written or locked them",
+  );
 }
 
 function reasonFor(error: NodeError, isNewView: boolean): LockReason {

@@ -8,6 +8,7 @@ import type { Rehearsal } from "../../sql/journal/rehearser.ts";
 import type { ClientState, EncodedFields } from "../../sql/values.ts";
 import { Journal } from "./journal.ts";
 import { noResult, type RehearsalOptions, Rehearsals } from "./rehearsals.ts";
+import { RowTurns, TurnTable } from "./row_turns.ts";
 import { RowidReservations } from "./rowid_reservations.ts";
 
 const [VIEW, NEWER] = [5, 6].map((index) => ({ database: "database", index })) as unknown as [View, View];
@@ -34,17 +35,24 @@ function open({ client, view }: { client?: ClientState; view?: View } = {}) {
     readInline: (...given: unknown[]) => pool.inline?.(...given),
     read(view: View, job: { rehearsal: Rehearsal }) {
       const earlier = job.rehearsal.earlier.map(({ sql }) => sql);
-      jobs.push({ ...job, view, rehearsal: { ...job.rehearsal, earlier } });
+      const { repeatedCostMax: _, isLockingRead: __, ...rest } = job.rehearsal;
+      jobs.push({ ...job, view, rehearsal: { ...rest, earlier } });
       const response = responses.shift() ?? result();
       if (response instanceof Error) return Promise.reject(response);
       return Promise.resolve(typeof response === "function" ? response() : response);
     },
   };
+  const turns = new RowTurns(new TurnTable(clock), "main");
+  let current = VIEW;
   const rehearsals = new Rehearsals(
-    { pool: pool as never, clock, journal, rowids, client, tokenId: "id" },
+    { pool: pool as never, clock, journal, rowids, turns, view: () => current, client, tokenId: "id" },
     view,
   );
-  const run = async (sql: string, options: Partial<RehearsalOptions> = {}) => {
+  const run = async (
+    sql: string,
+    { view = VIEW, ...options }: Partial<RehearsalOptions & { view: View }> = {},
+  ) => {
+    current = view;
     const statement = { sql, parameters: [7] };
     const needsWriter = !sql.startsWith("SELECT");
     return journal.makeSpace(statement, 0) ??
@@ -52,7 +60,6 @@ function open({ client, view }: { client?: ClientState; view?: View } = {}) {
         ...FORMAT,
         timeoutMs: 9,
         deadlineMs: 99,
-        view: VIEW,
         needsWriter,
         ...options,
       });
@@ -69,7 +76,7 @@ Deno.test("Rehearsals sends every input of a statement to the pool, and records 
   strictEqual(await run(INSERT, { signal }), fields);
   const [statement, rowids] = [{ sql: INSERT, parameters: [7] }, { first: 1, isExact: false, series: 3 }];
   const rehearsal = { earlier: [], isNewView: false, isWrite: true, counters, rowids, foreignKeys: false };
-  const job = { ...statement, ...FORMAT, wallMs: 1_000, rehearsal };
+  const job = { ...statement, ...FORMAT, wallMs: 1_000, rehearsal, isRerun: false };
   deepStrictEqual(jobs, [{ ...job, view: VIEW, deadlineMs: 99, tokenId: "id", signal }]);
   const expected = { size: 1, bytes: fields.bytes, counters: fields.outcome };
   deepStrictEqual(journal.entries, [{
@@ -196,16 +203,18 @@ Deno.test("Rehearsals asks for the write lock after too many writes, or for a re
   deepStrictEqual([await run("DELETE FROM t"), await run("SELECT 1")], ["size", result()]);
 });
 
-Deno.test("Rehearsals repeats an insert once if it took another transaction's rowid", async () => {
-  for (
-    const [races, recorded] of [[1, { first: 3, isExact: true }], [2, { first: 3, isExact: false }]] as const
-  ) {
+Deno.test("Rehearsals repeats an insert a few times if it took another transaction's rowid", async () => {
+  for (const [races, firsts, isExact] of [[1, [1, 3], true], [4, [1, 3, 5, 7], false]] as const) {
     const { journal, rowids, jobs, responses, run } = open();
     const losing = () => result(1, rowids.reserve({ sql: INSERT, parameters: [] }).rowids!.first);
-    responses.push(losing, races === 2 ? losing : result(1, 3));
+    responses.push(...Array(races).fill(losing), result(1, 3));
     await run(INSERT);
-    deepStrictEqual(jobs.map(({ rehearsal }) => rehearsal.rowids?.first), [1, 3]);
-    deepStrictEqual(journal.entries.map(({ rowids }) => rowids), [{ ...recorded, series: 3 }]);
+    deepStrictEqual(jobs.map(({ rehearsal }) => rehearsal.rowids?.first), firsts);
+    deepStrictEqual(journal.entries.map(({ rowids }) => rowids), [{
+      first: firsts.at(-1),
+      isExact,
+      series: 3,
+    }]);
   }
 });
 

@@ -1,88 +1,113 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { RowTurns } from "./row_turns.ts";
-
-const [A, B, C, D] = ["a", "b", "c", "d"].map((name) => ({ name })) as [Owner, Owner, Owner, Owner];
-
-interface Owner {
-  readonly name: string;
-}
+import { LIMITS } from "../../base/limits.ts";
+import { RowTurns, TurnTable } from "./row_turns.ts";
 
 function open() {
   const clock = new ManualClock();
-  const turns = new RowTurns(clock);
+  const table = new TurnTable(clock);
+  const [a, b, c, d] = [1, 2, 3, 4].map(() => new RowTurns(table, "main")) as [
+    RowTurns,
+    RowTurns,
+    RowTurns,
+    RowTurns,
+  ];
   const log: string[] = [];
-  const take = (owner: Owner, row: number, waitMs = 100, sql = "SELECT ?") =>
-    void turns.take(owner, { sql, parameters: [row] }, waitMs)
-      .then(() => log.push(`${owner.name}${row}`));
-  /** Returns the turns that were granted since the last call, as owner and row. */
-  const granted = () => setImmediate().then(() => log.splice(0));
-  return { clock, turns, take, granted };
+  /** Each character of `keys` is a key. */
+  const take = (turns: RowTurns, keys: string, waitMs = 60_000, signal?: AbortSignal) =>
+    void Promise.resolve(turns.take([...keys], clock.nowMs() + waitMs, signal))
+      .then(() => log.push("abcd"[[a, b, c, d].indexOf(turns)] + keys));
+  /** Returns the waits that have ended since the last call, as transaction and keys. */
+  const ended = () => setImmediate().then(() => log.splice(0));
+  return { a, b, c, d, clock, table, take, ended };
 }
 
-Deno.test("RowTurns grants identical reads in order", async () => {
-  const { clock, turns, take, granted } = open();
-  for (const owner of [A, B, C, D]) take(owner, 1);
-  deepStrictEqual(await granted(), ["a1"]);
-  turns.release(A);
-  deepStrictEqual(await granted(), ["b1"]);
-  turns.release(B);
-  deepStrictEqual(await granted(), ["c1"]);
-  turns.release(C);
-  deepStrictEqual(await granted(), ["d1"]);
-  strictEqual(clock.timerCount, 0);
-  strictEqual(turns.isIdle, false);
-  turns.release(D);
-  strictEqual(turns.isIdle, true);
+Deno.test("RowTurns grants a key in order, and leaves nothing behind", async () => {
+  const { a, b, c, d, clock, table, take, ended } = open();
+  for (const turns of [a, b, c, d]) take(turns, "1");
+  for (const [turns, expected] of [[a, "a1"], [b, "b1"], [c, "c1"], [d, "d1"]] as const) {
+    deepStrictEqual(await ended(), [expected]);
+    turns.close();
+  }
+  deepStrictEqual([clock.timerCount, table.holders.size], [0, 0]);
 });
 
-Deno.test("RowTurns does not delay a different read, or an owner that repeats its read", async () => {
-  const { take, granted } = open();
-  take(A, 1);
-  take(B, 2);
-  take(C, 1, 100, "SELECT ? + 0");
-  take(A, 1);
-  deepStrictEqual(await granted(), ["a1", "b2", "c1", "a1"]);
+Deno.test("RowTurns delays neither another key or database, nor the key's holder", async () => {
+  const { a, b, table, take, ended } = open();
+  take(a, "1");
+  take(b, "2");
+  take(a, "1");
+  deepStrictEqual(await ended(), ["a1", "b2", "a1"]);
+  strictEqual(new RowTurns(table, "other").take(["1"], Infinity), undefined);
+  deepStrictEqual([["1"], ["2", "3"]].map((keys) => a.areTaken(keys)), [false, true]);
 });
 
-Deno.test("RowTurns releases all of an owner's turns, and lets it queue again", async () => {
-  const { turns, take, granted } = open();
-  for (const [owner, row] of [[A, 1], [A, 2], [B, 1], [C, 2]] as const) take(owner, row);
-  await granted();
-  turns.release(D);
-  deepStrictEqual(await granted(), []);
-  turns.release(A);
-  take(A, 1);
-  deepStrictEqual(await granted(), ["b1", "c2"]);
-  turns.release(B);
-  deepStrictEqual(await granted(), ["a1"]);
+Deno.test("RowTurns takes a statement's keys together", async () => {
+  const { a, b, c, take, ended } = open();
+  for (const [turns, keys] of [[a, "1"], [b, "21"], [c, "2"]] as const) take(turns, keys);
+  deepStrictEqual(await ended(), ["a1", "c2"]);
+  a.close();
+  deepStrictEqual(await ended(), []);
+  c.close();
+  deepStrictEqual(await ended(), ["b21"]);
 });
 
-Deno.test("RowTurns ends a wait at its time limit or at a rollback, and the holder keeps its turn", async () => {
-  const { clock, turns, take, granted } = open();
-  for (const [owner, waitMs] of [[A, 100], [B, 100], [C, 500], [D, 500]] as const) take(owner, 1, waitMs);
-  await granted();
-  clock.advance(99);
-  deepStrictEqual(await granted(), []);
+Deno.test("RowTurns takes all turns from a holder that is too slow, and gives the next one its own time", async () => {
+  const { a, b, c, d, clock, take, ended } = open();
+  for (const [turns, keys] of [[a, "12"], [b, "1"], [c, "1"]] as const) take(turns, keys);
+  await ended();
+  clock.advance(LIMITS.rowTurnMsMax - 1);
+  deepStrictEqual(await ended(), []);
   clock.advance(1);
-  deepStrictEqual(await granted(), ["b1"]);
-  take(B, 1);
-  deepStrictEqual(await granted(), ["b1"], "an owner waits only once for a read");
-  turns.release(B);
-  turns.release(C);
-  deepStrictEqual(await granted(), ["c1"]);
-  turns.release(A);
-  deepStrictEqual(await granted(), ["d1"]);
+  deepStrictEqual(await ended(), ["b1"]);
+  take(d, "2");
+  clock.advance(LIMITS.rowTurnMsMax - 1);
+  deepStrictEqual(await ended(), ["d2"]);
+  clock.advance(1);
+  deepStrictEqual(await ended(), ["c1"]);
+});
+
+Deno.test("RowTurns ends a wait at its deadline, at a cancellation or at a rollback, without the turn", async () => {
+  const { a, b, c, d, clock, table, take, ended } = open();
+  const stop = new AbortController();
+  take(a, "1");
+  take(b, "1", 100);
+  take(c, "12", 500, stop.signal);
+  take(d, "13");
+  await ended();
+  for (
+    const [end, expected] of [[() => clock.advance(100), "b1"], [() => stop.abort(), "c12"], [
+      () => d.close(),
+      "d13",
+    ]] as const
+  ) {
+    end();
+    deepStrictEqual(await ended(), [expected]);
+  }
+  deepStrictEqual([[...table.holders.keys()], b.areTaken(["1"]), clock.timerCount], [["main 1"], true, 0]);
 });
 
 Deno.test("RowTurns gives way instead of completing a cycle of waits", async () => {
-  const { turns, take, granted } = open();
-  for (const [owner, row] of [[A, 1], [B, 2], [C, 3], [A, 2], [B, 3]] as const) take(owner, row);
-  deepStrictEqual(await granted(), ["a1", "b2", "c3"]);
-  take(D, 1);
-  take(C, 1);
-  deepStrictEqual(await granted(), ["c1"]);
-  turns.release(C);
-  deepStrictEqual(await granted(), ["b3"]);
+  const { a, b, c, d, take, ended } = open();
+  for (const [turns, keys] of [[a, "1"], [b, "2"], [c, "3"], [a, "2"], [b, "3"]] as const) take(turns, keys);
+  deepStrictEqual(await ended(), ["a1", "b2", "c3"]);
+  take(d, "1");
+  take(c, "1");
+  deepStrictEqual(await ended(), ["c1"]);
+  c.close();
+  deepStrictEqual(await ended(), ["b3"]);
+});
+
+Deno.test("RowTurns knows which keys were committed after a snapshot", () => {
+  const { a, b, c, take } = open();
+  take(a, "1");
+  take(b, "2");
+  a.noteCommit(7);
+  for (const turns of [a, b]) turns.close();
+  deepStrictEqual([c.haveChanged(["1"], 6), c.haveChanged(["1"], 7), c.haveChanged(["2"], 0)], [
+    true,
+    false,
+    false,
+  ]);
 });

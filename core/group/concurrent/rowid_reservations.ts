@@ -1,6 +1,6 @@
 import { RESERVED_ROWID_MAX } from "../../sql/journal/reserved_rowids.ts";
 import type { Statement, StatementOutcome } from "../../sql/values.ts";
-import { plainInsertOf } from "../../sql_text/plain_insert.ts";
+import { insertOf } from "../../sql_text/insert_statement.ts";
 import { restartedTablesOf } from "../../sql_text/restarted_rowids.ts";
 
 /** Names come from statements that may be invalid, so their number must be limited. */
@@ -26,15 +26,20 @@ export class RowidReservations {
     else for (const table of tables) this.#tables.delete(table);
   }
 
-  /** Returns the statement with `rowids` if it is a plain INSERT, and otherwise unchanged. */
+  /**
+   * Returns the statement with `rowids` if it is a plain INSERT. Any other INSERT gets them only in order to skip the
+   * rowids of others, so it needs none unless its table has reservations.
+   */
   reserve(statement: Statement): Statement {
-    const insert = statement.recorded === undefined ? plainInsertOf(statement.sql) : undefined;
+    const insert = statement.recorded === undefined ? insertOf(statement.sql) : undefined;
     if (insert === undefined) {
       this.restart(restartedTablesOf(statement.sql));
       return statement;
     }
     const known = this.#tables.get(insert.table);
-    if (known === undefined && this.#tables.size >= TABLES_MAX) return statement;
+    if (known === undefined && (insert.plain === undefined || this.#tables.size >= TABLES_MAX)) {
+      return statement;
+    }
     const { next: first, series } = known ?? { next: 1, series: this.#newSeries() };
     this.#tables.set(insert.table, { next: first + insert.rowCount, series });
     return { ...statement, rowids: { first, isExact: false, series } };
@@ -51,13 +56,14 @@ export class RowidReservations {
     previousRowid?: number | bigint,
   ): Statement["rowids"] | "taken" {
     const { sql = "", rowids, recorded } = statement ?? {};
-    const insert = rowids !== undefined && recorded === undefined ? plainInsertOf(sql) : undefined;
+    const insert = rowids !== undefined && recorded === undefined ? insertOf(sql) : undefined;
     if (rowids === undefined || insert === undefined || outcome === undefined) return rowids;
     const last = Number(outcome.lastInsertRowid);
-    const hasInserted = Number(outcome.changes) === insert.rowCount &&
+    const count = Number(outcome.changes);
+    const hasInserted = (insert.plain === undefined ? count > 0 : count === insert.rowCount) &&
       (!insert.mayNotInsert || (previousRowid !== undefined && last !== Number(previousRowid)));
     if (!hasInserted || last >= RESERVED_ROWID_MAX) return rowids;
-    const [first, table] = [last + 1 - insert.rowCount, this.#tables.get(insert.table)];
+    const [first, table] = [last + 1 - count, this.#tables.get(insert.table)];
     const exact = { ...rowids, first, isExact: true };
     // If the table has restarted since, it is unknown which of the rowids after the reserved ones are free.
     if (table?.series !== rowids.series) return first > rowids.first ? "taken" : exact;

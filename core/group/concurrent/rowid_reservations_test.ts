@@ -23,10 +23,12 @@ Deno.test("RowidReservations gives each plain INSERT the next rowids of its tabl
     rowids.reserve(each).rowids?.first
   );
   deepStrictEqual(firsts, [3, 1, 4]);
-  for (const other of [statement("INSERT INTO t SELECT 1"), { ...ONE, recorded: RECORDED }]) {
+  for (const other of [statement("INSERT INTO unreserved SELECT 1"), { ...ONE, recorded: RECORDED }]) {
     strictEqual(rowids.reserve(other), other);
   }
   strictEqual(next(rowids), 5);
+  rowids.reserve(statement("WITH c AS (VALUES (1, (2)), (3, 4)) INSERT INTO t SELECT max(column1) FROM c"));
+  strictEqual(next(rowids), 8);
 });
 
 Deno.test("RowidReservations tracks at most 1,000 tables", () => {

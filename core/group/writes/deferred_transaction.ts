@@ -7,14 +7,15 @@ import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { AS_ROWS } from "../../base/settings.ts";
 import { type ActiveStatement, cancelledByOthers } from "../../executor/monitoring/active_statement.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
-import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
+import type { Committed, Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import type { Database, View } from "../../pages/database.ts";
 import { replayConflict } from "../../sql/journal/journal_entry.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { ConcurrentDatabases, Participant } from "../concurrent/concurrent_databases.ts";
-import { Journal, type JournalBudgets, outcomeOf } from "../concurrent/journal.ts";
+import { Journal, type JournalBudgets, outcomeOf, withoutFootprint } from "../concurrent/journal.ts";
 import { noResult, Rehearsals, type Rehearsed } from "../concurrent/rehearsals.ts";
+import { RowTurns } from "../concurrent/row_turns.ts";
 import { explainingMissingData, type ReadPath } from "../reads/read_path.ts";
 import { stoppedLeading } from "./leader_log.ts";
 import { asNotLogged } from "./pending_write.ts";
@@ -80,8 +81,14 @@ export class DeferredTransaction implements Transaction, Participant {
   #reservation: Reservation | undefined;
   /** Whether the client expects a conflict, so that the transaction must not become concurrent. */
   #isRetry = false;
-  /** Whether the next statement is a locking read. */
-  #wantsTurn = false;
+  /** Set if the next statement is a locking read. */
+  #nextLock: Pick<TransactionRunOptions, "noWait"> | undefined;
+  /** Set once the transaction is concurrent. It keeps its turns if it then takes the lock. */
+  #turns: RowTurns | undefined;
+  /** Whether the database allowed concurrent transactions at the first query. */
+  #mayBeConcurrent = false;
+  /** The index of the first view, which is older than every time that the transaction has stored. */
+  #firstIndex: LogIndex | undefined;
   /** Whether the client expects rows to be locked, so that COMMIT must check them even if nothing was written. */
   #hasLockingRead = false;
   #isBusy = false;
@@ -145,7 +152,7 @@ export class DeferredTransaction implements Transaction, Participant {
   }
 
   run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
-    if (this.#writer !== undefined) return this.#writer.run(statement, options);
+    if (this.#writer !== undefined) return this.#runLocked(this.#writer, statement, options);
     try {
       this.#requireIdle();
       this.#isRetry ||= options.reserveMs !== undefined;
@@ -162,8 +169,30 @@ export class DeferredTransaction implements Transaction, Participant {
     }
   }
 
-  async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
-    if (this.#writer !== undefined) return await this.#writer.commit(timeoutMs);
+  #runLocked(
+    writer: Transaction,
+    statement: Statement,
+    options: TransactionRunOptions,
+  ): MaybePromise<EncodedFields> {
+    if (this.#turns === undefined) return writer.run(statement, options);
+    return catching(() => writer.run(statement, options), (error) => {
+      if (!writer.isOpen) this.#turns?.close();
+      return Promise.reject(this.#afterFailure(error));
+    });
+  }
+
+  async #commitLocked(writer: Transaction, timeoutMs: Milliseconds): Promise<Committed> {
+    try {
+      const committed = await writer.commit(timeoutMs);
+      this.#turns?.noteCommit(committed.index);
+      return committed;
+    } finally {
+      if (!writer.isOpen) this.#turns?.close();
+    }
+  }
+
+  async commit(timeoutMs: Milliseconds): Promise<Committed> {
+    if (this.#writer !== undefined) return await this.#commitLocked(this.#writer, timeoutMs);
     this.#requireIdle();
     if (this.#hasRehearsedWrites || this.#hasLockingRead) {
       return await this.#whileBusy(this.#commitJournal(timeoutMs));
@@ -173,6 +202,7 @@ export class DeferredTransaction implements Transaction, Participant {
   }
 
   async rollback(timeoutMs?: Milliseconds): Promise<void> {
+    this.#turns?.close();
     if (this.#writer === undefined) this.#end();
     else await this.#writer.rollback(timeoutMs);
   }
@@ -201,6 +231,7 @@ export class DeferredTransaction implements Transaction, Participant {
       () => `A ${this.#phase} transaction changed its phase`,
     );
     this.#state = state;
+    if (state.phase === "over") this.#turns?.close();
     this.#journal.close();
     this.#letViewGo();
   }
@@ -245,7 +276,16 @@ export class DeferredTransaction implements Transaction, Participant {
   ): MaybePromise<EncodedFields> {
     const { pool, clock } = this.#deps;
     const view = this.#requireView();
-    const query = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
+    const query = {
+      sql,
+      parameters,
+      caller,
+      format,
+      rowShape,
+      isDescribed,
+      wallMs,
+      ...this.#mayBeConcurrent && spooling === undefined && { isMeasured: true },
+    };
     if (spooling !== undefined) {
       const onProgress = (): void => void (this.spooledMs = clock.nowMs());
       const own = { ...query, tokenId: this.#options.tokenId, signal };
@@ -259,7 +299,7 @@ export class DeferredTransaction implements Transaction, Participant {
       // A read-only transaction never revalidates its queries.
       if (isDescribed !== true && !this.isReadOnly) this.#journal.addQuery(query, query, outcome);
       if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
-      return outcome;
+      return withoutFootprint(outcome);
     };
     const mayRunInline = isDescribed !== true && signal?.aborted !== true;
     const fields = mayRunInline ? pool.readInline(view.database, query, view.index) : undefined;
@@ -283,13 +323,15 @@ export class DeferredTransaction implements Transaction, Participant {
     await reads.copied(this.#name, deadlineMs);
     const isOn = !this.isReadOnly && !this.#isRetry && concurrent.isOn(this.#name);
     // From now on, other writers reserve their rowids, so that this transaction's inserts can avoid them.
-    if (isOn !== false && await isOn && this.#isViewWanted) concurrent.join(this.#name, this);
+    this.#mayBeConcurrent = isOn !== false && await isOn;
+    if (this.#mayBeConcurrent && this.#isViewWanted) concurrent.join(this.#name, this);
     const { database, index } = this.#view = reads.openView(
       this.#name,
       undefined,
       this.#options.mayBeMissing,
     );
     this.#limitView(LIMITS.transactionAloneMsMax);
+    this.#firstIndex = index;
     return this.#pointInTime = { database, index, wallMs: clock.wallMs() };
   }
 
@@ -354,56 +396,55 @@ export class DeferredTransaction implements Transaction, Participant {
   /** Runs a statement that needs more than a reader: as a rehearsal if possible, and otherwise under the lock. */
   #write(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
     if (this.isReadOnly) throw mayNotWrite();
+    const lock = options.isRowLock === true ? undefined : this.#nextLock;
+    this.#nextLock = undefined;
+    if (lock?.noWait === true) options = { ...options, noWait: true };
     const isOn = this.isConcurrent || this.#deps.concurrent.isOn(this.#name);
     const rehearse = (): MaybePromise<Rehearsed | undefined> =>
       andThen(
         isOn,
-        (isOn) => isOn ? this.#reasonToLock(options) ?? this.#rehearse(statement, options) : undefined,
+        (isOn) =>
+          isOn
+            ? this.#reasonToLock(options) ?? this.#rehearse(statement, options, lock !== undefined)
+            : undefined,
       );
     return andThen(
       this.#whileBusy(catching(rehearse, (error) => Promise.reject(this.#afterFailure(error)))),
       (result) =>
         typeof result === "object"
           ? result
-          : this.#takeWriter(options, result).then((writer) => writer.run(statement, options)),
+          : this.#takeWriter(options, result).then((writer) => this.#runLocked(writer, statement, options)),
     );
   }
 
-  #reasonToLock({ needsWriter, mayRehearse }: TransactionRunOptions): LockReason | undefined {
+  #reasonToLock({ needsWriter, mayRehearse, isRowLock }: TransactionRunOptions): LockReason | undefined {
     if (this.#isRetry) return "retry";
-    if (needsWriter === true && mayRehearse !== true) return "statement";
+    if (needsWriter === true && mayRehearse !== true && isRowLock !== true) return "statement";
     if (this.#options.client?.guardsForeignKeys === true) return "statement";
     // A transaction whose view has expired can still continue under the lock.
     return this.#isViewWanted && !hasExpired(this.#view) ? undefined : "size";
   }
 
-  #rehearse(statement: Statement, options: TransactionRunOptions): MaybePromise<Rehearsed> {
-    const { pool, clock, concurrent } = this.#deps;
+  #rehearse(
+    statement: Statement,
+    options: TransactionRunOptions,
+    isLockingRead: boolean,
+  ): MaybePromise<Rehearsed> {
     this.#requireOpen();
     this.#requireAdmitted();
     const problem = this.#journal.makeSpace(statement, 0);
     if (problem !== undefined) return problem;
-    const { rowids, turns } = concurrent.join(this.#name, this);
-    const { client, tokenId } = this.#options;
-    const state = this.#state = this.#state.phase === "concurrent" ? this.#state : {
-      phase: "concurrent",
-      rehearsals: new Rehearsals(
-        { pool, clock, journal: this.#journal, rowids, client, tokenId },
-        this.#view,
-      ),
-    } as const;
-    const nowMs = clock.nowMs();
+    const rehearsals = this.#state.phase === "concurrent" ? this.#state.rehearsals : this.#becomeConcurrent();
+    const nowMs = this.#deps.clock.nowMs();
     const deadlineMs = nowMs + options.timeoutMs;
     this.#latest = { sql: statement.sql, sinceMs: this.#latest?.sinceMs ?? nowMs, stateSinceMs: nowMs };
-    const isLockingRead = this.#wantsTurn && options.isRowLock !== true;
-    const turn = isLockingRead
-      ? turns.take(this, statement, Math.min(LIMITS.rowTurnMsMax, options.timeoutMs / 2))
-      : undefined;
-    this.#wantsTurn = options.isRowLock === true;
-    const result = andThen(andThen(turn, () => this.#reach(isLockingRead, deadlineMs, options)), () => {
+    const result = andThen(this.#pointInTime ?? this.#pin(deadlineMs, options), () => {
       this.#requireOpen();
-      if (options.isRowLock === true) return noResult(options.format);
-      return state.rehearsals.run(statement, { ...options, view: this.#requireView(), deadlineMs });
+      if (options.isRowLock !== true) {
+        return rehearsals.run(statement, { ...options, deadlineMs, isLockingRead });
+      }
+      this.#nextLock = { noWait: options.noWait };
+      return noResult(options.format);
     });
     return andThen(result, (rehearsed) => {
       this.#requireOpen();
@@ -412,22 +453,30 @@ export class DeferredTransaction implements Transaction, Participant {
     });
   }
 
-  /** Makes sure that the transaction has a view, and moves it to the latest state if asked to. */
-  #reach(
-    needsLatest: boolean,
-    deadlineMs: Milliseconds,
-    options: TransactionRunOptions,
-  ): MaybePromise<unknown> {
-    this.#requireOpen();
-    if (this.#pointInTime === undefined) return this.#pin(deadlineMs, options);
-    if (!needsLatest) return;
+  #becomeConcurrent(): Rehearsals {
+    const { pool, clock, concurrent } = this.#deps;
+    const { client, tokenId } = this.#options;
+    const { rowids } = concurrent.join(this.#name, this);
+    const turns = this.#turns = new RowTurns(concurrent.turns, this.#name);
+    const view = (needsLatest: boolean): View => {
+      this.#requireOpen();
+      if (needsLatest) this.#moveToLatest();
+      return this.#requireView();
+    };
+    const deps = { pool, clock, journal: this.#journal, rowids, turns, view, client, tokenId };
+    const rehearsals = new Rehearsals(deps, this.#view);
+    this.#state = { phase: "concurrent", rehearsals };
+    return rehearsals;
+  }
+
+  #moveToLatest(): void {
     this.#requireSameDatabase();
     const view = this.#deps.reads.openView(this.#name);
-    const { database, index } = this.#pointInTime;
+    const { database, index, wallMs } = this.#pointInTime!;
     if (view.database === database && view.index === index) return view.close();
     this.#view?.close();
     this.#view = view;
-    this.#pointInTime = { ...this.#pointInTime, database: view.database, index: view.index };
+    this.#pointInTime = { database: view.database, index: view.index, wallMs };
   }
 
   /** Equal results do not show that the rehearsed writes were meant for a database that took this one's name. */
@@ -447,7 +496,7 @@ export class DeferredTransaction implements Transaction, Participant {
   }
 
   /** Queues the journal like any other write, so that it shares a batch and a log entry with other commits. */
-  async #commitJournal(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
+  async #commitJournal(timeoutMs: Milliseconds): Promise<Committed> {
     const { writes, clock, concurrent } = this.#deps;
     const { client, activityId, tokenId } = this.#options;
     const idempotencyKey = this.#hasRehearsedWrites ? this.#options.idempotencyKey : undefined;
@@ -463,10 +512,11 @@ export class DeferredTransaction implements Transaction, Participant {
     } as const;
     try {
       this.#requireSameDatabase();
-      const { index } = await writes.write(request, clock.nowMs() + timeoutMs, false);
+      const { index, fields: { outcome } } = await writes.write(request, clock.nowMs() + timeoutMs, false);
       concurrent.counts.concurrentCommits++;
+      this.#turns?.noteCommit(index);
       this.#end();
-      return { index };
+      return outcome?.totalChanges === undefined ? { index } : { index, totalChanges: outcome.totalChanges };
     } catch (error) {
       this.#afterFailure(error);
       // As in SQLite, a deferred foreign key violation leaves the transaction open.
@@ -517,11 +567,20 @@ export class DeferredTransaction implements Transaction, Participant {
   ): Promise<void> {
     this.#requireAdmitted();
     this.#requireSameDatabase();
+    const { writes, reads } = this.#deps;
+    const latest = reads.openView(this.#name);
+    latest.close();
+    const isLate = !writes.isPublished(this.#name) || latest.index !== this.#firstIndex;
     for (const entry of this.#journal.entries) {
       const { format, rowShape } = entry.recorded;
       const timeoutMs = Math.max(1, deadlineMs - this.#deps.clock.nowMs());
       try {
-        await writer.run(entry, { format, rowShape, timeoutMs, signal });
+        await writer.run({ ...entry, recorded: { ...entry.recorded, isLate } }, {
+          format,
+          rowShape,
+          timeoutMs,
+          signal,
+        });
       } catch (error) {
         // The writer's error also has the counters of the failed replay, which are not the client's.
         throw error instanceof NodeError && error.code === "transaction_conflict" ? replayConflict() : error;

@@ -151,6 +151,8 @@ export interface TransactionResponse {
   readonly fields?: EncodedFields;
   /** After the commit, the commit's log index. Before the commit, `Transaction.shownIndex`. */
   readonly index?: LogIndex | undefined;
+  /** See `Committed`. */
+  readonly totalChanges?: number;
 }
 
 /** One node's load and its busiest databases. */

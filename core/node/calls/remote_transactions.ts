@@ -1,13 +1,13 @@
 import { assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import { isWithinFairShare } from "../../base/resources/fair_share.ts";
-import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { unconfirmed } from "../../group/writes/open_transaction.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
-import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
+import type { Committed, Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import { FORWARDED_BYTES_MAX, tooLargeToForward } from "./forwarded_results.ts";
 import type { MemberCalls } from "./member_calls.ts";
 import { explainCall } from "./older_leader.ts";
@@ -104,7 +104,7 @@ export class HeldTransactions {
     call: Exclude<TransactionCall, { step: "begin" }>,
     held: Held,
     timeoutMs: Milliseconds,
-  ): Promise<Pick<TransactionResponse, "fields" | "index">> {
+  ): Promise<Pick<TransactionResponse, "fields" | "index" | "totalChanges">> {
     const { transaction, stop } = held;
     switch (call.step) {
       case "run": {
@@ -290,10 +290,11 @@ export class RemoteTransaction implements Transaction {
     }
   }
 
-  async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
+  async commit(timeoutMs: Milliseconds): Promise<Committed> {
     const shown = this.#hasBegun ? this.#last?.index : 0;
     if (!this.#isOpen || shown === undefined || this.#beginning.options.keepsLock === true) {
-      return { index: (await this.#ask((id) => ({ step: "commit", id }), timeoutMs)).index ?? 0 };
+      const { index = 0, totalChanges } = await this.#ask((id) => ({ step: "commit", id }), timeoutMs);
+      return totalChanges === undefined ? { index } : { index, totalChanges };
     }
     void this.rollback();
     return { index: shown };

@@ -1,8 +1,11 @@
 /** Replays the recorded statements of a deferred transaction, and compares their results. */
 import { Buffer } from "node:buffer";
 import { NodeError } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Clock } from "../../base/ports.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
+import type { SqlSession } from "../sql_session.ts";
 import type { EncodedFields, Statement } from "../values.ts";
 import type { Counters, Expected, Recorded } from "./recorded.ts";
 
@@ -25,10 +28,9 @@ export function isExpected(
     : Buffer.compare(bytes, expected.bytes) === 0;
 }
 
+/** A client sees `totalChanges` only through a query, whose result is compared. */
 function areSameCounters(a: Counters, b: Counters | undefined): boolean {
-  return String(a.changes) === String(b?.changes) &&
-    String(a.lastInsertRowid) === String(b?.lastInsertRowid) &&
-    a.totalChanges === b?.totalChanges;
+  return String(a.changes) === String(b?.changes) && String(a.lastInsertRowid) === String(b?.lastInsertRowid);
 }
 
 /**
@@ -46,8 +48,25 @@ export function replay({ recorded: { expected } }: JournalEntry, run: () => Enco
   return fields;
 }
 
+/** Limits the time for which a commit keeps other writers waiting, if its statements have become slow on newer data. */
+export function withinReplayTime(session: SqlSession, clock: Clock, run: () => void): void {
+  const { deadlineMs } = session;
+  const untilMs = Math.min(deadlineMs, clock.nowMs() + LIMITS.transactionRereadMsMax);
+  session.moveDeadline(untilMs);
+  try {
+    run();
+  } catch (error) {
+    // Unlike a timeout, a conflict makes the retry take the write lock.
+    throw error instanceof SqliteError && untilMs < deadlineMs && clock.nowMs() >= untilMs
+      ? replayConflict()
+      : error;
+  } finally {
+    session.moveDeadline(deadlineMs);
+  }
+}
+
 const SQLITE_MISMATCH = 20;
-const SQLITE_BUSY_SNAPSHOT = 517;
+export const SQLITE_BUSY_SNAPSHOT = 517;
 
 /** Whether the rows or the schema caused the error, as opposed to a limit or a fault. */
 export function dependsOnData(error: unknown): boolean {

@@ -30,11 +30,11 @@ Deno.test("isExpected() compares the size and every byte, directly or by digest"
   }
 });
 
-Deno.test("isExpected() compares each recorded counter, even if the bytes are equal", () => {
+Deno.test("isExpected() compares the counters that a client receives, even if the bytes are equal", () => {
   const matches = (change: object) => isExpected(EXPECTED, { ...FIELDS, outcome: { ...OUTCOME, ...change } });
-  strictEqual(matches({}), true);
+  strictEqual(matches({ totalChanges: 0 }), true);
   strictEqual(matches({ changes: 2n, lastInsertRowid: 7n }), true);
-  for (const name of ["changes", "lastInsertRowid", "totalChanges"] as const) {
+  for (const name of ["changes", "lastInsertRowid"] as const) {
     for (const value of [OUTCOME[name] - 1, OUTCOME[name] + 1]) {
       strictEqual(matches({ [name]: value }), false);
     }

@@ -6,7 +6,7 @@ export const LOCK_REASONS = {
   random: "a statement used randomness",
   virtual_table: "a statement wrote to a virtual table",
   error: "a statement failed",
-  size: "the transaction or one of its statements was too large",
+  size: "the transaction or one of its statements was too large or too slow",
   memory: "the memory for journals was full",
   retry: "the client's recent transactions conflicted",
 } as const;

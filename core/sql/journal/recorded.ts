@@ -1,5 +1,6 @@
 /** What a journal records about a statement. The client's build includes these types, so they need no runtime. */
 import type { Milliseconds } from "../../base/ids.ts";
+import type { LockReason } from "./lock_reason.ts";
 import type { ResultFormat, RowShape, StatementOutcome } from "../values.ts";
 
 /** The values of `changes()`, `last_insert_rowid()` and `total_changes()`. */
@@ -16,6 +17,24 @@ export interface Recorded {
   readonly counters?: Counters | undefined;
   /** Undefined for a savepoint statement, which has no result. */
   readonly expected?: Expected | undefined;
+  /** See `Footprint`. */
+  readonly cost?: number | undefined;
+  readonly usesTime?: boolean | undefined;
+  /** Whether other transactions may have committed since `wallMs`. It is set only for a replay that keeps the lock. */
+  readonly isLate?: boolean | undefined;
+}
+
+/** What a statement of a transaction needed, apart from its result. */
+export interface Footprint {
+  /** The work of running the statement once. See `statement_cost.ts`. */
+  readonly cost: number;
+  /** The work of repeating the transaction's earlier statements. */
+  readonly repeatedCost?: number;
+  readonly usesTime?: boolean;
+  /** Set if a replay could not repeat the statement. */
+  readonly lockReason?: LockReason | undefined;
+  /** See `RowKeys`. */
+  readonly keys?: readonly string[];
 }
 
 export interface Expected {

@@ -1,5 +1,9 @@
 import { assert } from "../../base/assert.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import type { Clock } from "../../base/ports.ts";
+import { insertOf } from "../../sql_text/insert_statement.ts";
+import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { bindParameters } from "../parameters.ts";
 import { rowsOf } from "../query_rows.ts";
@@ -7,9 +11,11 @@ import { type ResponseTarget, writeRows } from "../results/result_encoder.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { EncodedFields, Statement } from "../values.ts";
 import { dependsOnData, type JournalEntry, replay } from "./journal_entry.ts";
-import type { Counters, Recorded } from "./recorded.ts";
+import type { Counters, Footprint, Recorded } from "./recorded.ts";
 import { needsLock } from "./lock_reason.ts";
 import { ReservedRowids } from "./reserved_rowids.ts";
+import { RowKeys } from "./row_keys.ts";
+import { withCost } from "./statement_cost.ts";
 import { TouchedTables } from "./touched_tables.ts";
 
 /** Makes a query job run on top of a transaction's earlier writes, and lets it write. */
@@ -22,6 +28,15 @@ export interface Rehearsal extends Pick<Statement, "rowids"> {
   readonly earlier: readonly JournalEntry[];
   /** Whether the transaction has moved to a newer view, on which all of its results must still hold. */
   readonly isNewView: boolean;
+  /** Whether the statement is a locking read, which has keys as a write does. */
+  readonly isLockingRead?: boolean | undefined;
+  /** The most work that repeating `earlier` may cost. The default is no limit. */
+  readonly repeatedCostMax?: number | undefined;
+}
+
+interface Measured extends Footprint {
+  readonly fields: EncodedFields;
+  readonly usesTime: boolean;
 }
 
 /** A rehearsal keeps its changed pages in memory, so it is stopped when the session has grown by this much. */
@@ -36,11 +51,17 @@ export class Rehearser {
   readonly #targetOf: (recorded: Recorded) => ResponseTarget;
   readonly #tables: TouchedTables;
   readonly #rowids: ReservedRowids;
+  readonly #keys: RowKeys;
+  readonly #clock: Clock;
   #isSetUp = false;
   #hasForeignKeys = true;
   #memoryBytesMax = Infinity;
+  #untilMs: Milliseconds = Infinity;
+  #wasTooMuch = false;
 
-  constructor(session: SqlSession, targetOf: (recorded: Recorded) => ResponseTarget) {
+  constructor(session: SqlSession, clock: Clock, targetOf: (recorded: Recorded) => ResponseTarget) {
+    this.#clock = clock;
+    this.#keys = new RowKeys(session);
     this.#session = session;
     this.#targetOf = targetOf;
     this.#tables = new TouchedTables(session);
@@ -48,24 +69,29 @@ export class Rehearser {
   }
 
   /** Whether the running rehearsal must stop. */
-  get isTooLarge(): boolean {
-    return this.#session.connection.memoryBytes > this.#memoryBytesMax;
+  isTooMuch(nowMs: Milliseconds): boolean {
+    return this.#wasTooMuch = nowMs > this.#untilMs ||
+      this.#session.connection.memoryBytes > this.#memoryBytesMax;
   }
 
   forgetSchema(): void {
     this.#tables.forget();
     this.#rowids.forgetSchema();
+    this.#keys.forgetSchema();
   }
 
   /**
    * @throws NodeError transaction_conflict if an earlier result has changed, or `needsLock`
    * @throws SqliteError
    */
-  run(entry: JournalEntry, { earlier, foreignKeys, isNewView, isWrite }: Rehearsal): EncodedFields {
+  run(entry: JournalEntry, rehearsal: Rehearsal): EncodedFields {
+    const { earlier, foreignKeys, isNewView, isWrite, repeatedCostMax = Infinity } = rehearsal;
     const session = this.#session;
     const { connection } = session;
     this.#setUp(foreignKeys);
     this.#memoryBytesMax = connection.memoryBytes + GROWTH_BYTES_MAX;
+    this.#wasTooMuch = false;
+    this.#rowids.beginTransaction();
     let hasWritten = false;
     const run = (each: JournalEntry): EncodedFields =>
       this.#run(each, (compiled) => {
@@ -75,20 +101,81 @@ export class Rehearser {
       });
     const rehearse = (): EncodedFields => {
       const needed = isNewView ? earlier : this.#orLock(() => this.#tables.neededFor(entry.sql, earlier));
+      const repeatedCost = needed.reduce((sum, { recorded }) => sum + (recorded.cost ?? 0), 0);
+      if (repeatedCost > repeatedCostMax) throw needsLock("size");
       if (connection.isAutocommit()) session.internal("BEGIN");
-      for (const each of needed) session.policy.inTransaction(() => replay(each, () => run(each)));
-      const runOwn = (): EncodedFields => this.#withinLimits(() => run(entry));
-      return session.meter.measure(
-        entry.sql,
-        () => this.#orLock(isWrite ? () => this.#inAnyOrder(entry.sql, earlier, runOwn) : runOwn),
-      );
+      for (const each of needed) {
+        session.policy.inTransaction(() => replay(each, () => this.#rowids.asReserved(run(each))));
+      }
+      const fields = this.#runOwn(entry, rehearsal, () => run(entry));
+      return { ...fields, footprint: { ...fields.footprint, repeatedCost } };
     };
     return finishing(rehearse, () => {
-      this.#memoryBytesMax = Infinity;
+      this.#memoryBytesMax = this.#untilMs = Infinity;
       if (hasWritten && connection.failure === undefined && !connection.isAutocommit()) {
         session.internal("ROLLBACK");
       }
     });
+  }
+
+  /** Runs the rehearsal's own statement, and finds out what it needed. */
+  #runOwn(
+    entry: JournalEntry,
+    rehearsal: Rehearsal,
+    run: () => EncodedFields,
+  ): EncodedFields & { footprint: Footprint } {
+    const [session, { sql }, keys] = [this.#session, entry, new Set<string>()];
+    const { connection } = session;
+    const measure = (): Measured => {
+      this.#untilMs = this.#clock.nowMs() + LIMITS.journalMsMax;
+      session.volatileInput = undefined;
+      // The authorizer does not report the functions in a column's default value.
+      connection.resetRandom();
+      const before = Number(connection.totalChanges());
+      const [fields, cost] = withCost(session, this.#clock, run);
+      const isRandom = connection.resetRandom() || session.wasRandom;
+      const isLarge = Number(connection.totalChanges()) - before > LIMITS.rehearsedRowsMax;
+      const lockReason = isRandom ? "random" : isLarge ? "size" : undefined;
+      return { fields, cost, usesTime: session.volatileInput !== undefined, lockReason };
+    };
+    if (rehearsal.isLockingRead === true && !rehearsal.isWrite) {
+      this.#untilMs = this.#clock.nowMs() + LIMITS.journalMsMax;
+      this.#orLock(() => this.#keys.ofQuery(entry, this.#tables.usedBy(sql), keys));
+    }
+    return session.meter.measure(sql, () => {
+      const { fields, ...footprint } = this.#orLock(
+        rehearsal.isWrite ? () => this.#write(entry, rehearsal.earlier, keys, measure) : measure,
+      );
+      return { ...fields, footprint: { ...footprint, keys: [...keys] } };
+    });
+  }
+
+  /** A write that needs the lock still reports its keys, so that it does not overtake the transactions that have them. */
+  #write(
+    entry: JournalEntry,
+    earlier: readonly JournalEntry[],
+    keys: Set<string>,
+    measure: () => Measured,
+  ): Measured {
+    const { sql } = entry;
+    const [source, written] = [this.#rowids.sourceOf(entry), this.#tables.writtenBy(sql)];
+    const target = written.find((table) => foldCase(table) === insertOf(sql)?.table);
+    const measured = this.#keys.ofWrite(
+      written,
+      source === "reservation" ? undefined : target,
+      keys,
+      measure,
+    );
+    if (measured.lockReason !== undefined) return measured;
+    const needsOrder = this.#tables.dependsOnOrder(sql, measured.usesTime, earlier) ||
+      (source === undefined && this.#tookNextRowid(sql, target, measured.fields));
+    return needsOrder ? { ...measured, lockReason: "statement" } : measured;
+  }
+
+  /** Every other transaction's insert would take the same rowid, so all but one of them would conflict. */
+  #tookNextRowid(sql: string, table: string | undefined, { outcome }: EncodedFields): boolean {
+    return table !== undefined && Number(outcome?.changes) > 0 && this.#tables.mayNumber(sql, table) &&
+      Number(outcome?.lastInsertRowid) === this.#rowids.largestRowid(table);
   }
 
   #setUp(foreignKeys: boolean): void {
@@ -102,6 +189,7 @@ export class Rehearser {
     if (!session.connection.isAutocommit()) session.internal("COMMIT");
     session.internal("PRAGMA journal_mode = MEMORY");
     session.internal("PRAGMA cache_spill = OFF");
+    this.#keys.watch();
     this.#isSetUp = true;
   }
 
@@ -111,7 +199,7 @@ export class Rehearser {
       return work();
     } catch (error) {
       if (this.#session.connection.failure !== undefined) throw error;
-      if (this.#session.isStopped && this.isTooLarge) throw needsLock("size");
+      if (this.#session.isStopped && this.#wasTooMuch) throw needsLock("size");
       throw dependsOnData(error) ? needsLock("error") : error;
     }
   }
@@ -121,33 +209,7 @@ export class Rehearser {
     if (facts.isPragma || changesStatistics || !(isWrite ? countsChanges : isReadOnly)) {
       throw needsLock("statement");
     }
-    if (facts.volatileFunction !== undefined) throw needsLock("random");
     if (!isReadOnly && this.#tables.writesVirtualTable(compiled)) throw needsLock("virtual_table");
-  }
-
-  /**
-   * A replay keeps a write's rowids and time, but finds the rows of transactions that got later ones. It would build
-   * on those rows, and store the result as if it had come before them. A write that could do so needs the lock.
-   */
-  #inAnyOrder(sql: string, earlier: readonly JournalEntry[], run: () => EncodedFields): EncodedFields {
-    this.#session.volatileInput = undefined;
-    const fields = run();
-    const usedTime = this.#session.volatileInput !== undefined;
-    if (this.#tables.numbersScannedTable(sql, earlier) || (usedTime && this.#tables.scans(sql))) {
-      throw needsLock("statement");
-    }
-    return fields;
-  }
-
-  #withinLimits(run: () => EncodedFields): EncodedFields {
-    const { connection } = this.#session;
-    // The authorizer does not report the functions in a column's default value.
-    connection.resetRandom();
-    const before = Number(connection.totalChanges());
-    const fields = run();
-    if (connection.resetRandom()) throw needsLock("random");
-    if (Number(connection.totalChanges()) - before > LIMITS.rehearsedRowsMax) throw needsLock("size");
-    return fields;
   }
 
   #run(entry: JournalEntry, check: (compiled: CompiledStatement) => void): EncodedFields {

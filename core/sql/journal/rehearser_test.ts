@@ -16,6 +16,7 @@ const SCHEMA = [
   "CREATE TABLE other (a)",
 ];
 const INSERT = "INSERT INTO t (a) VALUES ('second')";
+const ROWIDS = { first: 1, isExact: false, series: 1 };
 const COUNT = "SELECT count(*) FROM t";
 
 type Options = Partial<Rehearsal & Pick<QueryJob, "parameters" | "wallMs" | "deadlineMs" | "rowShape">>;
@@ -32,15 +33,20 @@ async function open(...more: string[]) {
       foreignKeys: true,
       earlier: [],
       isNewView: false,
+      rowids: ROWIDS,
       ...options,
     };
     const job = { ...AS_ROWS, sql, parameters: [], wallMs: 0, deadlineMs: 1_000, ...options, rehearsal };
-    return reader.query({ ...job, viewIndex: database.pages.tip }).fields;
+    const { fields } = reader.query({ ...job, viewIndex: database.pages.tip });
+    if (fields.footprint?.lockReason !== undefined) {
+      throw Object.assign(new Error(), needsLock(fields.footprint.lockReason));
+    }
+    return fields;
   };
   /** Rehearses a statement, and returns its journal entry. */
   const record = (sql: string, options: Options = {}): JournalEntry => {
     const { bytes, outcome } = run(sql, options);
-    const { parameters = [], wallMs = 0, counters = FRESH, rowids, rowShape = "arrays" } = options;
+    const { parameters = [], wallMs = 0, counters = FRESH, rowids = ROWIDS, rowShape = "arrays" } = options;
     const expected = { size: bytes.length, bytes: bytes.slice(), counters: outcome };
     return { sql, parameters, rowids, recorded: { format: "json", rowShape, wallMs, counters, expected } };
   };
@@ -168,8 +174,10 @@ Deno.test("a rehearsal follows schema changes", async () => {
   const rowids = { first: 10, isExact: true, series: 1 };
   const copied = () => rows("SELECT a FROM other", { earlier: [record(INSERT, { rowids })] });
   deepStrictEqual(copied(), []);
-  database.execute("CREATE TRIGGER g BEFORE INSERT ON t BEGIN INSERT INTO other VALUES (new.id); END");
-  deepStrictEqual(copied(), [[-1]]);
+  database.execute("CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO other VALUES (new.id); END");
+  deepStrictEqual(copied(), [[10]]);
+  database.execute("CREATE TRIGGER h BEFORE INSERT ON t BEGIN SELECT new.id; END");
+  throws(copied, needsLock("statement"));
 });
 
 Deno.test("a rehearsal asks for the write lock if a replay could not repeat the statement", async () => {
@@ -206,16 +214,16 @@ Deno.test("a rehearsal asks for the write lock if a replay could not repeat the 
 });
 
 Deno.test("a rehearsal asks for the write lock if it changes too many rows or needs too much memory", async () => {
-  using fixture = await open();
+  using fixture = await open("CREATE TABLE keyed (i PRIMARY KEY ON CONFLICT REPLACE, a) WITHOUT ROWID");
   const insert = (count: number, value = "i") =>
     `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})
-      INSERT INTO other SELECT ${value} FROM n`;
+      INSERT INTO keyed SELECT i, ${value} FROM n`;
   const counters = { ...FRESH, totalChanges: 5_000 };
   const earlier = [fixture.record(insert(LIMITS.rehearsedRowsMax), { counters })];
   strictEqual(fixture.run(insert(LIMITS.rehearsedRowsMax), { earlier }).outcome?.changes, 1_000);
   throws(() => fixture.run(insert(LIMITS.rehearsedRowsMax + 1)), needsLock("size"));
   throws(() => fixture.run(insert(1_000, "zeroblob(40000)")), needsLock("size"));
-  deepStrictEqual(fixture.rows("SELECT count(*) FROM other"), [[0]]);
+  deepStrictEqual(fixture.rows("SELECT count(*) FROM keyed"), [[0]]);
 });
 
 Deno.test("a rehearsal that is canceled or times out does not ask for the write lock", async () => {

@@ -1,129 +1,252 @@
-import { RecentMap } from "../../base/collections/recent_map.ts";
-import { type PlainInsert, plainInsertOf } from "../../sql_text/plain_insert.ts";
-import { foldCase, nameOf } from "../../sql_text/sql_tokens.ts";
+import { insertOf } from "../../sql_text/insert_statement.ts";
+import { MYSQL_RULES } from "../../sql_text/mysql_triggers.ts";
+import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
-import type { SqlSession } from "../sql_session.ts";
-import type { SqlValue, Statement } from "../values.ts";
+import { finishing, type SqlSession } from "../sql_session.ts";
+import type { EncodedFields, SqlValue, Statement } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { replayConflict } from "./journal_entry.ts";
+import { ROWID_FUNCTION, ROWID_NAME, RowidRewriter, type RowidTable } from "./rowid_rewriter.ts";
 
-const FUNCTION = "walraft_rowid";
-const ROWID_NAME = /^(?:rowid|oid|_rowid_)$/;
 /** Above this, sums of rowids are no longer exact, so SQLite chooses them. */
 export const RESERVED_ROWID_MAX = 2 ** 52;
-const REWRITTEN_MAX = 256;
-const UTF8 = new TextDecoder();
+/** Matches the conflict clause, but not the function. */
+const REPLACE = /\bREPLACE\b(?!\s*\()/i;
 
-interface Table {
-  /** As written in the schema. */
-  readonly name: string;
-  /** The columns that an INSERT without a column list fills, in lowercase. */
-  readonly columns: readonly string[];
-  /** The INTEGER PRIMARY KEY, if there is one. */
-  readonly key: string | undefined;
-  readonly isAutoincrement: boolean;
+/** The rowids of one table that a reservation from `series` can no longer get, even if no row has them. */
+interface Unreserved extends Pick<RowidTable, "name" | "key" | "isAutoincrement"> {
+  readonly series: number;
+  /** All rowids up to this one. */
+  largest: number;
+  /** Whether a row may have taken a reserved rowid. After a deletion, only the table's sequence would show that. */
+  hasUnreserved: boolean;
 }
 
-/**
- * For some AUTOINCREMENT tables, the largest rowid that a row may have had without a reservation from `series`. That row
- * may have been deleted since, so its rowid must not be used again. For any other table or series, every rowid up to the
- * table's sequence counts as such.
- */
-export type UnreservedRowids =
-  readonly (Pick<Table, "name" | "key"> & { readonly series: number; readonly largest: number })[];
+/** For any other table or series, every rowid up to an AUTOINCREMENT table's sequence is unavailable. */
+export type UnreservedRowids = readonly Readonly<Unreserved>[];
 
-interface Rewritten {
-  readonly sql: string;
-  readonly table: Table;
+/** The reservation of an INSERT that could not be rewritten. Raising the table's sequence makes it start at `first`. */
+interface Skipping {
+  readonly table: RowidTable;
+  readonly first: number;
   readonly rowCount: number;
 }
 
-/** Rewrites a plain INSERT so that its rows get the rowids that the leader reserved (`Statement.rowids`). */
+/** Gives an INSERT the rowids that the leader reserved (`Statement.rowids`). */
 export class ReservedRowids {
   readonly #session: SqlSession;
   readonly #isWriter: boolean;
-  readonly #tables = new Map<string, Table | undefined>();
-  readonly #rewritten = new RecentMap<string, Rewritten | null>(REWRITTEN_MAX);
-  /** See `UnreservedRowids`. */
-  readonly #unreserved = new Map<string, UnreservedRowids[number]>();
-  #current: Rewritten | undefined;
+  readonly #rewriter: RowidRewriter;
+  readonly #unreserved = new Map<string, Unreserved>();
+  /** Whether a table or trigger has a REPLACE clause. */
+  #schemaReplaces: boolean | undefined;
+  /** The latest statement, if it got the rowids that were reserved for it. */
+  #reservedSql: string | undefined;
+  /** Set until the latest statement runs. */
+  #skipping: Skipping | undefined;
+  /** The last rowid that the latest reservation got in place of its own. */
+  #substitute: { readonly used: number; readonly reserved: number } | undefined;
   #first: number | undefined;
 
   constructor(session: SqlSession, place: "writer" | "view") {
     this.#session = session;
     this.#isWriter = place === "writer";
+    this.#rewriter = new RowidRewriter(session);
   }
 
   forgetSchema(): void {
-    this.#tables.clear();
-    this.#rewritten.clear();
+    this.#rewriter.forgetSchema();
+    this.#schemaReplaces = undefined;
+  }
+
+  beginTransaction(): void {
+    this.#substitute = undefined;
+  }
+
+  /** Must be called after a change of tables that `note` has not seen. */
+  forgetTables(): void {
     this.#unreserved.clear();
   }
 
   /** The leader passes this from one writer session to the next, so that moving a session causes no conflicts. */
   get unreserved(): UnreservedRowids | undefined {
-    return this.#unreserved.size === 0 ? undefined : [...this.#unreserved.values()];
+    return this.#unreserved.size === 0
+      ? undefined
+      : Array.from(this.#unreserved.values(), (each) => ({ ...each }));
   }
 
   /** Must be called before a new session's first statement. */
   continueFrom(unreserved: UnreservedRowids): void {
-    for (const table of unreserved) this.#unreserved.set(table.name, table);
+    for (const table of unreserved) this.#unreserved.set(table.name, { ...table });
+  }
+
+  /** Returns the table that the statement has a reservation for. */
+  tableOf({ sql, rowids }: Statement): RowidTable | undefined {
+    // A temporary table may hide the permanent one.
+    const insert = rowids === undefined || this.#session.policy.usesTemporary ? undefined : insertOf(sql);
+    return insert && this.#rewriter.table(insert.table);
+  }
+
+  /** Returns how an INSERT gets its rowids. SQLite chooses them if this is undefined. */
+  sourceOf(statement: Statement): "reservation" | "client" | undefined {
+    if (statement.rowids !== undefined && this.#rewriter.rewrite(statement) !== undefined) {
+      return "reservation";
+    }
+    return this.#rewriter.givesRowids(statement) ? "client" : undefined;
   }
 
   /**
    * Returns the SQL to run in place of the statement's. It must run before the next call.
    * @throws NodeError transaction_conflict if exact rowids are no longer available
    */
-  apply({ sql, rowids }: Statement): string {
-    // A temporary table may hide the table that `#describe` finds.
-    if (rowids === undefined || this.#session.policy.usesTemporary) return sql;
-    let rewritten = this.#rewritten.get(sql);
-    if (rewritten === undefined) this.#rewritten.set(sql, rewritten = this.#rewrite(sql) ?? null);
-    if (rewritten === null) return sql;
-    const { table, rowCount } = rewritten;
-    const first = rowids.isExact ? rowids.first : Math.max(rowids.first, this.#largest(table) + 1);
-    if (first > RESERVED_ROWID_MAX) return sql;
-    if (this.#isWriter) {
-      if (table.isAutoincrement && this.#unreserved.get(table.name)?.series !== rowids.series) {
-        this.#unreserved.set(table.name, {
-          name: table.name,
-          key: table.key,
-          series: rowids.series,
-          largest: this.#sequence(table),
-        });
+  apply(statement: Statement): string {
+    const { sql, rowids } = statement;
+    this.#reservedSql = this.#skipping = undefined;
+    const table = this.tableOf(statement);
+    if (table === undefined || rowids === undefined || rowids.first > RESERVED_ROWID_MAX) return sql;
+    if (this.#isWriter) this.#track(table, rowids.series);
+    const rewritten = this.#rewriter.rewrite(statement);
+    if (rewritten === undefined) {
+      const canSkip = this.#isWriter && statement.recorded === undefined && table.isAutoincrement;
+      if (canSkip && !this.#rewriter.givesRowids(statement)) {
+        this.#skipping = { table, first: rowids.first, rowCount: insertOf(sql)!.rowCount };
+        this.#reservedSql = sql;
       }
-      if (rowids.isExact && !this.#areAvailable(table, first, rowCount)) throw replayConflict();
+      return sql;
     }
-    this.#current = first === rowids.first ? rewritten : undefined;
+    const first = this.#firstFor(sql, table, rowids);
+    if (first > RESERVED_ROWID_MAX) return sql;
+    if (first === rowids.first) this.#reservedSql = rewritten;
     this.#startAt(first);
-    return rewritten.sql;
+    return rewritten;
   }
 
-  /** The writer must call this before each statement, so that unreserved rowids are noticed. */
+  #firstFor(sql: string, table: RowidTable, { first, isExact }: NonNullable<Statement["rowids"]>): number {
+    const free = (): number => Math.max(this.largestRowid(table.name), this.#sequence(table)) + 1;
+    this.#substitute = undefined;
+    if (!isExact) return Math.max(first, free());
+    // A MySQL client receives no rowid unless the table has a column for it.
+    const isHidden = table.key === undefined && sql.startsWith(MYSQL_RULES);
+    const { rowCount } = insertOf(sql)!;
+    if (!(this.#isWriter || isHidden) || this.#areAvailable(table, first, rowCount)) return first;
+    if (!isHidden) throw replayConflict();
+    const other = free();
+    this.#substitute = { used: other + rowCount - 1, reserved: first + rowCount - 1 };
+    return other;
+  }
+
+  /** Returns a replayed statement's result as if hidden rowids had not changed. */
+  asReserved(fields: EncodedFields): EncodedFields {
+    const [{ outcome }, substitute] = [fields, this.#substitute];
+    if (substitute === undefined || outcome?.lastInsertRowid !== substitute.used) return fields;
+    return { ...fields, outcome: { ...outcome, lastInsertRowid: substitute.reserved } };
+  }
+
+  /** Whether `step` may change the sequence before the latest statement runs. */
+  get needsTransaction(): boolean {
+    return this.#skipping !== undefined;
+  }
+
+  /** Runs a statement in the writer. An INSERT that could not be rewritten skips the rowids that others have reserved. */
+  step<T>(compiled: CompiledStatement, run: () => T): T {
+    const skipping = this.#skipping;
+    if (skipping === undefined || compiled.sql !== this.#reservedSql) return run();
+    const { table, first } = skipping;
+    this.#skipping = undefined;
+    const sequence = this.#sequence(table);
+    if (sequence >= first - 1) return this.#watching(compiled, skipping, run);
+    this.#setSequence(table.name, first - 1);
+    const result = this.#watching(compiled, skipping, run);
+    if (this.#sequence(table) < first) {
+      this.#setSequence(table.name, Math.max(sequence, this.largestRowid(table.name)));
+    }
+    return result;
+  }
+
+  /** Notices if the statement gives a row any other rowid than the reserved ones. */
+  #watching<T>({ sql, facts }: CompiledStatement, { table, first, rowCount }: Skipping, run: () => T): T {
+    const { connection } = this.#session;
+    let hasUnreserved = !connection.watchRows((change, name, _schema, { rowid }) => {
+      hasUnreserved ||= change === "added" && name === table.name &&
+        (rowid < first || rowid >= first + rowCount);
+    });
+    return finishing(run, () => {
+      connection.watchRows(undefined);
+      const known = hasUnreserved ? this.#unreserved.get(table.name) : undefined;
+      if (known === undefined) return;
+      known.hasUnreserved = true;
+      // The statement or its triggers may already have deleted the row.
+      if (facts.hasInner || this.#mayReplace(sql)) this.#unreserved.delete(table.name);
+    });
+  }
+
+  #setSequence(table: string, sequence: number): void {
+    const { connection } = this.#session;
+    const [changes, lastInsertRowid] = [this.#integer("SELECT changes()", []), connection.lastInsertRowid()];
+    this.#session.internal(
+      "REPLACE INTO sqlite_sequence (rowid, name, seq) VALUES ((SELECT rowid FROM sqlite_sequence WHERE name = ?1), ?1, ?2)",
+      [table, sequence],
+    );
+    connection.setLastInsertRowid(lastInsertRowid);
+    connection.setChanges(changes);
+  }
+
+  /** Makes the rowids below the table's largest one unavailable, as well as those below the given reservation. */
+  closeGaps(table: RowidTable, { rowids }: Statement): void {
+    if (rowids !== undefined) this.#track(table, rowids.series);
+    const known = this.#unreserved.get(table.name);
+    if (known === undefined) return;
+    known.largest = Math.max(known.largest, this.largestRowid(table.name), (rowids?.first ?? 0) - 1);
+  }
+
+  /** The writer must call this before each statement, so that it notices rowids that were used and deleted. */
   note({ sql, facts }: CompiledStatement): void {
     if (this.#unreserved.size === 0) return;
+    if (facts.changesSchema) { for (const table of facts.changedTables) this.#unreserved.delete(table); }
     for (const { event, table, column, trigger } of facts.writes) {
-      const { key } = this.#unreserved.get(table) ?? {};
-      const setsRowid = event === "INSERT" || foldCase(column) === key || ROWID_NAME.test(foldCase(column));
-      const isReserved = event === "INSERT" && trigger === "" && sql === this.#current?.sql;
-      if (setsRowid && !isReserved) this.#unreserved.delete(table);
+      const known = this.#unreserved.get(table);
+      if (known?.isAutoincrement !== true) continue;
+      const movesRow = event === "UPDATE" &&
+        (foldCase(column) === known.key || ROWID_NAME.test(foldCase(column)));
+      const isReserved = trigger === "" && sql === this.#reservedSql;
+      known.hasUnreserved ||= movesRow || (event === "INSERT" && !isReserved);
+    }
+    for (const { event, table } of facts.writes) {
+      const known = this.#unreserved.get(table);
+      if (known?.hasUnreserved !== true) continue;
+      if (event === "DELETE" || this.#mayReplace(sql)) this.#unreserved.delete(table);
     }
   }
 
-  #areAvailable(table: Table, first: number, count: number): boolean {
+  #mayReplace(sql: string): boolean {
+    this.#schemaReplaces ??= this.#session.examineAgain(
+      "SELECT sql FROM sqlite_schema WHERE sql LIKE '%REPLACE%'",
+      [],
+      (row) => REPLACE.test(new TextDecoder().decode(row.columnText(0))),
+    ).includes(true);
+    return this.#schemaReplaces || REPLACE.test(sql);
+  }
+
+  #track(table: RowidTable, series: number): void {
+    const { name, key, isAutoincrement } = table;
+    if (this.#unreserved.get(name)?.series === series) return;
+    const largest = this.#sequence(table);
+    this.#unreserved.set(name, { name, key, isAutoincrement, series, largest, hasUnreserved: false });
+  }
+
+  #areAvailable(table: RowidTable, first: number, count: number): boolean {
     if (first <= (this.#unreserved.get(table.name)?.largest ?? -Infinity)) return false;
     // With a conflict clause, a rowid that is in use would skip the row or overwrite another one.
     const sql = `SELECT count(*) FROM main.${quoted(table.name)} WHERE _rowid_ BETWEEN ? AND ?`;
     return this.#integer(sql, [first, first + count - 1]) === 0;
   }
 
-  #largest(table: Table): number {
-    const largest = this.#integer(`SELECT max(_rowid_) FROM main.${quoted(table.name)}`, []);
-    return table.isAutoincrement ? Math.max(largest, this.#sequence(table)) : largest;
+  largestRowid(table: string): number {
+    return this.#integer(`SELECT max(_rowid_) FROM main.${quoted(table)}`, []);
   }
 
-  #sequence({ name }: Table): number {
-    return this.#integer("SELECT max(seq) FROM sqlite_sequence WHERE name = ?", [name]);
+  #sequence({ name, isAutoincrement }: RowidTable): number {
+    return isAutoincrement ? this.#integer("SELECT max(seq) FROM sqlite_sequence WHERE name = ?", [name]) : 0;
   }
 
   #integer(sql: string, parameters: readonly (string | number)[]): number {
@@ -134,83 +257,8 @@ export class ReservedRowids {
     if (this.#first === undefined) {
       const run = ([row]: readonly SqlValue[]): bigint => BigInt(this.#first! + Number(row));
       const rowid = { isDeterministic: false, argumentCount: 1, run };
-      this.#session.connection.addFunction(FUNCTION, rowid, () => false);
+      this.#session.connection.addFunction(ROWID_FUNCTION, rowid, () => false);
     }
     this.#first = first;
   }
-
-  #rewrite(sql: string): Rewritten | undefined {
-    const insert = plainInsertOf(sql);
-    if (insert === undefined) return undefined;
-    // Compile the client's own text first, so that errors refer to it.
-    const writes = this.#session.use(sql, ({ facts }) => facts.writes);
-    if (!this.#tables.has(insert.table)) this.#tables.set(insert.table, this.#describe(insert.table));
-    const table = this.#tables.get(insert.table);
-    if (table === undefined) return undefined;
-    // A trigger's row would take the rowid of the statement's next row.
-    if (writes.some((each) => each.event === "INSERT" && each.trigger !== "" && each.table === table.name)) {
-      return undefined;
-    }
-    const edited = withRowids(sql, insert, table);
-    return edited === undefined ? undefined : { sql: edited, table, rowCount: insert.rowCount };
-  }
-
-  /** Returns undefined if the table has no rowids, or if its triggers could tell that they were reserved. */
-  #describe(lowercase: string): Table | undefined {
-    const texts = (sql: string): string[] =>
-      this.#session.examine(sql, [lowercase], (row) => UTF8.decode(row.columnText(0)));
-    const [name] = texts(
-      "SELECT name FROM pragma_table_list(?) WHERE schema = 'main' AND type = 'table' AND NOT wr",
-    );
-    if (name === undefined) return undefined;
-    if (texts("SELECT name FROM pragma_table_xinfo(?)").some((each) => ROWID_NAME.test(foldCase(each)))) {
-      return undefined;
-    }
-    const [key] = texts(`SELECT name FROM pragma_table_info(?1)
-      WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')`).map(foldCase);
-    const definitions = (type: string): string[] =>
-      texts(`SELECT sql FROM sqlite_schema WHERE type = '${type}' AND tbl_name = ? COLLATE NOCASE`);
-    if (definitions("trigger").some((sql) => seesRowidBeforeInsert(sql, key))) return undefined;
-    return {
-      name,
-      key,
-      columns: texts("SELECT name FROM pragma_table_info(?)").map(foldCase),
-      isAutoincrement: definitions("table").some((sql) => /\bAUTOINCREMENT\b/i.test(sql)),
-    };
-  }
-}
-
-/** A BEFORE INSERT trigger sees -1 for a rowid that SQLite chooses. This test errs toward true. */
-function seesRowidBeforeInsert(trigger: string, key = "rowid"): boolean {
-  const sql = foldCase(trigger);
-  if (!/\binsert\s+on\b/.test(sql) || /\bafter\s+insert\s+on\b/.test(sql)) return false;
-  const names = Array.from(sql.matchAll(/\bnew\W*?\.\s*["'`[]?(\w+)/g), ([, name]) => name!);
-  return names.some((name) => key.startsWith(name) || ROWID_NAME.test(name));
-}
-
-/** Returns the SQL for a row's rowid. It has no side effect, because a BEFORE INSERT trigger evaluates it twice. */
-function rowidOf(row: number): string {
-  return `${FUNCTION}(${row})`;
-}
-
-/** Returns undefined if the statement specifies a rowid. */
-function withRowids(sql: string, { columns, values, rows }: PlainInsert, table: Table): string | undefined {
-  if (rows.length === 0) {
-    return `${sql.slice(0, values.start)}(_rowid_) VALUES (${rowidOf(0)})${sql.slice(values.end)}`;
-  }
-  const names = columns?.items.map(([name]) => foldCase(nameOf(name!))) ?? table.columns;
-  if (names.some((name) => ROWID_NAME.test(name))) return undefined;
-  const keyAt = table.key === undefined ? -1 : names.indexOf(table.key);
-  const edits: { start: number; end: number; text: string }[] = [];
-  const add = (at: number, text: string): void => void edits.push({ start: at, end: at, text });
-  if (keyAt < 0 && columns !== undefined) add(columns.end, ", _rowid_");
-  else if (keyAt < 0) add(values.start, `(${names.map(quoted).join(", ")}, _rowid_) `);
-  for (const [row, { items, end }] of rows.entries()) {
-    const [value, more] = items[keyAt] ?? [];
-    if (value === undefined) add(end, `, ${rowidOf(row)}`);
-    else if (more === undefined && foldCase(value.text) === "null") {
-      edits.push({ ...value, text: rowidOf(row) });
-    } else return undefined;
-  }
-  return edits.reduceRight((text, edit) => text.slice(0, edit.start) + edit.text + text.slice(edit.end), sql);
 }

@@ -158,11 +158,15 @@ Deno.test("ReservedRowids notices every write that can take a reserved rowid of 
     ["UPDATE t SET a = 3", undefined, false],
     ["DELETE FROM t", undefined, false],
     ["INSERT INTO other VALUES (1)", undefined, false],
+    ["CREATE TABLE IF NOT EXISTS unrelated (a)", undefined, false],
   ];
-  for (const [sql, rowids, conflicts] of cases) {
+  const deletions = ["DELETE FROM t", "UPDATE OR REPLACE t SET a = 0"];
+  for (const [at, [sql, rowids, conflicts]] of cases.entries()) {
     reset("DROP TRIGGER IF EXISTS g", COUNTED, trigger);
     insert(ONE, exact(20));
     insert(sql, rowids);
+    strictEqual(insert(ONE, exact(11)), 11, `${sql} has deleted no such row yet`);
+    insert(deletions[at % deletions.length]!, undefined);
     if (conflicts) throws(() => insert(ONE, exact(10)), CONFLICT, sql);
     else strictEqual(insert(ONE, exact(10)), 10, sql);
   }
@@ -174,10 +178,42 @@ Deno.test("ReservedRowids passes its knowledge of unreserved rowids to the next 
   reset(COUNTED, "INSERT INTO t (id) VALUES (5)", "DELETE FROM t");
   strictEqual(database.runBatch([job("UPDATE t SET a = 1")]).unreserved, undefined);
   const { unreserved } = database.runBatch([jobOf(ONE, exact(20, 3))]);
-  deepStrictEqual(unreserved, [{ name: "T", key: "id", series: 3, largest: 5 }]);
+  deepStrictEqual(unreserved?.map(({ name, series, largest }) => [name, series, largest]), [["T", 3, 5]]);
   database.writer.close();
   await database.reopenWriter();
   database.writer.continueFrom(unreserved!);
   strictEqual(insert(ONE, exact(6, 3)), 6);
   throws(() => insert(ONE, exact(5, 3)), CONFLICT);
+});
+
+Deno.test("ReservedRowids treats a NULL parameter as an omitted rowid, unless another row has one", async () => {
+  using fixture = await open();
+  for (
+    const [sql, parameters, rowids] of [
+      ["INSERT INTO t VALUES (?, ?), (?, ?)", [null, 1, null, 2], [10, 11]],
+      ["INSERT INTO t VALUES (?, ?), (?, ?)", [null, null, 5, null], [1, 5]],
+      ["INSERT INTO t (a, id) VALUES (?3, ?1), (?, ?2)", [null, null, 7, 7], [10, 11]],
+      ["INSERT INTO t (a, id) VALUES (:a, :id), (:a, ?)", [1, null, 4], [1, 4]],
+      ["INSERT INTO t (a, id) VALUES (:a, $id)", { a: 1, id: null }, [10]],
+      ["INSERT INTO t (a, id) VALUES (:a, $id)", { a: null, $id: 5 }, [5]],
+    ] as const
+  ) {
+    fixture.reset(KEYED);
+    fixture.database.run({ ...job(sql), statements: [{ sql, parameters, rowids: exact(10) }] });
+    deepStrictEqual(fixture.rowids(), rowids, `${sql} with ${JSON.stringify(parameters)}`);
+  }
+});
+
+Deno.test("ReservedRowids starts any other INSERT after the reserved rowids, and keeps the client's counters", async () => {
+  using fixture = await open();
+  const sql = "INSERT INTO t (a) SELECT json_array(changes(), last_insert_rowid(), total_changes())";
+  const client = { foreignKeys: true, changes: 7, lastInsertRowid: 8, totalChanges: 9 };
+  fixture.reset(COUNTED);
+  for (const first of [10, 20, 5]) fixture.database.run({ ...jobOf(sql, atLeast(first)), client });
+  throws(() => fixture.insert("INSERT INTO t (id) SELECT 10", atLeast(40)), { code: "constraint_failed" });
+  deepStrictEqual(
+    fixture.database.execute("SELECT id, a, seq FROM t, sqlite_sequence").rows,
+    [10, 20, 21].map((id) => [id, "[7,8,9]", 21]),
+  );
+  strictEqual(fixture.insert(ONE, exact(3)), 3);
 });

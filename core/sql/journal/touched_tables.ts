@@ -1,13 +1,18 @@
 import { RecentMap } from "../../base/collections/recent_map.ts";
+import { mayOrderRows } from "../../sql_text/row_order.ts";
 import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
+import { COUNTS_CHANGES, keywordOf } from "../../sql_text/statements.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
+import type { EngineStatement } from "../engine.ts";
 import { explaining } from "../policy/inline_program.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { normalizedText } from "../statistics/normalized_text.ts";
 import type { JournalEntry } from "./journal_entry.ts";
+import { type Accesses, SchemaPrograms, type WriteOrder } from "./write_order.ts";
 
 /** The tables that a statement opens, directly or through triggers and foreign keys. */
 interface Touched {
+  readonly order: WriteOrder;
   readonly used: readonly string[];
   readonly written: readonly string[];
   /** The tables in which it does more than look up a unique key. */
@@ -24,6 +29,7 @@ interface Schema {
   readonly virtualTables: ReadonlySet<string>;
   /** The names of all tables and views, in lowercase. */
   readonly names: ReadonlySet<string>;
+  readonly programs: SchemaPrograms;
 }
 
 const UTF8 = new TextDecoder();
@@ -69,19 +75,43 @@ export class TouchedTables {
     }).reverse();
   }
 
-  /** Whether a write generates rowids for a table that it scans, or that an earlier write has scanned. */
-  numbersScannedTable(sql: string, earlier: readonly JournalEntry[]): boolean {
-    const own = this.#touchedBy(sql);
-    if (own.numbered.length === 0) return false;
-    // A savepoint statement has no result. A query's scan is harmless, because its result is compared.
-    const others = earlier.filter(({ recorded }) => recorded.expected !== undefined);
-    return [own, ...others.map((each) => this.#touchedBy(each.sql))].some(({ written, scanned }) =>
-      written.length > 0 && scanned.some((table) => own.numbered.includes(table))
-    );
+  /**
+   * A replay keeps a write's rowids and time, but finds the rows of transactions that got later ones. Returns whether
+   * the write could build on such rows, and store the result as if it had come before them.
+   */
+  dependsOnOrder(sql: string, usesTime: boolean, earlier: readonly JournalEntry[]): boolean {
+    const { scanned, numbered, order } = this.#touchedBy(sql);
+    if (overlap(scanned, numbered) || (usesTime && (scanned.length > 0 || order.endsPeriod))) return true;
+    if (numbered.length === 0 && order.columns.length === 0) return false;
+    return earlier.some(({ sql, recorded }) => {
+      // A savepoint statement has no result. A query's scan is harmless, because its result is compared.
+      const other = recorded.expected && this.#touchedBy(sql);
+      if (other === undefined || other.written.length === 0) return false;
+      return overlap(other.scanned, numbered) || overlap(other.numbered, order.byRowid) ||
+        (recorded.usesTime === true && overlap(other.order.assigned, order.columns));
+    });
   }
 
-  scans(sql: string): boolean {
-    return this.#touchedBy(sql).scanned.length > 0;
+  /** A quick test of whether `orderOf` could find any columns. */
+  mayOrder(sql: string): boolean {
+    return (mayOrderRows(sql) || this.#loadSchema().programs.hasOrdering) &&
+      COUNTS_CHANGES.test(keywordOf(sql));
+  }
+
+  orderOf(sql: string): WriteOrder {
+    return this.#touchedBy(sql).order;
+  }
+
+  usedBy(sql: string): readonly string[] {
+    return this.#touchedBy(sql).used;
+  }
+
+  writtenBy(sql: string): readonly string[] {
+    return this.#touchedBy(sql).written;
+  }
+
+  mayNumber(sql: string, table: string): boolean {
+    return this.#touchedBy(sql).numbered.includes(table);
   }
 
   #touchedBy(sql: string): Touched {
@@ -117,13 +147,13 @@ export class TouchedTables {
   }
 
   #explain(sql: string): Touched {
-    const { tables } = this.#loadSchema();
+    const { tables, programs } = this.#loadSchema();
     const [used, written] = [new Set<string>(), new Set<string>()];
     const [scanned, numbered] = [new Set<string>(), new Set<string>()];
     const cursors = new Map<number, string | undefined>();
     let mayReadAll = false;
     let foreignKeyCheckEnd = 0;
-    this.#session.use(explaining(sql), ({ engine }) => {
+    const accesses = this.#accessesOf(explaining(sql), (engine) => {
       while (engine.step()) {
         const opcode = UTF8.decode(engine.columnText(Column.opcode));
         const [address, p1, p2] = [Column.address, Column.p1, Column.p2].map((at) =>
@@ -147,21 +177,38 @@ export class TouchedTables {
         const table = tables.get(opcode === "Clear" ? p1 : p2);
         if (table === undefined) continue;
         // An insert uses only its own table's row of this table, which that table already stands for.
-        if (table === "sqlite_sequence") mayReadAll ||= /sqlite_sequence/i.test(sql);
-        else used.add(table);
+        if (table !== "sqlite_sequence") used.add(table);
         if (opcode !== "Clear") cursors.set(p1, table === "sqlite_sequence" ? undefined : table);
         if (writes) written.add(table);
       }
     });
+    mayReadAll ||= accesses.reads.some(({ table }) => table === "sqlite_sequence") ||
+      /sqlite_sequence/i.test(sql);
     // A statement that changes the sequences affects every later insert.
     const changesSequences = mayReadAll && written.has("sqlite_sequence");
     return {
+      order: programs.orderOf(sql, accesses, scanned),
       used: [...used],
       written: [...changesSequences ? tables.values() : written],
       scanned: [...scanned],
       numbered: [...numbered],
       mayReadAll,
     };
+  }
+
+  /** Passes a compiled EXPLAIN to `read`, and returns the columns that its statement reads and writes. */
+  #accessesOf(explain: string, read: (engine: EngineStatement) => void): Accesses {
+    const { policy } = this.#session;
+    const reads: Accesses["reads"][number][] = [];
+    policy.onRead = (table, column, inner) => void reads.push({ table, column, inner });
+    try {
+      return this.#session.use(explain, ({ engine, facts }) => {
+        read(engine);
+        return { reads, writes: facts.writes };
+      });
+    } finally {
+      policy.onRead = undefined;
+    }
   }
 
   #loadSchema(): Schema {
@@ -173,6 +220,11 @@ export class TouchedTables {
     );
     const virtualTables = new Set(rows.filter(([root]) => root === 0).map(([, table]) => table));
     const names = new Set(rows.map(([, table]) => foldCase(table)));
-    return this.#schema = { tables: new Map(rows.filter(([root]) => root >= 0)), virtualTables, names };
+    const tables = new Map(rows.filter(([root]) => root >= 0));
+    return this.#schema = { tables, virtualTables, names, programs: new SchemaPrograms(this.#session) };
   }
+}
+
+function overlap(a: readonly string[], b: readonly string[]): boolean {
+  return a.some((table) => b.includes(table));
 }

@@ -190,6 +190,8 @@ export class StatementPolicy {
   /** Whether a statement may have written to the temporary database. The writer clears this flag. */
   usesTemporary = false;
   skippedTriggers: SkippedTriggers | undefined;
+  /** Receives each column that a compiled statement reads, and the trigger or view that reads it, if any. */
+  onRead: ((table: string, column: string, inner: string) => void) | undefined;
 
   /** @param isVolatile identifies the added functions that are not deterministic */
   constructor(isVolatile: (name: string) => boolean = () => false) {
@@ -222,6 +224,7 @@ export class StatementPolicy {
       this.#volatileFunction = second;
     }
     this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
+    if (action === Action.read) this.onRead?.(first, second, inner);
     this.#callsLike ||= action === Action.function && second === "like";
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
     const rejection = this.#reject(action, first, second, database);

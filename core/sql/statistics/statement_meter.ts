@@ -40,6 +40,8 @@ export class StatementMeter {
    * and it reads no pages between statements.
    */
   isInline = false;
+  /** The number of virtual machine operations that all statements have run. */
+  operations = 0;
   /** Whether the page counter still includes the reads of a failed inline query. */
   #hasFailedInline = false;
 
@@ -115,6 +117,7 @@ export class StatementMeter {
     this.#compiled = compiled;
     this.#totals.fullScanRows += compiled.engine.takeFullScanRows();
     this.#totals.autoIndexRows += compiled.engine.takeAutoIndexRows();
+    this.operations += compiled.engine.takeOperations();
   }
 
   /**

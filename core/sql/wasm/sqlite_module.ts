@@ -162,7 +162,7 @@ export type AuthorizerCallback = (
 ) => number;
 
 /** `operation` is SQLite's operation code. `table` and `schema` are pointers to names. */
-export type RowHook = (operation: number, table: number, schema: number) => void;
+export type RowHook = (operation: number, table: number, schema: number, rowid: number | bigint) => void;
 
 /** A SQL function, which is either new or an equivalent replacement for a built-in one. */
 export interface SqlFunction {
@@ -214,6 +214,8 @@ export interface SqliteInstance {
   setOption(db: number, option: number, on: boolean): number;
   /** Absent in builds without `sqlite3_preupdate_hook`. Pass undefined to remove the hook. */
   setRowHook?(db: number, hook: RowHook | undefined): void;
+  /** During the row hook, writes the address of a column's `sqlite3_value` to `valueOut`. */
+  changedValue?(db: number, isOld: boolean, column: number, valueOut: number): number;
   replaceFunction(db: number, replacement: SqlFunction): number;
   addCollation(db: number, name: string, compare: CompareCallback): number;
   checkpointTruncate(db: number): number;

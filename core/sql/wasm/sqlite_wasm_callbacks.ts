@@ -1,4 +1,5 @@
 import type { EngineHost } from "../engine.ts";
+import { toInteger } from "./int64.ts";
 import type { Signature } from "./int64_adapter.ts";
 import type { PageCacheMethods } from "./selective_page_cache.ts";
 import type {
@@ -173,8 +174,9 @@ export class SqliteWasmCallbacks {
         ? 0
         : this.current.authorize(application, action, first, second, database, inner);
     const progress = (): number => this.current.progress();
-    const preupdate = (_: number, _db: number, operation: number, schema: number, table: number): void =>
-      this.current.rowHook(operation, table, schema);
+    // For a deleted row, SQLite passes the old rowid as the new one too.
+    const preupdate = (...[, , operation, schema, table, , , low, high]: number[]): void =>
+      this.current.rowHook(operation!, table!, schema!, toInteger(low!, high!));
     const runFunction = (context: number, count: number, values: number): void =>
       this.current.sqlFunctions[placeOf(context)]!.run(context, count, values);
     const finishAggregate = (context: number): void =>

@@ -151,6 +151,10 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
     this.#c.sqlite3_preupdate_hook(db, hook === undefined ? 0 : this.#entered.address("preupdate"), 0);
   }
 
+  changedValue(db: number, isOld: boolean, column: number, valueOut: number): number {
+    return this.#c[isOld ? "sqlite3_preupdate_old" : "sqlite3_preupdate_new"](db, column, valueOut);
+  }
+
   setOption(db: number, option: number, on: boolean): number {
     return this.#c.sqlite3__wasm_db_config_ip(db, option, on ? 1 : 0, 0);
   }

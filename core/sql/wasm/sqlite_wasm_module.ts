@@ -53,6 +53,8 @@ export interface SqliteWasmExports extends SharedFunctions {
   sqlite3_set_authorizer(db: number, authorizer: number, application: number): number;
   sqlite3_progress_handler(db: number, operations: number, handler: number, application: number): void;
   sqlite3_preupdate_hook(db: number, hook: number, application: number): number;
+  sqlite3_preupdate_old(db: number, column: number, valueOut: number): number;
+  sqlite3_preupdate_new(db: number, column: number, valueOut: number): number;
   /** Non-variadic versions of `sqlite3_config` and `sqlite3_db_config`. */
   sqlite3__wasm_config_i(option: number, value: number): number;
   sqlite3__wasm_config_ii(option: number, first: number, second: number): number;

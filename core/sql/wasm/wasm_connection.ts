@@ -16,7 +16,8 @@ import {
   type RowWatcher,
   SqliteError,
 } from "../engine.ts";
-import { addedAggregate, addedFunction } from "./added_function.ts";
+import type { SqlValue } from "../values.ts";
+import { addedAggregate, addedFunction, valueAt } from "./added_function.ts";
 import { BindingArena } from "./binding_arena.ts";
 import { vectorDistance } from "./vector_distance.ts";
 import type { VfsBridge } from "./vfs_bridge.ts";
@@ -255,13 +256,19 @@ export class WasmConnection implements EngineConnection {
     const instance = this.#instance;
     if (instance.setRowHook === undefined) return false;
     const names = new KnownTexts(instance);
-    const hook = watcher && ((operation: number, table: number, schema: number): void => {
-      try {
-        watcher(ROW_CHANGES[operation]!, names.at(table), names.at(schema));
-      } catch (error) {
-        this.#callbackFailure ??= error ?? new Error("Unknown failure in the row watcher");
-      }
-    });
+    let change: RowChange;
+    const value = (column: number): SqlValue => {
+      const code = instance.changedValue!(this.#db, change === "removed", column, this.#scratch);
+      return code === ResultCode.ok ? valueAt(this.#module, this.#module.HEAP32[this.#scratch >> 2]!) : null;
+    };
+    const hook = watcher &&
+      ((operation: number, table: number, schema: number, rowid: number | bigint): void => {
+        try {
+          watcher(change = ROW_CHANGES[operation]!, names.at(table), names.at(schema), { rowid, value });
+        } catch (error) {
+          this.#callbackFailure ??= error ?? new Error("Unknown failure in the row watcher");
+        }
+      });
     instance.setRowHook(this.#db, hook);
     return true;
   }

@@ -6,6 +6,7 @@ import { toHalves, toInteger } from "./int64.ts";
 
 const STATUS_FULL_SCAN = 1;
 const STATUS_AUTO_INDEX = 3;
+const STATUS_OPERATIONS = 4;
 const STATUS_RECOMPILATIONS = 5;
 /** SQLITE_STATIC: the memory outlives the binding. */
 const STATIC = 0;
@@ -137,6 +138,10 @@ export class WasmStatement implements EngineStatement {
 
   takeAutoIndexRows(): number {
     return this.#module._sqlite3_stmt_status(this.#pointer, STATUS_AUTO_INDEX, 1) >>> 0;
+  }
+
+  takeOperations(): number {
+    return this.#module._sqlite3_stmt_status(this.#pointer, STATUS_OPERATIONS, 1) >>> 0;
   }
 
   columnCount(): number {

@@ -9,7 +9,8 @@ import type { Clock } from "../../base/ports.ts";
 import { type ResultFormats, ResultWriters } from "../results/result_formats.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { EngineLimit, SqliteError } from "../engine.ts";
-import { isJournalEntry, type JournalEntry, replay } from "../journal/journal_entry.ts";
+import { isJournalEntry, type JournalEntry, replay, withinReplayTime } from "../journal/journal_entry.ts";
+import { OrderedWrites } from "../journal/ordered_writes.ts";
 import { ReservedRowids } from "../journal/reserved_rowids.ts";
 import { SessionTables } from "../procedures/session_tables.ts";
 import { rowsOf } from "../query_rows.ts";
@@ -65,6 +66,7 @@ export class WriteRunner {
   readonly #temporary: TemporarySchema;
   readonly #legacyAlter: LegacyAlterTable;
   readonly #quotedReferences: QuotedReferences;
+  readonly #order: OrderedWrites;
   readonly rowids: ReservedRowids;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
@@ -101,6 +103,7 @@ export class WriteRunner {
     this.#legacyAlter = new LegacyAlterTable(session);
     this.#quotedReferences = new QuotedReferences(session);
     this.rowids = new ReservedRowids(session, "writer");
+    this.#order = new OrderedWrites(session, this.rowids);
     this.procedures = procedures;
     this.changeTotal = new ChangeTotal(session.connection);
     this.systemTables = new SystemTableChanges(session);
@@ -145,11 +148,15 @@ export class WriteRunner {
     { idempotencyKey: key, keyTable, format }: WriteJob,
   ): Response {
     this.#inTransaction(() => {
-      for (const entry of entries) this.#session.policy.inTransaction(() => this.#replay(entry));
+      withinReplayTime(this.#session, this.#clock, () => {
+        for (const entry of entries) this.#session.policy.inTransaction(() => this.#replay(entry));
+      });
       if (key === undefined) return;
       this.#keys.commitOnce(key, (hash, response) => this.#quota.addKey(key, hash, response, keyTable));
     });
-    return { fields: { format, count: 0, bytes: new Uint8Array(0) }, replayed: false };
+    // The outcome receives the value of `total_changes()`, which may differ from the rehearsed one.
+    const outcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
+    return { fields: { format, count: 0, bytes: new Uint8Array(0), outcome }, replayed: false };
   }
 
   /** Statistics do not count a replayed statement, because they have counted its rehearsal. */
@@ -165,7 +172,7 @@ export class WriteRunner {
     };
     this.#session.wallMs = recorded.wallMs;
     return finishing(
-      () => replay(entry, () => this.#session.use(this.rowids.apply(entry), run)),
+      () => replay(entry, () => this.rowids.asReserved(this.#session.use(this.rowids.apply(entry), run))),
       () => this.#session.wallMs = undefined,
     );
   }
@@ -200,15 +207,12 @@ export class WriteRunner {
   ): T {
     // A name in a cached statement may now refer to a different table.
     if (this.#temporary.isInUse) this.#forgetOutdated();
-    return this.#session.meter.measure(
-      statement.sql,
-      // The rest of a request that changes the schema gets no reserved rowids, because the change may be undone.
-      () =>
-        (this.#dryRun ?? this.#session).use(
-          this.#changedSchema ? statement.sql : this.rowids.apply(statement),
-          work,
-        ),
-    );
+    // The rest of a request that changes the schema gets no reserved rowids, because the change may be undone.
+    if (this.#changedSchema) statement = { ...statement, rowids: undefined };
+    return this.#session.meter.measure(statement.sql, () => {
+      this.#order.beforeStatement(statement);
+      return (this.#dryRun ?? this.#session).use(this.rowids.apply(statement), work);
+    });
   }
 
   /**
@@ -230,6 +234,8 @@ export class WriteRunner {
     const { connection } = this.#session;
     this.procedures.beginTransaction();
     this.foreignKeys.load(client);
+    this.rowids.beginTransaction();
+    this.#order.beginTransaction();
     this.#legacyAlter.reset();
     this.#quotedReferences.reset();
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
@@ -286,7 +292,10 @@ export class WriteRunner {
     const target = this.#target(job);
     const change = job.isDescribed ? undefined : schemaChangeOf(sql, parameters);
     const run = () => {
-      if (isJournalEntry(job.statement)) return this.#replay(job.statement);
+      if (isJournalEntry(job.statement)) {
+        this.#order.beforeReplay(job.statement);
+        return this.#replay(job.statement);
+      }
       if (change !== undefined) return this.#changeSchema(change, target);
       if (job.isDescribed) return describeStatement(this.#session, sql, target);
       if (isCall(sql)) return this.#inSavepoint(undefined, () => this.#call(job.statement, target));
@@ -302,7 +311,8 @@ export class WriteRunner {
       const { connection } = this.#session;
       // After an outdated index error, SQLite keeps the statement's partial changes, so roll back the
       // transaction.
-      if (isOutdatedIndexError(error) && connection.failure === undefined) this.rollBack();
+      const isConflict = error instanceof NodeError && error.code === "transaction_conflict";
+      if ((isOutdatedIndexError(error) || isConflict) && connection.failure === undefined) this.rollBack();
       // SQLite may have rolled back the transaction automatically, which would also undo any schema changes.
       if (isOrdinary(error) && connection.failure === undefined) {
         this.#changedSchema ||= connection.isAutocommit() || this.#temporary.isInUse;
@@ -384,6 +394,7 @@ export class WriteRunner {
   #changeSchema(change: SchemaChange, target: ResponseTarget): EncodedFields {
     this.#changedSchema = true;
     this.#isReadOnly = this.#wal.onlyDeletes = false;
+    this.rowids.forgetTables();
     return this.#inSavepoint(undefined, () => change(this.#session, this.foreignKeys, target));
   }
 
@@ -456,6 +467,7 @@ export class WriteRunner {
     if (this.#changedSchema) {
       this.#session.forgetStatements();
       this.rowids.forgetSchema();
+      this.#order.forgetSchema();
     }
     this.#mayUndoSchema ||= this.#changedSchema;
     this.#changedSchema = false;
@@ -499,7 +511,7 @@ export class WriteRunner {
       this.#noteAlone(compiled);
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statement(compiled, parameters, target);
-      const needsCheck = this.foreignKeys.isGuarded ||
+      const needsCheck = this.foreignKeys.isGuarded || this.rowids.needsTransaction ||
         (compiled.facts.changesSchema && (hasRebuildMark(sql) || hasEvidence(sql))) ||
         (this.#quota.isSet && compiled.facts.adds);
       if (compiled.needsTransaction || needsCheck) return this.#inTransaction(run);
@@ -581,7 +593,8 @@ export class WriteRunner {
     if (compiled.concurrentSwitch !== undefined) {
       return this.#switchConcurrent(compiled.concurrentSwitch, target);
     }
-    const step = () => this.changeTotal.counting(compiled, () => this.#step(compiled, parameters, target));
+    const counted = () => this.changeTotal.counting(compiled, () => this.#step(compiled, parameters, target));
+    const step = () => this.rowids.step(compiled, counted);
     if (!compiled.countsChanges) return step();
     this.#changesOnFailure = 0;
     try {

@@ -8,8 +8,9 @@ import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../core/sql/values.ts";
 import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/sessions/client_memory.ts";
+import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
-import { Session, type SessionOptions } from "../../server/sessions/session.ts";
+import { type RunOptions, Session, type SessionOptions } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ConnectionSettings } from "./connection_settings.ts";
 import { UNNAMED_COLUMN } from "./result_writer.ts";
@@ -92,7 +93,15 @@ export class SqlRequests {
       });
     } else await this.#node.describeDatabase(name);
     const { responses, calls } = this.#memory;
-    const options = { format: "dqlite", isConnection: true, responses, calls, ...this.#settings } as const;
+    const retries = this.#memory.expectedRetries.of(() => `dqlite ${this.#principal.id} ${name}`);
+    const options = {
+      format: "dqlite",
+      isConnection: true,
+      responses,
+      calls,
+      retries,
+      ...this.#settings,
+    } as const;
     this.#database = {
       session: new Session(this.#node, name, options),
       pragmas: new ConnectionSettings(this.#principal, name),
@@ -133,7 +142,8 @@ export class SqlRequests {
   execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Result> {
     const database = this.#databaseOf(databaseId);
     rejectExcessParameters(statementsOf(sql), parameters);
-    const run = (): Promise<Result> => this.#runForResult(database, statementsOf(sql), parameters, signal);
+    const run = (): Promise<Result> =>
+      this.#runForResult(database, statementsOf(sql), parameters, signal, sql);
     return mayShareTemporary(sql) ? database.session.script.run(run) : run();
   }
 
@@ -167,12 +177,14 @@ export class SqlRequests {
   /**
    * Runs the statements in order, each consuming its share of the parameters. A failure does not undo earlier
    * statements.
+   * @param script the text that the statements come from, if there may be several
    */
   async #runForResult(
     database: OpenDatabase,
     statements: Iterable<StatementText>,
     tuple: Tuple,
     signal: CancelSignal,
+    script = "",
   ): Promise<Result> {
     const parameters = parametersOf(tuple);
     const { session } = database;
@@ -184,7 +196,12 @@ export class SqlRequests {
       if (this.#isClosed) break;
       const own = parametersFor(statement, parameters.slice(taken));
       taken += statement.parameterCount;
-      const fields = await Promise.resolve().then(() => runStatement(database, statement, own, signal)).catch(
+      const options = {
+        endsInRequest: () => endsInRequest(statement, statementsOf(script.slice(statement.end))),
+      };
+      const fields = await Promise.resolve().then(() =>
+        runStatement(database, statement, own, signal, options)
+      ).catch(
         (error) => {
           throw hasCommitted ? notRetryable(error) : error;
         },
@@ -239,10 +256,11 @@ function runStatement(
   statement: StatementText,
   parameters: readonly SqlParameter[],
   signal: CancelSignal,
+  options?: RunOptions,
 ): MaybePromise<EncodedFields | undefined> {
   pragmas.obey(statement);
   const translated = pragmas.translate(statement);
-  if (!pragmas.forbids(statement)) return session.run(translated, parameters, signal);
+  if (!pragmas.forbids(statement)) return session.run(translated, parameters, signal, options);
   // As in SQLite, an error in the statement itself takes precedence.
   return session.describe(translated, signal).then(() => {
     const { counters } = session;

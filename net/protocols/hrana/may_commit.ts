@@ -77,7 +77,7 @@ export function usesSwitches(request: StreamRequest): boolean {
   return sqlOf(request).some(({ sql = "" }) => /\b(?:DROP|foreign_keys)\b/i.test(sql));
 }
 
-interface TextOrId {
+export interface TextOrId {
   readonly sql?: string | undefined;
   readonly sql_id?: number | undefined;
 }

@@ -7,7 +7,6 @@ import type { HttpRequest } from "../../server/http/http_message.ts";
 import { bearerToken } from "../../server/http/auth.ts";
 import type { Access } from "../../server/access/access.ts";
 import { ClientMemory } from "../../server/sessions/client_memory.ts";
-import { ExpectedRetries } from "../../server/sessions/expected_retries.ts";
 import { ADMIN, may, type Principal, timeoutMsMax } from "../../common/principal.ts";
 import { Session } from "../../server/sessions/session.ts";
 import { TimeoutSetting } from "../../server/sessions/timeout_setting.ts";
@@ -83,7 +82,6 @@ export class HranaService {
   readonly #streams: StreamTable;
   readonly #switches: ForeignKeySwitches;
   readonly #natives: NativeClients;
-  readonly #retries = new ExpectedRetries();
   readonly #transactions: OpenTransactions;
   readonly #fleet: FleetStreams | undefined;
   /** The transactions and WebSockets that a stopping node waits for. */
@@ -293,9 +291,10 @@ export class HranaService {
           );
           if (isOwn === true || key !== undefined || wantsLock) stream.markOwnClient();
           const results: (string | Uint8Array)[] = [];
-          for (const request of requests) {
+          for (const [at, request] of requests.entries()) {
             if (results.length > 0) results.push(",");
-            for (const result of await stream.handle(request, signal)) results.push(result);
+            const later = (): Iterable<StreamRequest> => requests.values().drop(at + 1);
+            for (const result of await stream.handle(request, signal, later)) results.push(result);
             requireNoRedirection(message, stream);
           }
           return ["{", ...await tail(), ',"results":[', ...results, "]}"];
@@ -401,7 +400,7 @@ export class HranaService {
     const client = { ...principal };
     const node = this.#access.nodeFor(client);
     const { responses, calls } = this.memory;
-    const retries = this.#retries.of(() => keyOf({ database, principal }));
+    const retries = this.memory.expectedRetries.of(() => keyOf({ database, principal }));
     const foreignKeys = native?.foreignKeys;
     const { compatibility } = this.#access;
     const options = {

@@ -6,6 +6,7 @@ import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { PendingResponses } from "../../server/sessions/pending_responses.ts";
+import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
 import { Session } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
@@ -13,7 +14,7 @@ import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { followsCanceled, type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { GuardedSession } from "./guarded_session.ts";
-import { endsTransaction, isQuery, mayOutlastStream } from "./may_commit.ts";
+import { endsTransaction, isQuery, mayOutlastStream, sqlOf, type TextOrId } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
 import { encodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
@@ -54,8 +55,10 @@ export class Stream {
   #hasCommitted = false;
   /** Whether the last statement was a plain BEGIN. Python's and Go's drivers send it in a request of its own. */
   #hasJustBegun = false;
-  /** Tells whether a later statement of the running batch or sequence ends a transaction. */
-  #endsLater: (() => boolean) | undefined;
+  /** Returns the later statements of the running batch or sequence. */
+  #laterStatements: (() => Iterable<StatementText>) | undefined;
+  /** Returns the later requests of the running pipeline. */
+  #laterRequests: (() => Iterable<StreamRequest>) | undefined;
 
   /**
    * Starts a request. Its statements share one timeout and one result size limit.
@@ -196,12 +199,18 @@ export class Stream {
    * The returned promise never rejects. A failed request produces an error result, and the next request still
    * runs, unless `wasCanceled` is set.
    */
-  async handle(request: StreamRequest, signal: CancelSignal): Promise<Json> {
+  async handle(
+    request: StreamRequest,
+    signal: CancelSignal,
+    later?: () => Iterable<StreamRequest>,
+  ): Promise<Json> {
     const before = this.responseBytes;
+    this.#laterRequests = later;
     const reply = await this.respond(request, signal).then(
       (response) => ['{"type":"ok","response":', ...response, "}"],
       (error) => [JSON.stringify({ type: "error", error: toHranaError(error) })],
     );
+    this.#laterRequests = undefined;
     this.responseBytes = before + sizeOf(reply);
     return reply;
   }
@@ -305,7 +314,7 @@ export class Stream {
   #sequence(sql: string, signal: CancelSignal): Promise<void> {
     const run = async (): Promise<void> => {
       for (const statement of clientStatementsOf(sql)) {
-        this.#endsLater = () => endsTransaction(sql.slice(statement.end));
+        this.#laterStatements = () => clientStatementsOf(sql.slice(statement.end));
         await this.#runStatement(statement, [], signal);
       }
     };
@@ -320,22 +329,18 @@ export class Stream {
   }
 
   /** Unlike `#textOf`, this does not reject an invalid statement. */
-  #sqlOf({ sql, sql_id: id }: Stmt): string {
+  #sqlOf({ sql, sql_id: id }: TextOrId): string {
     return sql ?? this.#storedSql.get(id ?? -1) ?? "";
   }
 
   async #runSteps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
     const outcomes: StepOutcome<T>[] = [];
-    // A ROLLBACK step usually runs only after an error.
-    const isEnd = ({ stmt }: Batch["steps"][number]): boolean =>
-      clientStatementsOf(this.#sqlOf(stmt)).some(({ kind }) => kind === "commit");
-    let lastEnd: number | undefined;
     for (const { condition, stmt } of steps) {
       if (condition !== undefined && !isTrue(condition, outcomes, this.#session.isAutocommit)) {
         outcomes.push({});
         continue;
       }
-      this.#endsLater = () => outcomes.length < (lastEnd ??= steps.findLastIndex(isEnd));
+      this.#laterStatements = () => this.#statementsIn(steps.values().drop(outcomes.length + 1));
       const outcome = await run(stmt).then(
         (result) => ({ result }),
         // If earlier steps will be rolled back, the whole batch must fail.
@@ -345,6 +350,26 @@ export class Stream {
       outcomes.push(outcome);
     }
     return outcomes;
+  }
+
+  /** Omits a conditional ROLLBACK, which usually runs only after an error. */
+  *#statementsIn(
+    steps: Iterable<{ readonly condition?: Condition | undefined; readonly stmt: TextOrId }>,
+  ): Generator<StatementText> {
+    for (const { condition, stmt } of steps) {
+      yield* clientStatementsOf(this.#sqlOf(stmt)).filter(({ kind }) =>
+        kind !== "rollback" || condition === undefined
+      );
+    }
+  }
+
+  *#restOfRequest(own: (() => Iterable<StatementText>) | undefined): Generator<StatementText> {
+    yield* own?.() ?? [];
+    for (const request of this.#laterRequests?.() ?? []) {
+      yield* this.#statementsIn(
+        request.type === "batch" ? request.batch.steps : sqlOf(request).map((stmt) => ({ stmt })),
+      );
+    }
   }
 
   async #run(stmt: Stmt, signal: CancelSignal, format?: string): Promise<EncodedFields> {
@@ -366,8 +391,9 @@ export class Stream {
     signal: CancelSignal,
     format?: string,
   ): Promise<EncodedFields | undefined> {
-    const endsInRequest = statement.kind === "begin" && this.#endsLater?.() === true;
-    this.#endsLater = undefined;
+    const later = this.#laterStatements;
+    this.#laterStatements = undefined;
+    const options = { format, endsInRequest: () => endsInRequest(statement, this.#restOfRequest(later)) };
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
     if (this.#fenced !== undefined && statement.kind !== "rollback") throw this.#fenced;
     const wasRepeatable = this.#isRepeatable;
@@ -376,7 +402,7 @@ export class Stream {
     this.#hasJustBegun = statement.kind === "begin" && this.#session.isAutocommit &&
       !this.#session.foreignKeys.defersNext && PLAIN_BEGIN.test(statement.text);
     try {
-      const fields = await this.#session.run(statement, parameters, signal, { format, endsInRequest });
+      const fields = await this.#session.run(statement, parameters, signal, options);
       this.#hasCommitted ||= commits && this.#session.isAutocommit;
       return fields;
     } catch (cause) {

@@ -3,13 +3,14 @@ import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promi
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/sessions/client_memory.ts";
+import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
 import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import type { SqlParameter } from "../../../core/sql/values.ts";
 import { hasOnlyAscii } from "./packets/result_text.ts";
 import { requireSameEncoding } from "./sql/setting_effects.ts";
-import { type ClientStatement, toStatement } from "./sql/client_statement.ts";
+import { BEGIN, type ClientStatement, toStatement } from "./sql/client_statement.ts";
 import { typeOf } from "./packets/column_types.ts";
 import { MysqlFailure, syntaxFailure } from "./failure.ts";
 import { failureOf } from "./failure_codes.ts";
@@ -61,6 +62,7 @@ export class Commands {
     const reader = new PayloadReader(payload);
     const command = reader.u8();
     this.#session.transactions.hasCommitted = false;
+    this.#session.transactions.endsInRequest = undefined;
     if (command === Command.query || command === Command.prepare || command === Command.execute) {
       const refreshed = this.#deps.compatibility.refresh(this.#session.transactions.database);
       if (refreshed instanceof Promise) await refreshed;
@@ -173,8 +175,12 @@ export class Commands {
   #execute(reader: PayloadReader, reply: Reply, signal: CancelSignal): MaybePromise<void> {
     const session = this.#session;
     const { statement: prepared, values } = this.#prepared.execution(reader);
-    const translated = session.knownTables.withTables(() => prepared.translate(values));
-    const response = andThen(translated, (each) => this.#run(each, values, "mysql_prepared", signal));
+    const translate = (): ClientStatement => prepared.translate(values);
+    const translated = session.knownTables.withTables(translate);
+    const response = andThen(
+      translated,
+      (each) => this.#run(each, translate, values, "mysql_prepared", signal),
+    );
     return andThen(response, (result) => this.#send(result, reply, signal, true, true));
   }
 
@@ -185,7 +191,8 @@ export class Commands {
     );
     return andThen(translated, (reused) => {
       if (reused === undefined) return this.#queryScript(text, reply, signal);
-      const response = this.#run(reused.statement, reused.values, "mysql", signal);
+      const translate = (): ClientStatement => toStatement(new Script(text, session).next()!);
+      const response = this.#run(reused.statement, translate, reused.values, "mysql", signal);
       return andThen(response, (result) => this.#send(result, reply, signal, true));
     });
   }
@@ -223,7 +230,12 @@ export class Commands {
       }
       const scope = session.transactions.session.script;
       if (mayShareTables && !isLast) scope.begin();
-      const result = await this.#run(toStatement(translated), [], "mysql", signal);
+      const statement = toStatement(translated);
+      const first = statement.locking === undefined && statement.kind !== "write"
+        ? BEGIN
+        : { ...statement, kind: "write" } as const;
+      session.transactions.endsInRequest = isLast ? undefined : () => endsInRequest(first, script.rest());
+      const result = await this.#run(statement, () => toStatement(script.again()), [], "mysql", signal);
       // USE and LOCK TABLES switch to another session.
       const endsScope = isLast || session.isReleased || scope !== session.transactions.session.script;
       if (mayShareTables && endsScope) await scope.end();
@@ -235,11 +247,12 @@ export class Commands {
 
   #run(
     statement: ClientStatement,
+    translate: () => ClientStatement,
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
   ): MaybePromise<Result> {
-    return andThen(this.#session.run(statement, values, format, signal), (result) => {
+    return andThen(this.#session.run(statement, translate, values, format, signal), (result) => {
       // A write has already taken effect, so it must not fail here.
       const isQuery = statement.kind === "read" || statement.command === "EXECUTE";
       if ("bytes" in result && isQuery && result.spooled === undefined) {

@@ -6,6 +6,7 @@ import {
 } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { ExpectedRetries } from "./expected_retries.ts";
 import { PendingResponses } from "./pending_responses.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
@@ -25,6 +26,7 @@ export class ClientMemory {
   readonly kept: ByteBudget;
   readonly responses: PendingResponses;
   readonly calls = new WritingCalls();
+  readonly expectedRetries: ExpectedRetries = new ExpectedRetries();
 
   /** @param collect frees garbage. Decoding a request and passing it on leaves several times its size behind. */
   constructor(limits: BufferLimits = LIMITS, collect?: () => void) {

@@ -4,66 +4,11 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
+import { Client, CONFLICT, countsOf, SCHEMA, test } from "../../../tests/support/concurrent_clients.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
-
 import { ClientMemory } from "./client_memory.ts";
 import { grantedNode } from "../access/granted_node.ts";
 import { Session } from "./session.ts";
-
-const CONFLICT = { code: "transaction_conflict" };
-const SCHEMA = `
-  PRAGMA concurrent_transactions = ON;
-  CREATE TABLE stock (id INTEGER PRIMARY KEY, n INTEGER CHECK (n >= 0));
-  INSERT INTO stock VALUES (1, 10), (2, 10), (3, 1);
-  CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE, at DEFAULT CURRENT_TIMESTAMP);
-  CREATE TABLE lines (order_id REFERENCES orders ON DELETE CASCADE, item)`;
-
-class Client {
-  readonly session: Session;
-
-  constructor(readonly cluster: NodeCluster, id: number) {
-    this.session = new Session(cluster.node(id), "main", { ...new ClientMemory(), format: "json" });
-  }
-
-  /** Returns the rows of the last statement, without advancing the clock. */
-  async send(sql: string) {
-    let rows: unknown[][] | undefined;
-    for (const statement of statementsOf(sql)) {
-      const fields = await this.session.run(statement, []);
-      rows = fields && JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).rows;
-    }
-    return rows;
-  }
-
-  run(sql: string) {
-    return this.cluster.finish(this.send(sql));
-  }
-
-  async lockingRead(sql: string) {
-    const signal = new AbortController().signal;
-    await this.session.lock({ timeoutMs: 10_000, noWait: false, isRowLock: true, signal });
-    return await this.send(sql);
-  }
-}
-
-function test(
-  name: string,
-  body: (clients: [Client, Client, Client], cluster: NodeCluster, id: number) => Promise<void>,
-) {
-  Deno.test(`concurrent transactions: ${name}`, async () => {
-    const cluster = await NodeCluster.start(3);
-    for (const id of [1, 2]) {
-      const clients = Array.from({ length: 3 }, () => new Client(cluster, id)) as [Client, Client, Client];
-      await new Client(cluster, id).run(SCHEMA);
-      await body(clients, cluster, id);
-      for (const { session } of clients) await cluster.finish(session.close());
-      if (id === 1) await cluster.finish(cluster.node(id).dropDatabase("main", 10_000));
-    }
-    await cluster.close();
-  });
-}
-
-const countsOf = (cluster: NodeCluster) => cluster.leader!.node.member.group.writes.concurrent.counts;
 
 test("an insert into a table with a BEFORE INSERT trigger commits with its rowid", async ([a]) => {
   await a.run("CREATE TRIGGER checked BEFORE INSERT ON orders BEGIN SELECT new.name; END");
@@ -209,13 +154,12 @@ test("foreign keys act in rehearsals, and a deferred violation leaves the transa
 });
 
 test("a reserved ID never overwrites a row, and AUTOINCREMENT never reuses one", async ([a, b]) => {
-  const unreserved = "INSERT INTO orders (name) SELECT 'other'";
   await a.run("BEGIN; INSERT OR REPLACE INTO stock (n) VALUES (5)");
   await b.run("INSERT INTO stock (n) SELECT 6");
   await rejects(a.run("COMMIT"), CONFLICT);
   deepStrictEqual(await b.run("SELECT n FROM stock WHERE id > 3"), [[6]]);
   deepStrictEqual(await a.run("BEGIN; INSERT INTO orders (name) VALUES ('a') RETURNING id"), [[1]]);
-  await b.run(`${unreserved}; DELETE FROM orders`);
+  await b.run("INSERT INTO orders (id) VALUES (1); DELETE FROM orders");
   await rejects(a.run("COMMIT"), CONFLICT);
 });
 

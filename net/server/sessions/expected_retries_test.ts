@@ -17,6 +17,7 @@ Deno.test("ExpectedRetries matches each conflict once, by client, statement and 
 Deno.test("ExpectedRetries keeps the latest 64 duplicates, and only the start of a large statement", () => {
   const retries = new ExpectedRetries().of(() => "own");
   for (let conflicts = 1; conflicts <= 65; conflicts++) retries.add(FIRST, conflicts);
+  retries.finish(FIRST);
   strictEqual(retries.take(FIRST), 2);
   for (const [length, expected] of [[1_008, undefined], [1_009, 1]] as const) {
     retries.add({ sql: "x".repeat(length), parameters: [1] }, 1);
@@ -26,4 +27,13 @@ Deno.test("ExpectedRetries keeps the latest 64 duplicates, and only the start of
     retries.add({ ...FIRST, sql: `${"x".repeat(length)}a` }, 1);
     strictEqual(retries.take({ ...FIRST, sql: `${"x".repeat(length)}b` }), expected);
   }
+});
+
+Deno.test("ExpectedRetries matches other values after three conflicts, until such a transaction commits", () => {
+  const retries = new ExpectedRetries().of(() => "own");
+  const similar = (value: number) => ({ sql: `SELECT ${value}, ?`, parameters: [value] });
+  const counts = [1, 2, 3, 4].map((value) => (retries.add(similar(value), 0), retries.take(similar(9))));
+  deepStrictEqual(counts, [undefined, undefined, 1, 2]);
+  retries.finish(similar(8));
+  strictEqual(retries.take(similar(9)), undefined);
 });

@@ -89,10 +89,10 @@ export interface RunOptions {
   /** For BEGIN, the isolation of this transaction and of later ones that specify none. */
   readonly isolation?: Isolation | undefined;
   /**
-   * For BEGIN, whether the same request also ends the transaction. It then has no pause in which others could write,
-   * so it takes the write lock instead of risking a conflict.
+   * For a statement that begins a transaction, tells whether the same request also writes and ends it. Such a
+   * transaction has no pause in which others could write, so it takes the write lock instead of risking a conflict.
    */
-  readonly endsInRequest?: boolean | undefined;
+  readonly endsInRequest?: (() => boolean) | undefined;
 }
 
 /** A session's state between transactions, as JSON. A missing field has the value of a new session. */
@@ -160,6 +160,7 @@ export class Session {
       temporary,
       timeout,
       retries: options.retries,
+      onTotal: (total) => this.counters.total = total,
     });
   }
 
@@ -407,7 +408,14 @@ export class Session {
    * method only waits until all earlier holders of the lock have committed or rolled back.
    */
   async lock(wait: LockWait): Promise<void> {
-    const options = { ...AS_ROWS, ...wait, needsWriter: true, mayRehearse: wait.isRowLock };
+    const isRowLock = wait.isRowLock === true && !this.#endsInRequest;
+    const options = {
+      ...AS_ROWS,
+      ...wait,
+      needsWriter: true,
+      isRowLock,
+      mayRehearse: isRowLock && !wait.noWait,
+    };
     if (this.transaction.isBegun) {
       if (!this.holdsLock) await this.transaction.run(NO_OP, [], options);
       return;
@@ -640,7 +648,7 @@ export class Session {
     const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
     this.#observeIndex(0);
     this.#isolation = this.#running.isolation ?? this.#isolation;
-    this.#endsInRequest = this.#running.endsInRequest === true;
+    this.#endsInRequest = access === "deferred" && this.#running.endsInRequest?.() === true;
     await this.transaction.begin(options, this.#isolation);
   }
 
@@ -652,7 +660,8 @@ export class Session {
     const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
-      (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsRandomFunction(text))));
+      (!this.onlyReads &&
+        (keyword === "PRAGMA" || (isValidated && (this.#endsInRequest || callsRandomFunction(text)))));
     const mayRehearse = needsWriter && !this.#endsInRequest &&
       (kind === "savepoint" || REHEARSED.test(keyword));
     const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;

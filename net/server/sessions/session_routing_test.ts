@@ -324,7 +324,8 @@ Deno.test("Session.lock() keeps the write lock in a transaction, and otherwise o
   const { node, session, run } = recordedSession({ activityId: "id" });
   const wait = { timeoutMs: 9, noWait: true, isRowLock: true, signal };
   const noOp = { sql: "SELECT 1", parameters: [], format: "json", rowShape: "arrays", ...wait };
-  const runs = [{ ...noOp, needsWriter: true, mayRehearse: true }];
+  // An older leader would rehearse the statement without taking the lock that NOWAIT needs.
+  const runs = [{ ...noOp, needsWriter: true, mayRehearse: false }];
   await session.lock(wait);
   deepStrictEqual(node.takeCalls(), ["begin write", "run SELECT 1", "rollback"]);
   deepStrictEqual(node.transaction.options, { ...wait, access: "write", activityId: "id" });

@@ -36,6 +36,8 @@ interface SessionTransactionDeps {
   readonly temporary: TemporaryNames;
   readonly timeout: TimeoutSetting;
   readonly retries: ClientRetries | undefined;
+  /** Receives the value of `total_changes()` if a commit has corrected it. */
+  readonly onTotal: (total: number) => void;
 }
 
 const IDLE: TransactionState = { phase: "idle" };
@@ -50,7 +52,9 @@ export class SessionTransaction {
    * The latest transaction, if it began with a plain BEGIN and can still conflict. Undefined once `#conflicts`
    * has its outcome.
    */
-  #optimistic: { firstStatement?: Statement; isConcurrent?: true } | undefined;
+  #optimistic: { isConcurrent?: true } | undefined;
+  /** The first statement of that transaction, which identifies its retries. */
+  #firstStatement: Statement | undefined;
   #state: TransactionState = IDLE;
   /**
    * Whether the previous statement was a COMMIT that conflicted. SQLite would have left the transaction open, so
@@ -143,6 +147,7 @@ export class SessionTransaction {
     this.savepoints.note({ kind: "rollback" });
     this.#recordOutcome(this.#optimistic?.isConcurrent === true ? "wrote" : "only_read");
     this.#optimistic = access === "deferred" && isolation === "serializable" ? {} : undefined;
+    this.#firstStatement = undefined;
     try {
       const transaction = access === "write" || isolation === "serializable"
         ? await script.beginTransaction(database, options)
@@ -182,7 +187,8 @@ export class SessionTransaction {
     });
     return andThen(response, (fields) => {
       state.hasWriter ||= options.needsWriter === true;
-      if (this.holdsLock) this.#recordOutcome("wrote");
+      // After rehearsals, even a transaction with the lock can conflict.
+      if (this.holdsLock && this.#optimistic?.isConcurrent !== true) this.#recordOutcome("wrote");
       else if (this.isConcurrent && this.#optimistic !== undefined) this.#optimistic.isConcurrent = true;
       return fields;
     });
@@ -190,8 +196,8 @@ export class SessionTransaction {
 
   /** Returns the duration of the reservation, if the statement is the first of a transaction that needs one. */
   #reserveMsFor(statement: Statement): Milliseconds | undefined {
-    if (this.#optimistic === undefined || this.#optimistic.firstStatement !== undefined) return undefined;
-    this.#optimistic.firstStatement = statement;
+    if (this.#optimistic === undefined || this.#firstStatement !== undefined) return undefined;
+    this.#firstStatement = statement;
     const conflicts = this.#deps.retries?.take(statement);
     if (conflicts !== undefined) this.#conflicts.resume(conflicts);
     return this.#conflicts.reserveMs;
@@ -202,8 +208,9 @@ export class SessionTransaction {
   }
 
   #recordOutcome(outcome: "wrote" | "conflicted" | "only_read"): void {
-    const { firstStatement: first, isConcurrent } = this.#optimistic ?? {};
-    if (first === undefined) return;
+    const first = this.#firstStatement;
+    if (this.#optimistic === undefined || first === undefined) return;
+    const { isConcurrent } = this.#optimistic;
     this.#optimistic = undefined;
     this.#conflicts.record(outcome, isConcurrent);
     if (outcome === "conflicted") this.#deps.retries?.add(first, this.#conflicts.conflicts);
@@ -219,7 +226,10 @@ export class SessionTransaction {
     }
     let mayHaveCommitted = true;
     try {
-      return (await state.transaction.commit(timeout.commitMs)).index;
+      const { index, totalChanges } = await state.transaction.commit(timeout.commitMs);
+      if (totalChanges !== undefined) this.#deps.onTotal(totalChanges);
+      if (this.#firstStatement !== undefined) this.#deps.retries?.finish(this.#firstStatement);
+      return index;
     } catch (error) {
       if (error instanceof NodeError) mayHaveCommitted = error.mayHaveCommitted;
       this.expectsRollback = isConflict(error);

@@ -29,6 +29,7 @@ import type { NamedLocks } from "./named_locks.ts";
 import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
 import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
+import { withCurrentTables } from "../tables/changed_tables.ts";
 import { analyzeTables } from "./analyze_tables.ts";
 import { needsNoDatabase, NO_DATABASE } from "./default_database.ts";
 import { LiteralStatements } from "./literal_statements.ts";
@@ -37,7 +38,7 @@ import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
 import { changeDatabases, killOther } from "./server_statements.ts";
 import { TemporaryTables } from "./temporary_tables.ts";
-import { withinWait } from "./writer_wait.ts";
+import { asNoWaitFailure, withinWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
 import { requireSafeUpdate, withSelectLimit } from "./safe_updates.ts";
@@ -209,9 +210,25 @@ export class ClientSession implements ServerFacts {
   /**
    * Runs a statement. A query that needs no waiting returns synchronously.
    * @param values the parameter values that the client sent
+   * @param translate translates the statement again, if one of its tables has changed before it could run
    * @throws NodeError or MysqlFailure
    */
   run(
+    statement: ClientStatement,
+    translate: () => ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): MaybePromise<Result> {
+    return withCurrentTables(
+      this.knownTables,
+      statement,
+      translate,
+      (current) => this.#runTranslated(current, values, format, signal),
+    );
+  }
+
+  #runTranslated(
     statement: ClientStatement,
     values: readonly SqlParameter[],
     format: string,
@@ -239,7 +256,10 @@ export class ClientSession implements ServerFacts {
     return andThen(locking && this.transactions.lock(statement, locking, signal), () => {
       if (action.kind === "set") return this.#setAll(statement, values, signal);
       const evaluated = this.#locks.evaluate(sources, values, this.database, signal);
-      return andThen(evaluated, () => this.#dispatch(statement, values, format, signal));
+      const dispatch = (): MaybePromise<Result> => this.#dispatch(statement, values, format, signal);
+      if (locking?.waitSeconds !== 0) return andThen(evaluated, dispatch);
+      // A concurrent transaction finds out only now whether another one has the rows.
+      return catching(() => andThen(evaluated, dispatch), (error) => Promise.reject(asNoWaitFailure(error)));
     });
   }
 
@@ -252,7 +272,7 @@ export class ClientSession implements ServerFacts {
     const { action, sources } = statement;
     const parameters = (): readonly SqlParameter[] => valuesOf(sources, values, this);
     const respond = (sql: string): MaybePromise<Result> =>
-      this.#runIn({ ...statement, ...only(sql) }, () => [], format, signal);
+      this.#runIn({ ...statement, ...only(sql), definitions: "" }, () => [], format, signal);
     switch (action.kind) {
       case "account": {
         const warnings: Warning[] = this.#warnings = [];
@@ -373,7 +393,7 @@ export class ClientSession implements ServerFacts {
     parameters: readonly SqlParameter[],
   ): Promise<ShownQuery> | undefined {
     return this.#browser.query(statement, parameters, this.database)
-      ?.then((query) => ({ ...statement, ...only(query.text), ...query }));
+      ?.then((query) => ({ ...statement, ...only(query.text), ...query, definitions: "" }));
   }
 
   /** Announces the warning of a partial listing in the result, because no client would otherwise ask for it. */
@@ -399,7 +419,13 @@ export class ClientSession implements ServerFacts {
     if (translated!.parameterCount !== values.length) {
       throw new MysqlFailure(1210, "HY000", "Incorrect arguments to EXECUTE");
     }
-    return await this.run(toStatement(translated!), values, format, signal);
+    return await this.run(
+      toStatement(translated!),
+      () => toStatement(script.again()),
+      values,
+      format,
+      signal,
+    );
   }
 
   /** Applies the assignments in order, because each may use the values set before it. */
@@ -496,7 +522,7 @@ export class ClientSession implements ServerFacts {
   ): Promise<Done> {
     const session = this.transactions.sessionFor(statement.database);
     const isInside = session.transaction.isBegun;
-    await session.run(isInside ? SAVEPOINT : BEGIN, [], undefined, { endsInRequest: true });
+    await session.run(isInside ? SAVEPOINT : BEGIN, [], undefined, { endsInRequest: () => true });
     let [changes, insertId]: [number | bigint, number | bigint] = [0, 0];
     let generated: number | bigint | undefined;
     try {
@@ -541,8 +567,12 @@ export class ClientSession implements ServerFacts {
     const options = { format, queryTimeoutMs: this.#queryTimeoutMs };
     statement.ownText?.report(this.#deps.node, database, statement.text);
     const values = bind(statement.sources);
+    // A snapshot may be older than the definitions, which the next translation would not change.
+    const seesLatest = !session.transaction.isBegun || session.holdsLock || statement.locking !== undefined ||
+      session.isolation === "read_committed";
+    const text = withTypes(statement, seesLatest);
     const run = (session: Session, own: RunOptions = options) =>
-      session.run(toSqlite(statement, withTypes(statement)), values, signal, own);
+      session.run(toSqlite(statement, text), values, signal, own);
     const rethrow = (error: unknown): never => {
       const hasOwnLimit = kind === "read" && options.queryTimeoutMs !== undefined;
       throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;

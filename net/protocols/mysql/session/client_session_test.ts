@@ -44,7 +44,8 @@ Deno.test("a transaction's short query returns synchronously, and still checks t
       const statement = await cluster.finish(
         session.knownTables.withTables(() => prepared.translate(values)),
       );
-      return () => session.run(statement, values, "mysql_prepared", new AbortController().signal);
+      return () =>
+        session.run(statement, () => statement, values, "mysql_prepared", new AbortController().signal);
     };
     const [begin, query] = [await prepare("BEGIN"), await prepare("SELECT v FROM t WHERE id = ?", 1)];
     await cluster.finish(begin());

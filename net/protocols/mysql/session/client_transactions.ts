@@ -1,4 +1,3 @@
-import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
 import { isWritingPragma } from "../../../../core/sql_text/pragma.ts";
 import { TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
@@ -35,7 +34,7 @@ import { DATABASE_DEFAULT } from "./default_database.ts";
 import { OtherReads } from "./other_reads.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
-import { withinWait, type WriterWait } from "./writer_wait.ts";
+import { asNoWaitFailure, withinWait, type WriterWait } from "./writer_wait.ts";
 import { TimeoutSetting } from "../../../server/sessions/timeout_setting.ts";
 
 const TIMEOUT = "walraft_statement_timeout";
@@ -66,6 +65,8 @@ export class ClientTransactions {
   readonly temporaryNames: Map<string, TemporaryNames> = new Map([[DATABASE_DEFAULT, new TemporaryNames()]]);
   /** Whether the current command has committed, which its error must then mention. `Commands` resets this. */
   hasCommitted = false;
+  /** See `RunOptions.endsInRequest`. `Commands` sets this while it runs several statements. */
+  endsInRequest: (() => boolean) | undefined;
   readonly #timeout: TimeoutSetting;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
@@ -291,7 +292,7 @@ export class ClientTransactions {
     // A serializable transaction does not defer savepoints. Taking the write lock early prevents later
     // conflicts.
     this.#savepoints = isolation === "serializable" ? undefined : new DeferredSavepoints();
-    await this.#beginIn(this.#database, this.session, isReadOnly, isolation);
+    await this.#beginIn(this.#database, this.session, isReadOnly, isolation, this.endsInRequest);
   }
 
   async #beginIn(
@@ -299,10 +300,11 @@ export class ClientTransactions {
     session: Session,
     isReadOnly: boolean,
     isolation: Isolation,
+    endsInRequest?: () => boolean,
   ): Promise<void> {
     isReadOnly ||= !this.#mayWrite(database) && !mayCallSome(this.#deps.principal, database);
     // The isolation level makes no difference in a locked database, because no other client can change it.
-    const options = this.#tables.get(database) === undefined ? { isolation } : {};
+    const options = this.#tables.get(database) === undefined ? { isolation, endsInRequest } : {};
     this.#otherReads.noteBegin(database);
     await session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, [], undefined, options);
   }
@@ -338,17 +340,13 @@ export class ClientTransactions {
     }
     if (!this.#isAutocommit && !this.session.transaction.isBegun) await this.#begin();
     const session = this.sessionFor(database);
-    // These options promise that no other transaction has the rows, which only the real lock can ensure.
-    const isRowLock = waitSeconds === undefined && skipsLocked !== true;
+    // Only the real lock has a time limit for each statement, and keeps two readers from finding the same row.
+    const isRowLock = !waitSeconds && skipsLocked !== true;
     try {
       await this.#waitFor((wait) => session.lock({ ...wait, isRowLock }), database, waitSeconds, signal);
       this.#wantsLock = true;
     } catch (error) {
-      const isTimeout = error instanceof NodeError ? error.code === "timeout" : error instanceof MysqlFailure;
-      if (waitSeconds !== 0 || !isTimeout) throw error;
-      const message =
-        "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
-      throw new MysqlFailure(3572, "HY000", message);
+      throw waitSeconds === 0 ? asNoWaitFailure(error) : error;
     }
   }
 
@@ -485,6 +483,7 @@ export class ClientTransactions {
       format: "mysql",
       responses: memory.responses,
       calls: memory.calls,
+      retries: memory.expectedRetries.of(() => `mysql ${this.#deps.principal.id} ${database}`),
       compatibility: this.#deps.compatibility,
       mayBeMissing: this.#mayBeMissing(database),
       activityId: this.activityId,

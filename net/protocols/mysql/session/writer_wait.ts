@@ -52,6 +52,15 @@ export async function withinWait<Response>(
   }
 }
 
+/** Returns MySQL's error for NOWAIT in place of a timeout, and any other error unchanged. */
+export function asNoWaitFailure(error: unknown): unknown {
+  const isTimeout = error instanceof MysqlFailure
+    ? error.number === 1205
+    : error instanceof NodeError && error.code === "timeout";
+  const message = "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
+  return isTimeout ? new MysqlFailure(3572, "HY000", message) : error;
+}
+
 /** @returns the delay before the next check, or 0 if the wait timed out and the statement was canceled */
 async function endWait({ node, database, activityId, timeMs }: WriterWait): Promise<Milliseconds> {
   try {

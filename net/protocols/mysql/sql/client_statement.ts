@@ -20,19 +20,29 @@ export const RELEASE = only("RELEASE several_statements");
 const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: "" };
 
 /** A prepared statement gets the same string on every run. The statement caches would have to hash a new one. */
-const TYPED = new WeakMap<ClientStatement["tables"], { readonly text: string; readonly typed: string }>();
+const TYPED = new WeakMap<
+  ClientStatement["tables"],
+  Record<"text" | "definitions" | "typed" | "marked", string>
+>();
 
-/** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
-export function withTypes({ text, tables }: ClientStatement): string {
-  const known = TYPED.get(tables);
-  if (known?.text === text) return known.typed;
-  const { types } = tables;
-  if (types === "") return text;
-  const typed = text.startsWith("SELECT ")
-    ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
-    : text.replace(/^WITH /, `WITH /*${types}*/ `);
-  TYPED.set(tables, { text, typed });
-  return typed;
+/**
+ * Embeds the types of the result expressions in a SQL comment, which the result writer later reads.
+ * @param isMarked whether the query must fail if its tables have changed
+ */
+export function withTypes({ text, tables, definitions }: ClientStatement, isMarked = false): string {
+  let known = TYPED.get(tables);
+  if (known?.text !== text || known.definitions !== definitions) {
+    const { types } = tables;
+    const typed = types === ""
+      ? text
+      : text.startsWith("SELECT ")
+      ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
+      : text.replace(/^WITH /, `WITH /*${types}*/ `);
+    // Without the semicolon, the comment could become part of a column's name.
+    const marked = definitions === "" ? typed : `${typed};${definitions}`;
+    TYPED.set(tables, known = { text, definitions, typed, marked });
+  }
+  return isMarked ? known.marked : known.typed;
 }
 
 /** Requests result columns whose types depend only on their values, and a REGEXP that ignores case. */
@@ -42,9 +52,12 @@ function withoutTypes(text: string): string {
     : text;
 }
 
-/** Requests MySQL's trigger rules for the SQL of a write. */
-export function withTriggerRules({ write, command, isSqliteDialect }: ClientStatement, text: string): string {
-  return isSqliteDialect || (write === undefined && command !== "TRUNCATE") ? text : MYSQL_RULES + text;
+/** Requests MySQL's trigger rules for the SQL of a write, and a check of its tables. */
+export function withTriggerRules(statement: ClientStatement, text: string): string {
+  const { write, command, isSqliteDialect, definitions } = statement;
+  return isSqliteDialect || (write === undefined && command !== "TRUNCATE")
+    ? text
+    : MYSQL_RULES + definitions + text;
 }
 
 /** Returns the statement that a session runs for `sql`, which is a variant of the statement's text. */

@@ -1,4 +1,5 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
+import type { StatementText } from "../../../../core/sql_text/statements.ts";
 import { type MysqlType, typeOfValue } from "../values/types.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { KeptStringsNeeded } from "./expressions/parameter_typing.ts";
@@ -24,6 +25,17 @@ export function preparedScript(name: string, facts: ServerFacts, values: readonl
   return new Script(toBinary(text), own, values.map(typeOfValue));
 }
 
+/** These words make any statement a write or a locking read. */
+const LOCKS = /^(?:UPDATE|DELETE|SHARE)$/;
+
+function kindOf(words: readonly string[]): StatementText["kind"] {
+  if (words[0] === "COMMIT") return "commit";
+  if (words[0] === "ROLLBACK" && !words.includes("TO")) return "rollback";
+  const writes = /^(?:INSERT|REPLACE|CALL)$/.test(words[0] ?? "") ||
+    words.some((word) => LOCKS.test(word));
+  return writes ? "write" : "read";
+}
+
 /** Translates a client's statements one at a time, so that each sees the effects of earlier ones, such as USE. */
 export class Script {
   readonly #tokens: MysqlTokens;
@@ -31,6 +43,8 @@ export class Script {
   readonly #parameterTypes: readonly MysqlType[] | undefined;
   /** A statement that has been read but not yet translated. */
   #statement: Statement | undefined;
+  #last: Statement | undefined;
+  readonly #text: string;
 
   /**
    * @param text a binary string with one character per byte
@@ -38,6 +52,7 @@ export class Script {
    */
   constructor(text: string, facts: ServerFacts, parameterTypes?: readonly MysqlType[]) {
     this.#tokens = new MysqlTokens(text);
+    this.#text = text;
     this.#facts = facts;
     this.#parameterTypes = parameterTypes;
   }
@@ -55,8 +70,30 @@ export class Script {
     if (this.#statement === undefined && !this.hasNext) return undefined;
     this.#statement ??= readStatement(this.#tokens, this.#parameterTypes !== undefined);
     const translated = this.#translate(this.#statement);
-    this.#statement = undefined;
+    [this.#last, this.#statement] = [this.#statement, undefined];
     return translated;
+  }
+
+  /** Translates the latest statement again. */
+  again(): Translated {
+    return this.#translate(this.#last!);
+  }
+
+  /** Yields the kinds of the remaining statements without translating them. A locking read counts as a write. */
+  *rest(): Generator<Pick<StatementText, "kind" | "keyword">> {
+    const tokens = new MysqlTokens(this.#text.slice(this.#tokens.peek()?.start ?? Infinity));
+    try {
+      while (tokens.peek() !== undefined) {
+        const words: string[] = [];
+        for (let token = tokens.next(); token !== undefined && token.word !== ";"; token = tokens.next()) {
+          if (words.length < 3 || LOCKS.test(token.word)) words.push(token.word);
+        }
+        yield { kind: kindOf(words), keyword: words[0] ?? "" };
+      }
+    } catch (error) {
+      // The script fails when it reaches this statement.
+      if (!(error instanceof MysqlFailure)) throw error;
+    }
   }
 
   #translate(statement: Statement): Translated {

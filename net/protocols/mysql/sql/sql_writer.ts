@@ -35,7 +35,7 @@ import type { NewRows, RowWrite } from "./row_write.ts";
 import { serverTable } from "./server_tables.ts";
 import { appliesSettings, type EffectiveMode } from "./setting_effects.ts";
 import { isSameLiteral, sqliteText } from "./sqlite_dialect/text.ts";
-import { NO_TABLE, type TableFacts, TableNeeded } from "./table_facts.ts";
+import { NO_TABLE, type TableFacts, TableNeeded, type UsedTable } from "./table_facts.ts";
 
 /** The server and connection state that a statement can read. */
 export interface ServerFacts {
@@ -137,6 +137,7 @@ export class SqlWriter implements Context {
   hiddenTable: string | undefined;
   readonly emptied: string[] = [];
   readonly warnings: Warning[] = [];
+  readonly usedTables: UsedTable[] = [];
   isDefinition = false;
   isFilter = false;
   isWrite = false;
@@ -295,6 +296,7 @@ export class SqlWriter implements Context {
     if (serverTable(database, table) !== undefined) return NO_TABLE;
     const facts = this.facts.table(database, table);
     if (facts === undefined) throw new TableNeeded(database, table);
+    this.usedTables.push({ database, table, facts });
     return facts;
   }
 

@@ -1,4 +1,5 @@
 /** What the translator knows about an existing table. */
+import { definitionDigest } from "../../../../core/sql/definition_mark.ts";
 import type { MysqlType } from "../values/types.ts";
 import type { KeyExpression } from "./definition/key_expressions.ts";
 import type { SourceColumn } from "./expressions/scope.ts";
@@ -67,6 +68,21 @@ export interface TableFacts {
   }[];
   /** The foreign keys of other tables that prevent changing a referenced key. */
   readonly keyRestrictions?: TableFacts["restrictions"];
+}
+
+/** A definition that a translation depends on. */
+export interface UsedTable {
+  readonly database: string;
+  readonly table: string;
+  readonly facts: TableFacts;
+}
+
+const DIGESTS = new WeakMap<TableFacts, string>();
+
+/** See `definitionDigest`. */
+export function digestOf(facts: TableFacts): string {
+  if (!DIGESTS.has(facts)) DIGESTS.set(facts, definitionDigest(facts.schema.map(({ sql }) => sql)));
+  return DIGESTS.get(facts)!;
 }
 
 export interface UniqueKey {

@@ -3,6 +3,7 @@
  * statement, and `expressions/` writes the expressions. Other statements are left for SQLite to accept or
  * reject.
  */
+import { definitionMark } from "../../../../core/sql/definition_mark.ts";
 import { createsTemporary } from "../../../../core/sql_text/temporary_names.ts";
 import { syntaxFailure, unsupported } from "../failure.ts";
 import { type Action, sessionAction } from "./actions.ts";
@@ -37,6 +38,7 @@ import type { QueryTables } from "./query_tables.ts";
 import { requireSupportedSettings } from "./setting_effects.ts";
 import type { Overrides } from "./settings.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
+import { digestOf } from "./table_facts.ts";
 import type { MysqlType } from "../values/types.ts";
 import { passesThrough, sqliteStatement } from "./sqlite_dialect/text.ts";
 import type { Warning } from "../values/assignment.ts";
@@ -68,6 +70,8 @@ export interface Translated extends SqliteStatement {
   /** Whether the statement references tables outside `information_schema`. */
   readonly namesTables: boolean;
   readonly tables: QueryTables;
+  /** The `definitionMark` of the tables that a query or a write of rows was translated for. */
+  readonly definitions: string;
   /** Warnings from translation, such as for a literal that was changed to fit its column. */
   readonly warnings: readonly Warning[];
   /** The number of parameters that the client must supply. */
@@ -133,6 +137,7 @@ const ACTIONS: ReadonlyMap<string, Action> = new Map<string, Action>([
     [word, { kind: "query" }] as const
   ),
 ]);
+const USES_ROWS = /^(?:|SELECT|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 const EXPLAINED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 
 /**
@@ -175,6 +180,7 @@ export function translate(
     database: writer.database,
     namesTables: writer.namesTables,
     tables: writer.tables,
+    definitions: USES_ROWS.test(command) && !writer.isSqliteDialect ? definitionsOf(writer) : "",
     warnings: writer.warnings,
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),
@@ -202,6 +208,14 @@ function written(
     if (!needsLocalTimes()) throw error;
   }
   return needsLocalTimes() ? written(create, create("forbidden")) : writer;
+}
+
+/** Only its own client can change a temporary table. */
+function definitionsOf({ usedTables, facts, database = facts.database }: SqlWriter): string {
+  const permanent = usedTables.filter((each) =>
+    each.database === database && !facts.isTemporary?.(database, each.table)
+  );
+  return definitionMark(new Map(permanent.map((each) => [each.table, digestOf(each.facts)])));
 }
 
 /** @throws MysqlFailure if a change to a temporary table is not supported */

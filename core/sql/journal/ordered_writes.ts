@@ -1,0 +1,93 @@
+import { NodeError } from "../../base/errors.ts";
+import { insertOf } from "../../sql_text/insert_statement.ts";
+import { ResultCode, SqliteError } from "../engine.ts";
+import type { SqlSession } from "../sql_session.ts";
+import type { Statement } from "../values.ts";
+import { type JournalEntry, SQLITE_BUSY_SNAPSHOT } from "./journal_entry.ts";
+import type { ReservedRowids } from "./reserved_rowids.ts";
+import type { RowidTable } from "./rowid_rewriter.ts";
+import { TouchedTables } from "./touched_tables.ts";
+import type { WriteOrder } from "./write_order.ts";
+
+/**
+ * Concurrent transactions commit rowids and times out of order. A write that reads rows by that order takes the write
+ * lock, where this class makes sure that its own transaction's rows are the latest, and remain so.
+ */
+export class OrderedWrites {
+  readonly #rowids: ReservedRowids;
+  readonly #tables: TouchedTables;
+  /** The tables for which the transaction had reservations, by name. */
+  readonly #numbered = new Map<string, RowidTable>();
+  /** The tables in which another transaction has committed a later rowid than this one's. */
+  readonly #lateRowids = new Set<string>();
+  /** The columns that may have later times than this transaction stored. See `WriteOrder`. */
+  readonly #lateTimes = new Set<string>();
+
+  constructor(session: SqlSession, rowids: ReservedRowids) {
+    this.#rowids = rowids;
+    this.#tables = new TouchedTables(session);
+  }
+
+  forgetSchema(): void {
+    this.#tables.forget();
+  }
+
+  beginTransaction(): void {
+    if (this.#numbered.size > 0) this.#numbered.clear();
+    if (this.#lateRowids.size > 0) this.#lateRowids.clear();
+    if (this.#lateTimes.size > 0) this.#lateTimes.clear();
+  }
+
+  /** Must be called before an entry is replayed in a transaction that then continues under the lock. */
+  beforeReplay(entry: JournalEntry): void {
+    const table = this.#rowids.sourceOf(entry) === "reservation" ? this.#rowids.tableOf(entry) : undefined;
+    let isLate = entry.recorded.isLate === true;
+    if (table !== undefined && entry.rowids!.isExact) {
+      this.#numbered.set(table.name, table);
+      // An insert gets its time together with its rowids, so these show whether a later time has committed.
+      isLate = this.#rowids.largestRowid(table.name) >= entry.rowids!.first + insertOf(entry.sql)!.rowCount;
+      if (isLate) this.#lateRowids.add(table.name);
+    }
+    if (!isLate || entry.recorded.usesTime !== true) return;
+    for (const name of this.#tables.orderOf(entry.sql).assigned) this.#lateTimes.add(name);
+  }
+
+  /**
+   * Must be called before any statement that was not rehearsed.
+   * @throws NodeError transaction_conflict, after which the transaction must be rolled back
+   */
+  beforeStatement(statement: Statement): void {
+    const own = this.#rowids.tableOf(statement);
+    if (own !== undefined) this.#numbered.set(own.name, own);
+    if (this.#numbered.size === 0 && this.#lateTimes.size === 0) return;
+    const { columns = [], byRowid = [] } = this.#orderOf(statement.sql) ?? {};
+    const late = byRowid.find((name) => this.#lateRowids.has(name)) ??
+      columns.find((name) => this.#lateTimes.has(name))?.replace(/\.[^.]*$/, "");
+    if (late !== undefined) throw overtaken(late);
+    for (const table of byRowid.flatMap((name) => this.#numbered.get(name) ?? [])) {
+      // A row that commits later with an earlier rowid would seem to have been skipped.
+      this.#rowids.closeGaps(table, table === own ? statement : { ...statement, rowids: undefined });
+    }
+  }
+
+  #orderOf(sql: string): WriteOrder | undefined {
+    try {
+      return this.#tables.mayOrder(sql) ? this.#tables.orderOf(sql) : undefined;
+    } catch (error) {
+      // The statement fails in the same way, with an error that refers to its own text.
+      if (error instanceof SqliteError && error.primaryCode === ResultCode.error) {
+        return undefined;
+      }
+      throw error;
+    }
+  }
+}
+
+function overtaken(table: string): NodeError {
+  return new NodeError(
+    "transaction_conflict",
+    `Transaction rolled back: the statement depends on the order of the rows in ${table}, and another transaction ` +
+      "has committed later IDs or times; retry the whole transaction, or use BEGIN IMMEDIATE to take the write lock first",
+    { sqlite_code: SQLITE_BUSY_SNAPSHOT },
+  );
+}

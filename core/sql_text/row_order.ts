@@ -1,0 +1,42 @@
+/** Recognizes SQL whose effect can depend on the order of rowids or times. */
+import { foldCase, nameOf, tokensOf } from "./sql_tokens.ts";
+
+const MAY_ORDER = /[<>]|\b(?:ORDER|MIN|MAX|BETWEEN)\b/i;
+/**
+ * Matches at a token that sorts or compares. It skips `<>`, the JSON operators, a comparison with zero, and the range
+ * check that the MySQL translator adds to arithmetic.
+ */
+const ORDERS = /(?:<(?!>)|(?<![<>-])>)(?!=?\s*0(?![\w.]))|(?:ORDER|MIN|MAX|(?<!NOT )BETWEEN)\b/iy;
+const TIME = /^(?:current_(?:time|date|timestamp)|unixepoch|julianday|strftime|datetime|date|time)$/i;
+const ENDS_VALUE = /^(?:[,;]|set|where|from|returning)$/i;
+const IS_NULL = /\s*(?:IS\s+NULL|ISNULL)\b/iy;
+
+/** A quick test for `ordersRows`, which also matches strings and comments. */
+export function mayOrderRows(sql: string): boolean {
+  return MAY_ORDER.test(sql);
+}
+
+/** Whether the SQL sorts, or compares for more than equality. Otherwise, the order of IDs and times cannot matter. */
+export function ordersRows(sql: string): boolean {
+  return mayOrderRows(sql) && tokensOf(sql).some(({ start }) => {
+    ORDERS.lastIndex = start;
+    return ORDERS.test(sql);
+  });
+}
+
+/** Returns the names, in lowercase, that are assigned a time function's result, and those that are tested for NULL. */
+export function timeColumnsOf(sql: string): Record<"stamped" | "nullTested", ReadonlySet<string>> {
+  const [stamped, nullTested] = [new Set<string>(), new Set<string>()];
+  let previous = "";
+  let assignment: { readonly name: string; readonly depth: number } | undefined;
+  for (const token of tokensOf(sql)) {
+    const { text, depth, end } = token;
+    if (depth <= (assignment?.depth ?? -1) && ENDS_VALUE.test(text)) assignment = undefined;
+    else if (text === "=") assignment ??= { name: previous, depth };
+    else if (assignment !== undefined && TIME.test(text)) stamped.add(assignment.name);
+    previous = foldCase(nameOf(token));
+    IS_NULL.lastIndex = end;
+    if (IS_NULL.test(sql)) nullTested.add(previous);
+  }
+  return { stamped, nullTested };
+}

@@ -1,0 +1,32 @@
+import { andThen, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import { CHANGED_DEFINITION } from "../../../../core/sql/definition_mark.ts";
+import { MysqlFailure } from "../failure.ts";
+import type { ClientStatement } from "../sql/client_statement.ts";
+import type { KnownTables } from "./known_tables.ts";
+
+/** Each further translation needs another schema change to overtake the statement. */
+const TRANSLATIONS_MAX = 10;
+
+/** Runs a statement, and translates it again whenever SQLite has another definition of one of its tables. */
+export function withCurrentTables<T>(
+  tables: KnownTables,
+  statement: ClientStatement,
+  translate: () => ClientStatement,
+  run: (statement: ClientStatement) => MaybePromise<T>,
+  count = 1,
+): MaybePromise<T> {
+  return catching(() => run(statement), (error) => {
+    const isChanged = error instanceof NodeError && error.message.endsWith(CHANGED_DEFINITION);
+    if (!isChanged || statement.definitions === "") throw error;
+    if (count === TRANSLATIONS_MAX) {
+      throw new MysqlFailure(1412, "HY000", "Table definition has changed, please retry transaction");
+    }
+    tables.forget();
+    return andThen(tables.withTables(translate), (next) => {
+      // The committed definitions are the same, so the statement sees its own transaction's change or an old snapshot.
+      const usable = next.definitions === statement.definitions ? { ...next, definitions: "" } : next;
+      return withCurrentTables(tables, usable, translate, run, count + 1);
+    });
+  });
+}

@@ -28,7 +28,10 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/cluster\/(export_load|jobs_command|tables)_test\.ts$/, CI_SHARING],
   [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],
   [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "full", runs: "alone" }],
-  [/^tests\/(archive|build|clients|cluster|embedded|grpsqlite|mysql\/differential)\/.*_test\.ts$/, CI],
+  [
+    /^tests\/(archive|build|clients|cluster|embedded|grpsqlite|isolation|mysql\/differential)\/.*_test\.ts$/,
+    CI,
+  ],
   [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
   [/^tests\/releases\/behavior_test\.ts$/, CI],
   [/^tests\/scripts\/rebuild_outcomes_test\.ts$/, CI_TOGETHER],

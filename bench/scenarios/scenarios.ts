@@ -2,6 +2,7 @@
 import { run as checkout } from "./checkout_bench.ts";
 import { run as fleet } from "./fleet_bench.ts";
 import { run as csvImport } from "./import_bench.ts";
+import { run as journal } from "./journal_bench.ts";
 import { run as link } from "./link_bench.ts";
 import { run as live } from "./live_bench.ts";
 import { run as regions } from "./regions_bench.ts";
@@ -33,6 +34,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "bytes", title: "Bytes in procedures", run: bytes },
   { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
   { name: "checkout", title: "Concurrent transactions", run: checkout },
+  { name: "journal", title: "CPU time of long concurrent transactions", run: journal },
   { name: "scans", title: "Full-text queries and table scans", run: scans },
   { name: "vectors", title: "Vector search", run: vectors },
   { name: "live", title: "Live queries", run: live },

@@ -118,6 +118,7 @@ Deno.test("an index serves the first rows and the extremes, and returns what a s
           "SELECT * FROM $ ORDER BY k LIMIT ? OFFSET 2",
           "SELECT id, k AS name FROM $ x WHERE x.k > ? ORDER BY name, id DESC LIMIT ?",
           "SELECT id FROM $ WHERE type = 1 AND ? >= k ORDER BY k DESC, id LIMIT ?",
+          "SELECT (SELECT b.id FROM $ b WHERE a.k > ? ORDER BY b.k, b.id LIMIT 1) FROM $ a WHERE id < 9 ORDER BY id",
           "SELECT LOWER((SELECT MAX(k) FROM $ WHERE k BETWEEN ? AND ?))",
         ]
       ) {
@@ -125,7 +126,7 @@ Deno.test("an index serves the first rows and the extremes, and returns what a s
           const values = [...form.matchAll(/(LIMIT )?\?/g)].map(([, limit]) =>
             limit ? BigInt(random.integer(0, 40)) : newKey()
           );
-          const [indexed, sorted] = [form.replace("$", "t"), form.replace("$", "plain")];
+          const [indexed, sorted] = [form.replaceAll("$", "t"), form.replaceAll("$", "plain")];
           const expected = await client.execute(sorted, values);
           ok("rows" in expected);
           const actual = await client.execute(indexed, values);

@@ -23,6 +23,9 @@ Deno.test("table sizes and row counts are numbers", async () => {
     const sizes = (rows: readonly (readonly unknown[])[], name: number, first: number) =>
       rows.map((row) => [row[name], ...row.slice(first, first + 6)]);
     deepStrictEqual(sizes(await client.rows("SHOW TABLE STATUS"), 0, 4), expected);
+    for (const filter of ["LIKE 'l_rge'", "WHERE Name = 'large'", "WHERE Name = 'x' OR Name = 'large'"]) {
+      deepStrictEqual(sizes(await client.rows(`SHOW TABLE STATUS ${filter}`), 0, 4), [expected[1]]);
+    }
     deepStrictEqual(
       sizes(await client.rows("SELECT * FROM information_schema.TABLES ORDER BY 3"), 2, 7),
       expected,

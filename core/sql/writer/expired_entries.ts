@@ -36,13 +36,14 @@ export class ExpiredEntries {
     return isDone && !wal.hasSpilledCommit;
   }
 
-  /** @throws NodeError */
-  removeInTransaction(): void {
+  /** Returns false if the removal failed, in which case the transaction must be rolled back. */
+  removeInTransaction(): boolean {
     const { connection } = this.#session;
-    this.#session.guard(() => {
+    return this.#attempt(() => {
       const changes = connection.changes();
       removeExpired(this.#tables);
       connection.setChanges(changes);
+      return true;
     });
   }
 

@@ -416,11 +416,12 @@ export class WriterSession {
     const { pageCount, pageCountMax } = this.#files.wal;
     const makesRoom = 2 * pageCount > pageCountMax && this.#expired.exist();
     if (makesRoom && this.#stopsAtPages) throw new Error("An executor must remove the expired cache entries");
-    const begin = (): void => {
-      this.#session.guard(() => this.#runner.begin(client));
-      if (makesRoom) this.#expired.removeInTransaction();
-    };
+    const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();
+    if (makesRoom && !this.#expired.removeInTransaction()) {
+      this.rollBackTransaction();
+      begin();
+    }
     // Rebuild the indexes inside the transaction, so that a rollback undoes the rebuild too. A separately
     // committed rebuild would survive the rollback, but its pages would never reach the Raft log.
     if (this.#reindexIfOutdated()) return;

@@ -47,6 +47,8 @@ interface SchemaBrowserOptions {
 
 /** Matches a query that may select a size, by name or with `*`. */
 const ASKS_FOR_SIZES = /TABLE_ROWS|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*/i;
+/** Matches the name or pattern in SHOW TABLE STATUS, which some tools run for each table. */
+const STATUS_FILTER = /\) WHERE\s+`?Name`?\s*(?:=|LIKE)\s*'([^']*)'(?: ESCAPE '\\')?$/i;
 const LISTS_DATABASES = /\bSCHEMATA\b/i;
 const MAY_MATCH_SEVERAL = /\b(?:OR|(?:SCHEMA|SCHEMA_NAME)`?\s+(?:NOT|IN|LIKE))\b/i;
 
@@ -94,7 +96,11 @@ export class SchemaBrowser {
         show.database,
         client,
         databases,
-        { schema: show.isTemporary ? "temp" : "main", hasSizes: show.text.includes("TABLE_ROWS") },
+        {
+          schema: show.isTemporary ? "temp" : "main",
+          hasSizes: show.text.includes("TABLE_ROWS"),
+          only: STATUS_FILTER.exec(show.text)?.[1],
+        },
       );
       return LISTS_DATABASES.test(show.text) ? await this.#warnInFleet(query) : query;
     }

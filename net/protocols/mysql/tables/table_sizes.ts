@@ -21,11 +21,11 @@ const TABLES =
     (SELECT json_group_array(json_array(c.name, (SELECT count(*) FROM pragma_index_list(l.name) i,
         pragma_index_info(i.name) k WHERE i.origin <> 'pk' AND k.cid = c.cid)))
       FROM pragma_table_info(l.name) c WHERE c.cid < ${COLUMNS_MAX})
-  FROM pragma_table_list l WHERE l.schema = 'main' AND l.type = 'table' AND l.name = coalesce(?1, l.name) COLLATE NOCASE
+  FROM pragma_table_list l WHERE l.schema = 'main' AND l.type = 'table' AND (?1 IS NULL OR l.name = ?1 OR l.name LIKE ?1 ESCAPE '\\')
     AND l.name NOT GLOB 'sqlite_*' AND l.name NOT GLOB 'walraft_*'`;
 
 /**
- * @param only the only table that is needed, if any
+ * @param only a name or LIKE pattern, if not all tables are needed
  * @returns the sizes by `t` and the hexadecimal table name, which needs no quotes in a JSON path
  */
 export async function tableSizes(

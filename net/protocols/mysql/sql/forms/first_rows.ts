@@ -6,7 +6,7 @@
 import { PREFIX } from "../../functions/mysql_functions.ts";
 import { BOOLEAN, TEXT, type TextType } from "../../values/types.ts";
 import { sortKey } from "../expressions/comparisons.ts";
-import { asCondition, compile, operation } from "../expressions/compiler.ts";
+import type * as expressions from "../expressions/compiler.ts";
 import { textTypeOf } from "../expressions/conversions.ts";
 import { added, hasRules05, isGiven, Level, operand, type Value } from "../expressions/value.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
@@ -26,6 +26,9 @@ export interface FirstRows {
   readonly limit: string | undefined;
 }
 
+/** The caller passes these functions, because importing them would enlarge the translator's import cycle. */
+type Compiler = Pick<typeof expressions, "asCondition" | "compile" | "operation">;
+
 /** The terms of a WHERE clause. */
 interface Terms {
   /** All terms, without the additions that let a range use an index. */
@@ -41,7 +44,11 @@ const LIMIT = /^ LIMIT ([^\s,-]+)(?:\s*(?:,|OFFSET)\s*([^\s,-]+))?$/i;
 const UNREPEATABLE = /rand|sleep|uuid_?\w*\(|SELECT /;
 
 /** Returns a condition that replaces WHERE, or undefined if no index can serve the order, or another index may be better. */
-export function firstRowsCondition(writer: SqlWriter, query: FirstRows): Value | undefined {
+export function firstRowsCondition(
+  writer: SqlWriter,
+  compiler: Compiler,
+  query: FirstRows,
+): Value | undefined {
   const { value: key } = query.keys[0]!;
   const { column, type } = key;
   const isServed = type.kind === "text" && type.collation === "insensitive" && type.members === undefined &&
@@ -52,7 +59,7 @@ export function firstRowsCondition(writer: SqlWriter, query: FirstRows): Value |
   const count = isServed ? countOf(query.limit) : undefined;
   const rowid = count && rowidOf(writer, query.from, key);
   if (!isServed || count === undefined || rowid === undefined) return undefined;
-  const terms = termsOf(writer, query.where, column);
+  const terms = termsOf(writer, compiler, query.where, column);
   if (terms === undefined) return undefined;
   const { all, equalities } = terms;
   const hasIndex = column.indexPrefixes!.some((names) =>
@@ -81,7 +88,8 @@ function countOf(limit: string | undefined): string | undefined {
 function rowidOf(writer: SqlWriter, from: readonly Token[], key: Value): string | undefined {
   const [source, other] = writer.scope.sources;
   if (other !== undefined || source?.keys === undefined || source.columns!.has("_rowid_")) return undefined;
-  if (!source.columns!.values().some(({ column }) => column === key.column)) return undefined;
+  // An enclosing query may read the same table.
+  if ((key.source ?? source) !== source) return undefined;
   const [{ database = writer.viewDatabase, table }] = tablesOf(from) as [ReturnType<typeof tablesOf>[number]];
   return table.kind !== "group" && writer.tableFacts({ database, table }).hasRowid
     ? `${source.alias}._rowid_`
@@ -93,14 +101,20 @@ function conjunctsOf(node: Expression): readonly Expression[] {
 }
 
 /** Returns undefined if a term other than a bound or a simple equality can use an index. */
-function termsOf(writer: SqlWriter, where: readonly Token[] | undefined, column: Column): Terms | undefined {
+function termsOf(
+  writer: SqlWriter,
+  compiler: Compiler,
+  where: readonly Token[] | undefined,
+  column: Column,
+): Terms | undefined {
+  const { asCondition, compile } = compiler;
   const terms: Terms = { all: [], equalities: new Map() };
   const { scope, warnings, isFilter } = writer;
   // The terms have been translated once already.
   const [warningCount, hadIndexedFilter] = [warnings.length, scope.hasIndexedFilter];
   writer.isFilter = true;
   const isSupported = (where === undefined ? [] : conjunctsOf(writer.parser.whole(where))).every((node) => {
-    if (addBound(writer, node, column, terms)) return true;
+    if (addBound(writer, compiler, node, column, terms)) return true;
     scope.hasIndexedFilter = false;
     const sql = operand(asCondition(writer, compile(writer, node)), Level.and);
     terms.all.push(sql);
@@ -119,10 +133,16 @@ function termsOf(writer: SqlWriter, where: readonly Token[] | undefined, column:
 }
 
 /** Adds a term that compares the column with literals or parameters in its own order. Returns false for any other term. */
-function addBound(writer: SqlWriter, node: Expression, column: Column, terms: Terms): boolean {
+function addBound(
+  writer: SqlWriter,
+  { compile, operation }: Compiler,
+  node: Expression,
+  column: Column,
+  terms: Terms,
+): boolean {
   if (node.kind !== "operator" || !/^(?:[<>]=?|BETWEEN)$/.test(node.name)) return false;
   const values = node.operands.map((each) => compile(writer, each));
-  const at = values.findIndex((value) => value.column === column);
+  const at = values.findIndex((value) => value.column === column && value.source === writer.scope.sources[0]);
   const bounds = values.toSpliced(at, 1);
   const { collation, order } = textTypeOf(values.map(({ type }) => type));
   const isBound = at >= 0 && (at === 0 || node.name !== "BETWEEN") &&

@@ -3,7 +3,7 @@ import { syntaxFailure, unsupported } from "../../failure.ts";
 import { BOOLEAN, hasAnyForm, UNKNOWN } from "../../values/types.ts";
 import { windowText } from "../calls/aggregates.ts";
 import { groupKey, sortKey, sortsAsItIs } from "../expressions/comparisons.ts";
-import { compile } from "../expressions/compiler.ts";
+import { asCondition, compile, operation } from "../expressions/compiler.ts";
 import { indexedCondition } from "../expressions/functional_keys.ts";
 import type { Scope } from "../expressions/scope.ts";
 import { infix, Level, operand, type Value } from "../expressions/value.ts";
@@ -118,7 +118,7 @@ function throughIndex(
   const [select, from, where, group, having] = inOrder(clauses);
   const keys = hasAggregate ? extremeKey(writer, select!.body) : ordering.values;
   if (keys === undefined || group || having || relevance || hasWord(select!.body, /^OVER$/)) return undefined;
-  return firstRowsCondition(writer, {
+  return firstRowsCondition(writer, { asCondition, compile, operation }, {
     from: from!.body,
     tables,
     where: where?.body,

@@ -1,8 +1,8 @@
 import { deepStrictEqual, equal, notEqual, ok } from "node:assert/strict";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import { TestAuthority } from "../../../../tests/support/certificates.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { selfSigned } from "../../../../tests/support/self_signed.ts";
 import { RequestLimits } from "./request_limits.ts";
 import { S3Store } from "./s3_store.ts";
 
@@ -19,7 +19,9 @@ class RetryingClock extends ManualClock {
 
 for (const stall of ["headers", "body"] as const) {
   Deno.test(`S3Store retries on a new HTTP/2 connection after a short wait for the ${stall}`, async () => {
-    const [clock, tls] = [new RetryingClock(), await selfSigned()];
+    using authority = await TestAuthority.create();
+    const [clock, files] = [new RetryingClock(), await authority.sign("store")];
+    const tls = { cert: await Deno.readTextFile(files.certificate), key: await Deno.readTextFile(files.key) };
     const [isStalled, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const ports: number[] = [];
     async function* firstHalf(): AsyncGenerator<Uint8Array> {
@@ -34,7 +36,11 @@ for (const stall of ["headers", "body"] as const) {
       isStalled.resolve();
       return await end.promise.then(() => new Response());
     });
-    const settings = { ...KEYS, endpoint: `https://127.0.0.1:${server.addr.port}`, authority: tls.cert };
+    const settings = {
+      ...KEYS,
+      endpoint: `https://127.0.0.1:${server.addr.port}`,
+      authority: authority.text,
+    };
     const reading = new S3Store("bucket", "", () => settings, { clock, random: new SeededRandom(1) }).get(
       "a",
     );

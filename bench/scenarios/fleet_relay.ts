@@ -74,7 +74,6 @@ export async function relayRows({ smoke }: ScenarioOptions): Promise<ScenarioRow
       const [relayed, direct] = [usedMs.a, usedMs.b].map((ms) => ms * 1_000 / count / (smoke ? 1 : ROUNDS));
       const title = `CPU time of all nodes per ${name} with ${connections} in flight, relayed against direct`;
       rows.push(relativeCpuRow(title, relayed!, direct!, 2));
-      console.error(`${title}: ${rows.at(-1)!.measured}`);
     }
   }
   return rows;

@@ -56,10 +56,10 @@ export function relayingNode(deps: RelayedCallsDeps, client: Pick<Principal, "cr
         () => node.describeDatabase(database),
         (to) => calls.send(to, "describe", { database }),
       ),
-    createDatabase: async (database, mustBeNew, timeoutMs) =>
+    createDatabase: async (database, mustBeNew, timeoutMs, key) =>
       await calls.run(
         database,
-        () => node.createDatabase(database, mustBeNew, timeoutMs),
+        () => node.createDatabase(database, mustBeNew, timeoutMs, key),
         (to) => calls.send(to, "create", { database, mustBeNew }, timeoutMs),
       ),
     activity: async (database) =>

@@ -104,18 +104,26 @@ export class CompatibilitySettings {
     name: Name,
   ): NonNullable<Compatibility[Name]> | undefined {
     const remote = this.remote?.get(database);
-    if (remote !== undefined) return remote[name] as Compatibility[Name] ?? undefined;
+    return remote === undefined
+      ? this.#own(database, name)
+      : remote[name] as Compatibility[Name] ?? undefined;
+  }
+
+  #own<Name extends keyof Compatibility>(
+    database: string,
+    name: Name,
+  ): NonNullable<Compatibility[Name]> | undefined {
     return this.#rows.get(database)?.[name] ?? this.#rows.get(ALL_DATABASES)?.[name] ??
       this.#unstored?.[name] as Compatibility[Name] ?? undefined;
   }
 
   /** Returns all settings of one of this cluster's databases, with the defaults applied. */
   async ownSettings(database: string): Promise<CompatibilityChange> {
-    await this.refresh(database);
+    await this.refresh();
     const all = { ...this.#unstored, ...this.#rows.get(ALL_DATABASES), ...this.#rows.get(database) };
     const names = Object.keys(all).filter((name) => name !== "database") as (keyof Compatibility)[];
-    const values = Object.fromEntries(names.map((name) => [name, this.get(database, name)]));
-    return { ...values, release: this.release(database) };
+    const values = Object.fromEntries(names.map((name) => [name, this.#own(database, name)]));
+    return { ...values, release: this.#own(database, "release") ?? this.release() };
   }
 
   /** Returns the release whose behavior applies, as of the last `refresh`. */

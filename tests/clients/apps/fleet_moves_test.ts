@@ -36,8 +36,11 @@ interface Connection {
   close(): void;
 }
 
-/** Matches the errors that promise that nothing was committed. Any other failure counts as an unknown outcome. */
-const NO_EFFECT = /no effect|nothing was (committed|logged)|run it again|ECONNREFUSED|Connection refused/;
+/**
+ * Matches walraft's promises that nothing was committed. Any other failure counts as an unknown outcome, even a
+ * refused connection, because Deno's `fetch` reconnects to resend a request whose connection broke.
+ */
+const NO_EFFECT = /no effect|nothing was (committed|logged)|run it again/;
 const insert = (id: string): string => `INSERT INTO t VALUES ('${id}')`;
 
 async function connectMysql(port: number): Promise<Connection> {
@@ -47,8 +50,13 @@ async function connectMysql(port: number): Promise<Connection> {
   return {
     async write(id, number) {
       if (number % 2 === 0) return await connection.execute("INSERT INTO t VALUES (?)", [id]);
-      for (const sql of ["BEGIN", "SELECT count(*) FROM t WHERE 0", insert(id), "COMMIT"]) {
-        await connection.query(sql);
+      try {
+        for (const sql of ["BEGIN", "SELECT count(*) FROM t WHERE 0", insert(id), "COMMIT"]) {
+          await connection.query(sql);
+        }
+      } catch (error) {
+        await connection.query("ROLLBACK").catch(() => {});
+        throw error;
       }
     },
     close: () => connection.destroy(),

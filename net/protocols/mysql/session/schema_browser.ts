@@ -136,7 +136,7 @@ export class SchemaBrowser {
     return isListing && !namesOwnDatabase ? await this.#warnInFleet(complete) : complete;
   }
 
-  /** Lists this cluster's databases, and those of `used` that another cluster of the fleet has. */
+  /** Lists this cluster's databases, plus each name in `used` that another cluster of the fleet has. */
   async #databases(used: readonly string[]): Promise<string[]> {
     const { node } = this.#options;
     const names = (await node.listDatabases("stale")).map(({ name }) => name);

@@ -200,5 +200,5 @@ Deno.test("ArchiveLease waits for every request, and for its cluster before it j
     await lease.standingOf("shop", headerOf("1", { clusterHash: 5 }));
     await lease.renew();
     await lease.release(WORK);
-  });
+  }, /^remove _walraft\/probes/);
 });

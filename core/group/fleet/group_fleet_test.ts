@@ -349,3 +349,14 @@ Deno.test("GroupFleet writes an attempt's settings in order, and never for a ses
     "slow",
   ]);
 });
+
+Deno.test("GroupFleet seals no database whose owner record names another cluster", async () => {
+  const { node, step } = await start();
+  node.filled("shop");
+  await node.addOwners(["b"]);
+  await rejects(step("seal", { ...await step("open", OPEN), round: 1 }), {
+    message: /record of database shop/,
+  });
+  await idle();
+  deepStrictEqual([node.shop, (await node.shared.openAlarms()).length], [undefined, 1]);
+});

@@ -45,7 +45,7 @@ export class Locator {
       await this.#lookUp(name, placement, deadlineMs);
     if (owner?.cluster === membership.cluster && ownEntry(membership).state !== "left") {
       if (owner.epoch > 0) return undefined;
-      await this.#inTime(name, deadlineMs, completeness.require());
+      await this.#askStore(name, deadlineMs, () => completeness.require());
       return { state: "here" };
     }
     const cluster = owner && clusterNamed(membership, owner.cluster);
@@ -55,7 +55,7 @@ export class Locator {
     const member = membership.roster.clusters.find(({ state }) => state === "member");
     const hasLeft = ownEntry(membership).state === "left";
     if (hasLeft && member !== undefined) return { state: "away", cluster: member };
-    await this.#inTime(name, deadlineMs, completeness.require());
+    await this.#askStore(name, deadlineMs, () => completeness.require());
     return { state: "unowned" };
   }
 
@@ -115,6 +115,12 @@ export class Locator {
     deadlineMs: Milliseconds,
   ): Promise<Pointer | undefined> {
     const { shared } = this.#deps;
+    const records = await this.#askStore(name, deadlineMs, () => shared.recordsFrom(name, known?.epoch ?? 0));
+    return records.length === 0 ? undefined : this.#remember(name, records.at(-1)!);
+  }
+
+  async #askStore<T>(name: string, deadlineMs: Milliseconds, request: () => Promise<T>): Promise<T> {
+    const { shared } = this.#deps;
     if (this.#lookupCount >= LIMITS.fleetLookupsMax) {
       const limit = { name: "fleetLookupsMax", value: LIMITS.fleetLookupsMax };
       const message =
@@ -122,15 +128,9 @@ export class Locator {
       throw new NodeError("queue_full", message, { limit });
     }
     this.#lookupCount++;
-    const reading = shared.recordsFrom(name, known?.epoch ?? 0).finally(() => this.#lookupCount--);
-    const records = await this.#inTime(name, deadlineMs, reading);
-    return records.length === 0 ? undefined : this.#remember(name, records.at(-1)!);
-  }
-
-  #inTime<T>(name: string, deadlineMs: Milliseconds, request: Promise<T>): Promise<T> {
-    const message =
-      `Cannot find database ${name}: the fleet's store ${this.#deps.shared.name} did not respond in time`;
-    return this.#before(deadlineMs, request, () => new NodeError("fleet_unavailable", message));
+    const reading = request().finally(() => this.#lookupCount--);
+    const message = `Cannot find database ${name}: the fleet's store ${shared.name} did not respond in time`;
+    return await this.#before(deadlineMs, reading, () => new NodeError("fleet_unavailable", message));
   }
 
   #before<T>(deadlineMs: Milliseconds, work: Promise<T>, timeout: () => NodeError): Promise<T> {

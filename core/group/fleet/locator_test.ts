@@ -145,3 +145,12 @@ Deno.test("Locator waits until the outcome of a move is published", async () => 
   node.publish();
   deepStrictEqual(await location, awayIn("b"));
 });
+
+Deno.test("Locator still redirects with an incomplete store, but reports no name as free or missing", async () => {
+  const { node, locate } = await start();
+  node.completeness.loss = "it is old";
+  await node.addOwners(["a"], "own");
+  await node.addOwners(["b"], "other");
+  for (const name of ["free", "own"]) await rejects(locate(name), { code: "fleet_unavailable" });
+  deepStrictEqual(await locate("other"), awayIn("b"));
+});

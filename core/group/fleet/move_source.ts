@@ -10,6 +10,7 @@ import { assertMayBegin } from "./invariants.ts";
 import { type MoveSession, MoveSessions } from "./move_sessions.ts";
 import type { Owners } from "./owners.ts";
 import { PageRounds } from "./page_rounds.ts";
+import { lostOwner } from "./store_audit.ts";
 
 interface Sending extends MoveSession {
   /** The ID in the `open` request, and its response. */
@@ -134,7 +135,11 @@ export class MoveSource {
     const before = placements.at(name);
     const epoch = (before?.epoch ?? 0) + 1;
     // A seal could not end while the store is down or incomplete.
-    await completeness.require();
+    const [record] = await Promise.all([shared.record(name, epoch - 1), completeness.require()]);
+    // If two clusters have the name, a new epoch would make the other one give up its database.
+    if (record !== undefined && record.cluster !== requireMembership(this.#deps, `move ${name}`).cluster) {
+      throw completeness.report(lostOwner(name));
+    }
     await shared.announce(name, epoch);
     placements.sealing.add(name);
     try {

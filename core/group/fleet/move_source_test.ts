@@ -137,7 +137,7 @@ Deno.test("MoveSource.seal() announces the epoch, waits for the writer, and read
   const commit = script.hold("place");
   const sealing = seal(2);
   await pass(node.clock, LIMITS.moveLockMsMax - 1);
-  deepStrictEqual(script.take(), ["put moves/shop/00000005.intent"]);
+  deepStrictEqual(script.take(), ["get moves/shop/00000004", "put moves/shop/00000005.intent"]);
   deepStrictEqual([node.placements.rejection("shop")?.code, owners.isBusy("shop")], [
     "database_moving",
     true,

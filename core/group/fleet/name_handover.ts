@@ -28,11 +28,11 @@ export async function handOver(
     }
     const before = store.placements.at(name);
     if (before?.state === "away" || store.findAtTip(name) !== undefined) return;
+    const isUnused = await firstUse.isUsed(name, deadlineMs) ? undefined : true;
+    if (ifUnused && !isUnused) return;
     const epoch = (before?.epoch ?? 0) + 1;
     const records = await shared.recordsFrom(name, epoch - 1);
     if (records.length !== 1 || records[0]!.cluster !== membership.cluster) return;
-    const isUnused = await firstUse.isUsed(name, deadlineMs) ? undefined : true;
-    if (ifUnused && !isUnused) return;
     await completeness.require();
     await shared.announce(name, epoch);
     store.placements.requireServed(name);

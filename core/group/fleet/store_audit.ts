@@ -1,3 +1,4 @@
+import { sleep } from "../../base/async/sleep.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -149,27 +150,44 @@ export class StoreAudit implements Completeness {
 
   /** Lists the store, and looks for every roster and owner record that this cluster knows to have existed. */
   async #scan(period: Period): Promise<void> {
-    const { clock, shared, store } = this.#deps;
+    const { clock, shared } = this.#deps;
     const { roster } = requireMembership(this.#deps, "check the store");
-    // The next epoch to find for each name, and the last.
-    const expected = new Map<string, { next: number; last: number }>();
-    for (const { name } of store.visible()) expected.set(name, { next: 0, last: 0 });
-    for (const placement of store.placements.all(store.publishedIndex)) {
-      expected.set(placement.name, { next: 0, last: placement.epoch - Number(isPending(placement)) });
-    }
-    expected.delete(SETTINGS_DATABASE);
+    const expected = await this.#knownEpochs();
     let count = 0;
     for await (const { name, epoch } of shared.allEpochs()) {
       const range = expected.get(name);
       if (range?.next === epoch && range.next++ === range.last) expected.delete(name);
       count++;
     }
-    const hasRosters = (await shared.rosterRevisions())[roster.revision - 1] === roster.revision;
+    const revisions = await shared.rosterRevisions();
+    const revision = Array.from({ length: roster.revision }, (_, at) => at + 1).find((each) =>
+      !revisions.includes(each)
+    );
+    const [missing] = expected;
+    // The listing of a network file system can lag, so only a read confirms a loss.
+    const loss = missing !== undefined && await shared.record(missing[0], missing[1].next) === undefined
+      ? lostOwner(missing[0])
+      : revision !== undefined && !await shared.hasRoster({ ...roster, revision })
+      ? "it has lost a list of the fleet's clusters"
+      : undefined;
     if (period !== this.#period) return;
-    const [missing] = expected.keys();
-    if (missing !== undefined) throw this.report(lostOwner(missing));
-    if (!hasRosters) throw this.report("it has lost a list of the fleet's clusters");
+    if (loss !== undefined) throw this.report(loss);
     period.scanMs = clock.nowMs() + Math.max(AUDITS_PER_MARK, count / OBJECTS_PER_AUDIT) * this.#auditMs;
+  }
+
+  /** Returns each name's range of decided epochs. */
+  async #knownEpochs(): Promise<Map<string, { next: number; readonly last: number }>> {
+    const { clock, store } = this.#deps;
+    const epochs = new Map<string, { next: number; readonly last: number }>();
+    for (const named of [store.visible(), store.placements.all(store.publishedIndex)]) {
+      for (const { name } of named) {
+        if (name === SETTINGS_DATABASE || epochs.has(name)) continue;
+        const placement = store.placements.at(name, store.publishedIndex);
+        epochs.set(name, { next: 0, last: (placement?.epoch ?? 0) - Number(isPending(placement)) });
+        if (epochs.size % LIMITS.databasesListedPerTurn === 0) await sleep(clock, 0);
+      }
+    }
+    return epochs;
   }
 
   /** Call after a repair, and when the node loses the leadership. */

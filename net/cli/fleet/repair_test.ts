@@ -6,6 +6,7 @@ import { before, type FleetClusters } from "../../../tests/support/fleet_cluster
 import { showFleet } from "./fleet_status.ts";
 import type { FleetContext } from "./peers.ts";
 import { repairFleet } from "./repair.ts";
+import { runMove } from "./run_move.ts";
 
 const INCOMPLETE = { code: "fleet_unavailable", message: /walraft fleet repair/ };
 const CREATE = "CREATE TABLE IF NOT EXISTS t AS SELECT 1";
@@ -88,6 +89,8 @@ Deno.test("a name in two clusters fails listings, the status and the repair, unt
   await fleet.execute("a", "shop", "CREATE TABLE t AS SELECT 'from a'");
   const twice = /Clusters a and b each have their own database shop/;
   await rejects(fleet.finish(fixture.client("a").databases()), { code: "data_damaged", message: twice });
+  const move = { patterns: ["shop"], to: "b", concurrency: 1, dryRun: false, json: false };
+  await rejects(run(fixture, (context) => runMove(move, context)), twice);
   for (const command of [status, repairFleet]) {
     match(await run(fixture, command), new RegExp(`^1: [^]*${twice.source}`));
   }

@@ -100,7 +100,7 @@ async function select(
   patterns: readonly string[],
   peers: readonly Peer[],
   target: Peer,
-  { output }: FleetContext,
+  { client, output, signal }: FleetContext,
 ): Promise<Selected[]> {
   const list = async (source: Peer) => {
     const { moves, isRestoring } = await source.step("unfinished", {});
@@ -126,6 +126,10 @@ async function select(
         : isUndone && source !== target
         ? "it is a copy that a rollback kept; drop it, or branch it and move the branch"
         : undefined;
+      // This listing fails if two clusters serve the name. Otherwise, the database has just moved.
+      if (found.has(name) && name !== SETTINGS_DATABASE) {
+        await client.databases({ prefix: name, limit: 1, signal });
+      }
       found.set(name, { name, source, bytes, refusal });
     }
     for (const { name } of lost) {

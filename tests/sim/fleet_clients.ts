@@ -10,7 +10,7 @@ export const FLEET_DATABASES = ["one", "two", "Two"];
 /** The databases that a write creates during the run, in any cluster. They never move. */
 export const NEW_DATABASES = ["new-1", "new-2", "new-3"];
 /** Every write to this name fails. */
-export const FAILING_NAME = "never";
+const FAILING_NAME = "never";
 
 const OPTIONS = { timeoutMs: TIMEOUT_MS, ...AS_ROWS } as const;
 const SCHEMA = ["CREATE TABLE list (id INTEGER PRIMARY KEY, item)", "CREATE TABLE ballast (bytes)"];

@@ -1,11 +1,11 @@
 /** What happens to a simulated fleet's store, and finally to one of its clusters. README.md lists the checks. */
 import { FleetStore, type Ownership } from "../../core/group/fleet/fleet_store.ts";
-import { FORK_REPORT_PATH } from "../../core/group/health/fork_report.ts";
 import type { StoredObject } from "../support/memory_object_store.ts";
 import type { SimDisk } from "../support/sim_disk.ts";
 import { restoredFile } from "./check_archive.ts";
 import { FLEET_DATABASES, type FleetClients, NEW_DATABASES, writeOf } from "./fleet_clients.ts";
 import type { FleetOperator } from "./fleet_operator.ts";
+import type { SimCluster } from "./sim_cluster.ts";
 import { codeOf, type SimFleet, TIMEOUT_MS } from "./sim_fleet.ts";
 
 /** A copy of one machine's disk. */
@@ -83,9 +83,7 @@ export class FleetDisasters {
       cluster.kill(machine);
       machine.disk = images[at]!.disk;
     }
-    // A majority with older disks overrules a node with a newer one.
-    const isMixed = fleet.plan.fleet?.ending === "disks_of_different_ages";
-    fleet.isFatalTolerated = ({ message }) => isMixed && message.includes(FORK_REPORT_PATH);
+    if (fleet.plan.fleet?.ending === "disks_of_different_ages") await this.#electWithNewest(cluster, images);
     await fleet.until("start from old disks", () => fleet.isReady);
     const index = Math.max(...images.map((image) => image.index));
     for (const database of FLEET_DATABASES) {
@@ -104,6 +102,22 @@ export class FleetDisasters {
       }
       fleet.count(`old image ${outcome}`);
     }
+  }
+
+  /** Nodes with older disks could elect a leader among themselves, and fork the Raft log. No fleet can help that. */
+  async #electWithNewest(cluster: SimCluster, images: readonly Image[]): Promise<void> {
+    const indexes = images.map(({ index }) => Number.isFinite(index) ? index : 0);
+    const newest = indexes.indexOf(indexes.reduce((highest, each) => Math.max(highest, each)));
+    const ids = cluster.machines.filter((_, at) => at !== newest).map(({ memberId }) => memberId);
+    // The spare comes last, and has no vote.
+    const links = newest < this.#fleet.plan.machines
+      ? ids.flatMap((a) => ids.map((b) => cluster.network.link(a, b)))
+      : [];
+    // The image of a stopped machine may be the newest.
+    this.#fleet.wipesForks = true;
+    for (const link of links) link.cut = true;
+    await this.#fleet.until("elect a leader on old disks", () => cluster.leaders.length > 0);
+    for (const link of links) link.cut = false;
   }
 
   /** Replaces a cluster, and restores it from its archive. No listing may omit a database meanwhile. */

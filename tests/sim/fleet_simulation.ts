@@ -1,7 +1,7 @@
 /** Moves databases between the clusters of a fleet, under load and faults. README.md lists the checks. */
 import { SeededRandom } from "../support/seeded_random.ts";
 import { Faults } from "./faults.ts";
-import { FAILING_NAME, FLEET_DATABASES, FleetClients, NEW_DATABASES } from "./fleet_clients.ts";
+import { FLEET_DATABASES, FleetClients, NEW_DATABASES } from "./fleet_clients.ts";
 import { FleetDisasters, type Image } from "./fleet_disasters.ts";
 import { FleetOperator } from "./fleet_operator.ts";
 import { SimFleet, TIMEOUT_MS } from "./sim_fleet.ts";
@@ -253,9 +253,6 @@ class FleetSimulation {
         throw new Error(`Database ${database} was created in ${owners.join(" and in ")}`);
       }
     }
-    const isClaimed = (await this.#disasters.records(FAILING_NAME)).length > 0;
-    // A rehearsal that a fault interrupts is inconclusive, so the name can still be claimed.
-    if (isClaimed) fleet.count("failed write claimed its name");
     await fleet.until(
       "trust its store",
       () => fleet.names.every((name) => !fleet.leaderOf(name)?.fleet?.storeProblem),

@@ -36,8 +36,8 @@ export class SimFleet {
   readonly clusters = new Map<string, SimCluster>();
   readonly clusterIds = new Map<string, string>();
   readonly counts: Record<string, number> = {};
-  /** Whether an exit that no fault explains is acceptable. The machine then gets an empty disk. */
-  isFatalTolerated: (error: Error) => boolean = () => false;
+  /** Whether a node that finds its log in conflict with the leader's gets an empty disk, as from an operator. */
+  wipesForks = false;
   steps = 0;
   /** A checksum of all events, in order. */
   trace = 0;
@@ -49,6 +49,7 @@ export class SimFleet {
   /** When each stopped machine restarts, and the `life` of those that are starting. */
   readonly #bootAtMs = new Map<Machine, Milliseconds>();
   readonly #booting = new Map<Machine, number>();
+  readonly #forked = new Set<Machine>();
   #keyCount = 0;
   #violation: unknown;
 
@@ -72,6 +73,7 @@ export class SimFleet {
     if (plan.hasExecutorTrouble) cluster.executorTrouble = random.fork();
     cluster.onEvent = (slot, event, facts) => {
       if (event === "database_moved" && facts.owner === name) this.count("arrival");
+      if (event === "fork_detected" && this.wipesForks) this.#forked.add(cluster.machines[slot - 1]!);
       if (event === "fleet_copy_running") this.#violation ??= new Error(`Cluster ${name} reported a copy`);
       this.#note(`${name}${slot}: ${event} ${JSON.stringify(facts)}`);
     };
@@ -181,11 +183,14 @@ export class SimFleet {
   }
 
   #supervise(cluster: SimCluster, machine: Machine): void {
+    if (this.#forked.delete(machine)) {
+      cluster.wipe(machine);
+      this.count("fork");
+    }
     const { fatal, disk } = machine;
     if (fatal !== undefined && !disk.isDown && !isExpected(fatal, this.plan)) {
       const message = `Machine ${cluster.name}${machine.slot} exited unexpectedly: ${fatal.message}`;
-      if (!this.isFatalTolerated(fatal)) throw new Error(message, { cause: fatal });
-      cluster.wipe(machine);
+      throw new Error(message, { cause: fatal });
     }
     if (fatal !== undefined || disk.isDown) {
       cluster.kill(machine);

@@ -41,10 +41,10 @@ export function cacheWeightOf(sql: string): number {
 }
 
 export function insertOf(sql: string): Insert | undefined {
-  if (!/^(?:INSERT|REPLACE|WITH)$/.test(keywordOf(sql))) return undefined;
-  if (sql.length > INSERT_LENGTH_MAX) return parseAny(sql.slice(0, INSERT_LENGTH_MAX));
-  let insert = parsed.get(sql);
+  let insert = sql.length > INSERT_LENGTH_MAX ? undefined : parsed.get(sql);
   if (insert === undefined) {
+    if (!/^(?:INSERT|REPLACE|WITH)$/.test(keywordOf(sql))) return undefined;
+    if (sql.length > INSERT_LENGTH_MAX) return parseAny(sql.slice(0, INSERT_LENGTH_MAX));
     parsed.set(sql, insert = parsePlain(sql) ?? parseAny(sql) ?? null, cacheWeightOf(sql));
   }
   return insert ?? undefined;

@@ -159,7 +159,8 @@ export class Rehearser {
   ): Measured {
     const { sql } = entry;
     const [source, written] = [this.#rowids.sourceOf(entry), this.#tables.writtenBy(sql)];
-    const target = written.find((table) => foldCase(table) === insertOf(sql)?.table);
+    const insert = insertOf(sql);
+    const target = insert && written.find((table) => foldCase(table) === insert.table);
     const measured = this.#keys.ofWrite(
       written,
       source === "reservation" ? undefined : target,

@@ -10,7 +10,7 @@ const STATEMENT_BYTES_MAX = 1_024;
 const DUPLICATES_MAX = 64;
 /**
  * A retry may have other values, such as a new time. Transactions that differ only in their values count as retries
- * after this many of them have conflicted without one committing.
+ * after this many of them have conflicted one after another, without one committing.
  */
 const SIMILAR_CONFLICTS_MIN = 3;
 
@@ -35,28 +35,29 @@ export class ExpectedRetries {
 
   /** @param client returns a string that identifies the client's token and database */
   of(client: () => string): ClientRetries {
+    /** The count in `#similar` when the session's transaction began. Overlapping conflicts therefore count once. */
+    let earlierCount = 0;
     return {
       add: (first, conflicts) => {
-        const key = keyOf(client(), first);
+        const [key, shape] = [keyOf(client(), first), shapeOf(client(), first)];
         this.#conflicts.set(key, [...this.#conflicts.get(key) ?? [], conflicts].slice(-DUPLICATES_MAX));
-        const shape = shapeOf(client(), first);
-        this.#similar.set(shape, (this.#similar.get(shape) ?? 0) + 1);
+        const count = this.#similar.get(shape) ?? 0;
+        if (count <= earlierCount) this.#similar.set(shape, count + 1);
       },
-      take: (first) =>
-        this.#conflicts.size + this.#similar.size === 0 ? undefined : this.#take(client(), first),
+      take: (first) => {
+        earlierCount = this.#similar.size === 0 ? 0 : this.#similar.get(shapeOf(client(), first)) ?? 0;
+        const exact = this.#conflicts.size === 0 ? undefined : this.#takeExact(keyOf(client(), first));
+        const similar = earlierCount - SIMILAR_CONFLICTS_MIN + 1;
+        return similar > 0 ? Math.max(exact ?? 0, similar) : exact;
+      },
       finish: (first) => void (this.#similar.size > 0 && this.#similar.delete(shapeOf(client(), first))),
     };
   }
 
-  #take(client: string, first: Statement): number | undefined {
-    const key = keyOf(client, first);
+  #takeExact(key: string): number | undefined {
     const expected = this.#conflicts.get(key);
     if (expected?.length === 1) this.#conflicts.delete(key);
-    const exact = expected?.shift();
-    const similar = this.#similar.size === 0 ? 0 : this.#similar.get(shapeOf(client, first)) ?? 0;
-    return similar < SIMILAR_CONFLICTS_MIN
-      ? exact
-      : Math.max(exact ?? 0, similar - SIMILAR_CONFLICTS_MIN + 1);
+    return expected?.shift();
   }
 }
 

@@ -17,7 +17,6 @@ Deno.test("ExpectedRetries matches each conflict once, by client, statement and 
 Deno.test("ExpectedRetries keeps the latest 64 duplicates, and only the start of a large statement", () => {
   const retries = new ExpectedRetries().of(() => "own");
   for (let conflicts = 1; conflicts <= 65; conflicts++) retries.add(FIRST, conflicts);
-  retries.finish(FIRST);
   strictEqual(retries.take(FIRST), 2);
   for (const [length, expected] of [[1_008, undefined], [1_009, 1]] as const) {
     retries.add({ sql: "x".repeat(length), parameters: [1] }, 1);
@@ -36,4 +35,6 @@ Deno.test("ExpectedRetries matches other values after three conflicts, until suc
   deepStrictEqual(counts, [undefined, undefined, 1, 2]);
   retries.finish(similar(8));
   strictEqual(retries.take(similar(9)), undefined);
+  for (const value of [1, 2, 3]) retries.add(similar(value), 0);
+  strictEqual(retries.take(similar(9)), undefined, "overlapping conflicts are not retries of each other");
 });

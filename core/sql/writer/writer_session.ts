@@ -23,6 +23,7 @@ import { type DropEffect, withDropWarnings } from "./drop_effects.ts";
 import { ExpiredEntries } from "./expired_entries.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage, SpilledPages } from "./wal_memory.ts";
+import { StatementRunner } from "./statement_runner.ts";
 import { WriteRunner } from "./write_runner.ts";
 import { WriterFiles } from "./writer_files.ts";
 import type { SpillOptions } from "../spill_space.ts";
@@ -144,6 +145,7 @@ export type Changes = Pick<
 export class WriterSession {
   readonly #session: SqlSession;
   readonly #files: WriterFiles;
+  readonly #statements: StatementRunner;
   readonly #runner: WriteRunner;
   readonly #expired: ExpiredEntries;
   readonly #limits: SessionLimits;
@@ -192,7 +194,8 @@ export class WriterSession {
     this.#stopsAtPages = stopsAtPages === true;
     const keys = new IdempotencyStore(session, clock);
     const procedures = new Procedures(session, options);
-    this.#runner = new WriteRunner(session, files, keys, limits, clock, formats, procedures);
+    this.#statements = new StatementRunner(session, files, limits, clock, formats, procedures);
+    this.#runner = new WriteRunner(session, this.#statements, files.wal, keys, limits, clock);
     this.#expired = new ExpiredEntries(session, files.wal, clock);
     session.exceededByWrite = () => this.#exceeded();
     files.onCommit = () => session.clearDeadline();
@@ -241,12 +244,12 @@ export class WriterSession {
 
   /** See `ReservedRowids.continueFrom`. */
   continueFrom(unreserved: UnreservedRowids): void {
-    this.#runner.rowids.continueFrom(unreserved);
+    this.#statements.rowids.continueFrom(unreserved);
   }
 
   /** Must be called before requests that run scripts. */
   async prepareCalls(): Promise<void> {
-    await this.#runner.procedures.prepare();
+    await this.#statements.procedures.prepare();
   }
 
   /**
@@ -260,7 +263,7 @@ export class WriterSession {
 
   /** See `SystemTables.stalls`. */
   noteStalls(stalls: readonly Stall[] | undefined): void {
-    this.#runner.procedures.stalls = stalls;
+    this.#statements.procedures.stalls = stalls;
   }
 
   /**
@@ -268,7 +271,7 @@ export class WriterSession {
    * @throws NodeError
    */
   embedCode(missing: readonly string[]): Pick<WriteBatch, "pages" | "pageCount"> {
-    this.#session.guard(() => this.#runner.procedures.embedCode(missing));
+    this.#session.guard(() => this.#statements.procedures.embedCode(missing));
     return this.#takeChanges(1);
   }
 
@@ -277,8 +280,8 @@ export class WriterSession {
    * again.
    */
   rejectSystemTables(reason: string | undefined, forModules?: ModuleRejection): void {
-    this.#runner.systemTables.moduleRejection = forModules;
-    this.#runner.systemTables.rejection = reason;
+    this.#statements.systemTables.moduleRejection = forModules;
+    this.#statements.systemTables.rejection = reason;
   }
 
   /**
@@ -334,7 +337,7 @@ export class WriterSession {
     for (const job of jobs) {
       if (this.#files.wal.hasSpilledCommit) break;
       // An earlier request has exhausted the script memory.
-      if (results.length > 0 && !this.#runner.procedures.isReady && runsScripts(job)) break;
+      if (results.length > 0 && !this.#statements.procedures.isReady && runsScripts(job)) break;
       let result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
       const mayFitLater = result?.ok === false && result.error.code === "database_full" &&
         this.#expired.exist();
@@ -355,7 +358,7 @@ export class WriterSession {
   }
 
   #takeChanges(batchNumber: BatchNumber): Changes {
-    const { systemTables: changes, procedures, rowids } = this.#runner;
+    const { systemTables: changes, procedures, rowids } = this.#statements;
     const deployed = procedures.takeDeployed();
     const systemTables = changes.hasChanged ? this.#session.guard(() => changes.take(deployed)) : undefined;
     const { wal } = this.#files;
@@ -442,13 +445,13 @@ export class WriterSession {
   runInTransaction(job: TransactionJob, wallMs?: Milliseconds): EncodedFields {
     const { wal } = this.#files;
     wal.exceeded = undefined;
-    return this.#runner.guard(() => {
+    return this.#statements.guard(() => {
       assert(this.hasTransaction, "No transaction is open");
       const { commits } = wal;
       this.#session.wallMs = wallMs;
       const fields = finishing(() => this.#runner.runInside(job), () => this.#session.wallMs = undefined);
       assert(wal.commits === commits && this.hasTransaction, "A statement ended the transaction it ran in");
-      return this.#runner.changeTotal.addTo(fields);
+      return this.#statements.changeTotal.addTo(fields);
     });
   }
 
@@ -466,8 +469,8 @@ export class WriterSession {
   }
 
   #noteCommit(): void {
-    this.#runner.procedures.countCommitted();
-    const { effects } = this.#runner.foreignKeys.rebuildState;
+    this.#statements.procedures.countCommitted();
+    const { effects } = this.#statements.foreignKeys.rebuildState;
     if (effects.length > 0) this.#dropEffects = [...this.#dropEffects ?? [], ...effects];
   }
 
@@ -496,10 +499,10 @@ export class WriterSession {
     wal.exceeded = undefined;
     const commits = wal.commits;
     try {
-      const { fields, replayed } = this.#runner.guard(() => this.#runner.run(job));
+      const { fields, replayed } = this.#statements.guard(() => this.#runner.run(job));
       const wrote = wal.commits > commits;
       if (wrote) this.#noteCommit();
-      const { changeTotal, foreignKeys } = this.#runner;
+      const { changeTotal, foreignKeys } = this.#statements;
       const warned = withDropWarnings(fields, foreignKeys.rebuildState.effects);
       return { ok: true, fields: changeTotal.addTo(warned), replayed, wrote };
     } catch (error) {
@@ -537,7 +540,7 @@ export class WriterSession {
     return this.#session.guard(() => {
       // Check the statement with foreign keys on, because enforcing them can add operations. Another client
       // may run the same statement in that mode.
-      this.#runner.foreignKeys.enforce(true);
+      this.#statements.foreignKeys.enforce(true);
       return canRunInline(this.#session, sql);
     });
   }
@@ -573,7 +576,7 @@ export class WriterSession {
   }
 
   close(): void {
-    this.#runner.procedures.close();
+    this.#statements.procedures.close();
     this.#session.close();
   }
 }

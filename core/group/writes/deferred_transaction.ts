@@ -3,49 +3,30 @@ import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { andThen, catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
-import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { AS_ROWS } from "../../base/settings.ts";
 import { type ActiveStatement, cancelledByOthers } from "../../executor/monitoring/active_statement.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { Committed, Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
-import type { Database, View } from "../../pages/database.ts";
-import { replayConflict } from "../../sql/journal/journal_entry.ts";
+import type { View } from "../../pages/database.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { ConcurrentDatabases, Participant } from "../concurrent/concurrent_databases.ts";
 import { Journal, type JournalBudgets, outcomeOf, withoutFootprint } from "../concurrent/journal.ts";
 import { noResult, Rehearsals, type Rehearsed } from "../concurrent/rehearsals.ts";
 import { RowTurns } from "../concurrent/row_turns.ts";
-import { explainingMissingData, type ReadPath } from "../reads/read_path.ts";
+import { explainingMissingData } from "../reads/read_path.ts";
 import { stoppedLeading } from "./leader_log.ts";
-import { asNotLogged } from "./pending_write.ts";
-import type { Reservation } from "./reservation.ts";
-import type { WritePath } from "./write_path.ts";
+import { conflict, databaseReplaced, expired, mayNotWrite, notOpen } from "./deferred_errors.ts";
+import { areReadsValid, replayIn, type Upgrade } from "./lock_upgrade.ts";
+import { type PointInTime, type SnapshotDeps, TransactionSnapshot } from "./transaction_snapshot.ts";
 
-export interface DeferredTransactionDeps {
-  readonly reads: ReadPath;
+export interface DeferredTransactionDeps extends SnapshotDeps {
   readonly pool: SqlPool;
-  readonly writes: WritePath;
   readonly concurrent: ConcurrentDatabases;
-  readonly clock: Clock;
   readonly budgets: JournalBudgets;
 }
 
 type DeferredOptions = Omit<TransactionOptions, "timeoutMs" | "signal">;
-
-/** A reservation waits in a moving queue for at most this many times as long as it may block other writers. */
-const RESERVATION_WAIT_FACTOR = 10;
-
-/** The database state that a transaction reads. */
-interface PointInTime {
-  readonly database: Database;
-  readonly index: LogIndex;
-  /**
-   * The value that the transaction's queries see as the current time. Because the value is fixed, rerunning a
-   * query on the same rows gives the same results.
-   */
-  readonly wallMs: Milliseconds;
-}
 
 /** A transaction moves only forward through these phases, and may skip any of them. */
 type State =
@@ -73,12 +54,7 @@ export class DeferredTransaction implements Transaction, Participant {
   readonly #deps: DeferredTransactionDeps;
   readonly #journal: Journal;
   #state: State = { phase: "reading" };
-  #pointInTime: PointInTime | undefined;
-  /** The view of the state at `#pointInTime`. It stays open as long as it is needed. */
-  #view: View | undefined;
-  #isViewWanted = true;
-  #cancelLimit = (): void => {};
-  #reservation: Reservation | undefined;
+  readonly #snapshot: TransactionSnapshot;
   /** Whether the client expects a conflict, so that the transaction must not become concurrent. */
   #isRetry = false;
   /** Set if the next statement is a locking read. */
@@ -87,8 +63,6 @@ export class DeferredTransaction implements Transaction, Participant {
   #turns: RowTurns | undefined;
   /** Whether the database allowed concurrent transactions at the first query. */
   #mayBeConcurrent = false;
-  /** The index of the first view, which is older than every time that the transaction has stored. */
-  #firstIndex: LogIndex | undefined;
   /** Whether the client expects rows to be locked, so that COMMIT must check them even if nothing was written. */
   #hasLockingRead = false;
   #isBusy = false;
@@ -101,6 +75,7 @@ export class DeferredTransaction implements Transaction, Participant {
     this.#options = options;
     this.#deps = deps;
     this.#journal = new Journal(deps.budgets);
+    this.#snapshot = new TransactionSnapshot(name, options, deps);
     if (!this.isReadOnly) deps.writes.gate.admitted.add(this);
   }
 
@@ -123,7 +98,7 @@ export class DeferredTransaction implements Transaction, Participant {
 
   /** A follower that receives this index acknowledges the commit without asking the leader. */
   get shownIndex(): LogIndex | undefined {
-    return this.#phase === "reading" ? this.#pointInTime?.index : undefined;
+    return this.#phase === "reading" ? this.#snapshot.pointInTime?.index : undefined;
   }
 
   get isReadOnly(): boolean {
@@ -159,10 +134,11 @@ export class DeferredTransaction implements Transaction, Participant {
       if (options.needsWriter === true || (this.isConcurrent && options.isDescribed !== true)) {
         return this.#write(statement, options);
       }
+      const { pointInTime } = this.#snapshot;
       return this.#whileBusy(
-        this.#pointInTime === undefined
+        pointInTime === undefined
           ? this.#readFirst(statement, options)
-          : this.#read(statement, options, this.#pointInTime),
+          : this.#read(statement, options, pointInTime),
       );
     } catch (error) {
       return Promise.reject(error);
@@ -198,7 +174,7 @@ export class DeferredTransaction implements Transaction, Participant {
       return await this.#whileBusy(this.#commitJournal(timeoutMs));
     }
     this.#end();
-    return { index: this.#pointInTime?.index ?? 0 };
+    return { index: this.#snapshot.pointInTime?.index ?? 0 };
   }
 
   async rollback(timeoutMs?: Milliseconds): Promise<void> {
@@ -275,7 +251,7 @@ export class DeferredTransaction implements Transaction, Participant {
     deadlineMs?: Milliseconds,
   ): MaybePromise<EncodedFields> {
     const { pool, clock } = this.#deps;
-    const view = this.#requireView();
+    const view = this.#snapshot.requireView();
     const query = {
       sql,
       parameters,
@@ -310,87 +286,36 @@ export class DeferredTransaction implements Transaction, Participant {
     );
   }
 
-  #requireView(): View {
-    if (this.#view === undefined) throw viewExpired();
-    this.#view.requireRetained();
-    return this.#view;
-  }
-
-  async #pin(deadlineMs: Milliseconds, { reserveMs, signal }: TransactionRunOptions): Promise<PointInTime> {
-    const { reads, clock, concurrent } = this.#deps;
-    await reads.reach("linearizable", undefined, undefined, deadlineMs);
-    if (reserveMs !== undefined && !this.isReadOnly) await this.#reserve(reserveMs, deadlineMs, signal);
-    await reads.copied(this.#name, deadlineMs);
+  async #pin(deadlineMs: Milliseconds, options: TransactionRunOptions): Promise<PointInTime> {
+    const { concurrent } = this.#deps;
+    await this.#snapshot.prepare(deadlineMs, options);
     const isOn = !this.isReadOnly && !this.#isRetry && concurrent.isOn(this.#name);
-    // From now on, other writers reserve their rowids, so that this transaction's inserts can avoid them.
     this.#mayBeConcurrent = isOn !== false && await isOn;
-    if (this.#mayBeConcurrent && this.#isViewWanted) concurrent.join(this.#name, this);
-    const { database, index } = this.#view = reads.openView(
-      this.#name,
-      undefined,
-      this.#options.mayBeMissing,
-    );
-    this.#limitView(LIMITS.transactionAloneMsMax);
-    this.#firstIndex = index;
-    return this.#pointInTime = { database, index, wallMs: clock.wallMs() };
+    // From now on, other writers reserve their rowids, so that this transaction's inserts can avoid them.
+    if (this.#mayBeConcurrent && this.#snapshot.isWanted) concurrent.join(this.#name, this);
+    return this.#snapshot.open(() => this.#onViewLimit());
   }
 
   /** A spooled result restarts the limit, so that a dump can continue with its next table. */
-  #limitView(delayMs: Milliseconds): void {
-    const { clock } = this.#deps;
-    this.#cancelLimit = clock.after(delayMs, () => {
-      const leftMs = (this.spooledMs ?? -Infinity) + LIMITS.transactionAloneMsMax - clock.nowMs();
-      if (this.isConcurrent) this.#end(expired());
-      else if (leftMs > 0) this.#limitView(leftMs);
-      else this.#letViewGo();
-    });
-  }
-
-  /** Tries to reserve the write lock, and waits until the previous holder's changes are visible to views. */
-  async #reserve(
-    reserveMs: Milliseconds,
-    deadlineMs: Milliseconds,
-    signal: CancelSignal | undefined,
-  ): Promise<void> {
-    if (this.#phase === "over" || signal?.aborted === true) return;
-    const { writes, clock } = this.#deps;
-    const { activityId, tokenId } = this.#options;
-    const holdMs = Math.min(reserveMs, LIMITS.reservationMsMax);
-    const nowMs = clock.nowMs();
-    // Leave at least half of the time for the query.
-    const untilMs = nowMs + Math.min(holdMs * RESERVATION_WAIT_FACTOR, (deadlineMs - nowMs) / 2);
-    this.#reservation?.release();
-    const options = { holdMs, deadlineMs: untilMs, activityId, tokenId };
-    const reservation = this.#reservation = writes.reserve(this.#name, options);
-    if (reservation === undefined) return;
-    const release = (): void => reservation.release();
-    signal?.addEventListener("abort", release);
-    try {
-      if (!await reservation.isGranted || writes.isPublished(this.#name)) return;
-      await writes.barrier(clock.nowMs() + holdMs);
-    } catch (error) {
-      release();
-      if (!(error instanceof NodeError)) throw error;
-    } finally {
-      signal?.removeEventListener("abort", release);
-    }
+  #onViewLimit(): Milliseconds | undefined {
+    const leftMs = (this.spooledMs ?? -Infinity) + LIMITS.transactionAloneMsMax - this.#deps.clock.nowMs();
+    if (this.isConcurrent) this.#end(expired());
+    else if (leftMs > 0) return leftMs;
+    else this.#letViewGo();
+    return undefined;
   }
 
   #becomeFree(): void {
     this.#isBusy = false;
-    if (!this.#isViewWanted) this.#letViewGo();
+    if (!this.#snapshot.isWanted) this.#letViewGo();
   }
 
   /** Closes the view now, or as soon as the running query ends. */
   #letViewGo(): void {
-    this.#isViewWanted = false;
     this.#deps.writes.gate.admitted.delete(this);
     this.#deps.concurrent.leave(this.#name, this);
-    this.#reservation?.release();
-    if (this.#isBusy) return;
-    this.#cancelLimit();
-    this.#view?.close();
-    this.#view = undefined;
+    this.#snapshot.giveUp();
+    if (!this.#isBusy) this.#snapshot.close();
   }
 
   /** Runs a statement that needs more than a reader: as a rehearsal if possible, and otherwise under the lock. */
@@ -422,7 +347,7 @@ export class DeferredTransaction implements Transaction, Participant {
     if (needsWriter === true && mayRehearse !== true && isRowLock !== true) return "statement";
     if (this.#options.client?.guardsForeignKeys === true) return "statement";
     // A transaction whose view has expired can still continue under the lock.
-    return this.#isViewWanted && !hasExpired(this.#view) ? undefined : "size";
+    return this.#snapshot.isUsable ? undefined : "size";
   }
 
   #rehearse(
@@ -438,7 +363,7 @@ export class DeferredTransaction implements Transaction, Participant {
     const nowMs = this.#deps.clock.nowMs();
     const deadlineMs = nowMs + options.timeoutMs;
     this.#latest = { sql: statement.sql, sinceMs: this.#latest?.sinceMs ?? nowMs, stateSinceMs: nowMs };
-    const result = andThen(this.#pointInTime ?? this.#pin(deadlineMs, options), () => {
+    const result = andThen(this.#snapshot.pointInTime ?? this.#pin(deadlineMs, options), () => {
       this.#requireOpen();
       if (options.isRowLock !== true) {
         return rehearsals.run(statement, { ...options, deadlineMs, isLockingRead });
@@ -460,29 +385,22 @@ export class DeferredTransaction implements Transaction, Participant {
     const turns = this.#turns = new RowTurns(concurrent.turns, this.#name);
     const view = (needsLatest: boolean): View => {
       this.#requireOpen();
-      if (needsLatest) this.#moveToLatest();
-      return this.#requireView();
+      if (needsLatest) {
+        this.#requireSameDatabase();
+        this.#snapshot.moveToLatest();
+      }
+      return this.#snapshot.requireView();
     };
     const deps = { pool, clock, journal: this.#journal, rowids, turns, view, client, tokenId };
-    const rehearsals = new Rehearsals(deps, this.#view);
+    const rehearsals = new Rehearsals(deps, this.#snapshot.view);
     this.#state = { phase: "concurrent", rehearsals };
     return rehearsals;
-  }
-
-  #moveToLatest(): void {
-    this.#requireSameDatabase();
-    const view = this.#deps.reads.openView(this.#name);
-    const { database, index, wallMs } = this.#pointInTime!;
-    if (view.database === database && view.index === index) return view.close();
-    this.#view?.close();
-    this.#view = view;
-    this.#pointInTime = { database: view.database, index: view.index, wallMs };
   }
 
   /** Equal results do not show that the rehearsed writes were meant for a database that took this one's name. */
   #requireSameDatabase(): void {
     if (!this.#hasRehearsedWrites) return;
-    if (this.#deps.writes.isReplaced(this.#name, this.#pointInTime!.database)) {
+    if (this.#deps.writes.isReplaced(this.#name, this.#snapshot.pointInTime!.database)) {
       throw databaseReplaced(this.#name);
     }
   }
@@ -540,12 +458,17 @@ export class DeferredTransaction implements Transaction, Participant {
     this.#isBusy = true;
     try {
       const options = { ...this.#options, access: "write", signal, noWait } as const;
-      const upgrade = { replaces: this.#reservation, lockReason };
+      const upgrade = { replaces: this.#snapshot.reservation, lockReason };
       const writer = await writes.beginTransaction(this.#name, options, deadlineMs, upgrade);
       try {
         this.#requireOpen();
-        if (this.isConcurrent) await this.#replayIn(writer, deadlineMs, signal);
-        else if (this.#pointInTime !== undefined) await this.#revalidateReads(this.#pointInTime, deadlineMs);
+        await this.#validate(writer, {
+          ...this.#deps,
+          name: this.#name,
+          journal: this.#journal,
+          deadlineMs,
+          signal,
+        });
         this.#requireOpen();
       } catch (error) {
         await writer.rollback();
@@ -559,119 +482,15 @@ export class DeferredTransaction implements Transaction, Participant {
     }
   }
 
-  /** Repeats a concurrent transaction under the write lock. The writer compares each result. */
-  async #replayIn(
-    writer: Transaction,
-    deadlineMs: Milliseconds,
-    signal: CancelSignal | undefined,
-  ): Promise<void> {
-    this.#requireAdmitted();
-    this.#requireSameDatabase();
-    const { writes, reads } = this.#deps;
-    const latest = reads.openView(this.#name);
-    latest.close();
-    const isLate = !writes.isPublished(this.#name) || latest.index !== this.#firstIndex;
-    for (const entry of this.#journal.entries) {
-      const { format, rowShape } = entry.recorded;
-      const timeoutMs = Math.max(1, deadlineMs - this.#deps.clock.nowMs());
-      try {
-        await writer.run({ ...entry, recorded: { ...entry.recorded, isLate } }, {
-          format,
-          rowShape,
-          timeoutMs,
-          signal,
-        });
-      } catch (error) {
-        // The writer's error also has the counters of the failed replay, which are not the client's.
-        throw error instanceof NodeError && error.code === "transaction_conflict" ? replayConflict() : error;
-      }
+  async #validate(writer: Transaction, upgrade: Upgrade): Promise<void> {
+    const { pointInTime, firstIndex } = this.#snapshot;
+    if (this.isConcurrent) {
+      this.#requireAdmitted();
+      this.#requireSameDatabase();
+      return await replayIn(writer, firstIndex, upgrade);
     }
+    const isSame = pointInTime === undefined || await areReadsValid(pointInTime, upgrade);
+    this.#requireOpen();
+    if (!isSame) throw conflict();
   }
-
-  /**
-   * Checks that the earlier reads are still valid. The caller holds the write lock, so the database cannot
-   * change.
-   */
-  async #revalidateReads({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
-    const { reads, pool, writes, clock } = this.#deps;
-    // Wait until all of the database's logged writes are published. This transaction has written nothing, so
-    // a failed wait must not be reported as `commit_unknown`.
-    try {
-      if (!writes.isPublished(this.#name)) await writes.barrier(deadlineMs);
-    } catch (error) {
-      throw asNotLogged(error);
-    }
-    const now = reads.openView(this.#name);
-    try {
-      if (now.database === database && now.index === index) return;
-      const untilMs = clock.nowMs() + LIMITS.transactionRereadMsMax;
-      const isSame = await this.#journal.areSame(async ({ sql, parameters, caller, recorded }) => {
-        const { format, rowShape, wallMs } = recorded;
-        const query = { sql, parameters, caller, format, rowShape, wallMs, isRerun: true };
-        return pool.readInline(now.database, query, now.index) ??
-          await pool.read(now, { ...query, deadlineMs: untilMs });
-      });
-      this.#requireOpen();
-      if (!isSame) throw conflict();
-    } finally {
-      now.close();
-    }
-  }
-}
-
-function hasExpired(view: View | undefined): boolean {
-  try {
-    view?.requireRetained();
-    return false;
-  } catch {
-    return true;
-  }
-}
-
-const SQLITE_BUSY_SNAPSHOT = 517;
-
-function conflict(): NodeError {
-  return new NodeError(
-    "transaction_conflict",
-    "Cannot write in the transaction: another write changed data that it read, or it read too much to revalidate; " +
-      "retry the whole transaction, or use BEGIN IMMEDIATE to take the write lock before reading",
-    { sqlite_code: SQLITE_BUSY_SNAPSHOT },
-  );
-}
-
-function databaseReplaced(name: string): NodeError {
-  return new NodeError(
-    "transaction_conflict",
-    `Transaction rolled back: database ${name} was replaced or rolled back; retry the whole transaction`,
-    { sqlite_code: SQLITE_BUSY_SNAPSHOT },
-  );
-}
-
-function viewExpired(): NodeError {
-  const limit = { name: "transactionAloneMsMax", value: LIMITS.transactionAloneMsMax };
-  return new NodeError(
-    "view_expired",
-    `Cannot continue reading in the transaction: its view expired after ${limit.value} ms; begin a new transaction`,
-    { limit },
-  );
-}
-
-function expired(): NodeError {
-  const limit = { name: "transactionAloneMsMax", value: LIMITS.transactionAloneMsMax };
-  return new NodeError(
-    "timeout",
-    `Transaction rolled back: it was open for ${limit.value} ms, which is the limit; nothing was logged`,
-    { limit },
-  );
-}
-
-function mayNotWrite(): NodeError {
-  return new NodeError(
-    "read_only",
-    "Cannot run the statement: it needs the write lock, but the transaction is read-only; begin a write transaction",
-  );
-}
-
-function notOpen(): NodeError {
-  return new NodeError("sql_error", "Cannot continue: no transaction is open; begin a new one");
 }

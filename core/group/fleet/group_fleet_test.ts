@@ -360,3 +360,17 @@ Deno.test("GroupFleet seals no database whose owner record names another cluster
   await idle();
   deepStrictEqual([node.shop, (await node.shared.openAlarms()).length], [undefined, 1]);
 });
+
+Deno.test("GroupFleet accepts no repair that has ended, or that has missed an arrival", async () => {
+  const { node, step } = await start();
+  const [repair, refused] = [{ repair: "r" }, { code: "fleet_refused" }];
+  await step("begin_repair", repair);
+  await step("inventory", repair);
+  node.place(shop("arriving", 1, "b"));
+  await rejects(step("accept_repair", repair), refused);
+  await step("conclude", { ...repair, name: "shop", epoch: 1, cluster: "b" });
+  await step("accept_repair", repair);
+  await step("end_repair", repair);
+  await step("begin_repair", repair);
+  await rejects(step("accept_repair", repair), refused);
+});

@@ -71,7 +71,8 @@ export class StoreAudit implements Completeness {
     const membership = store.placements.membership();
     if (membership === undefined) return undefined;
     const { cluster, mark, roster } = membership;
-    const { last } = this.#period;
+    const { last, scannedLoss } = this.#period;
+    if (scannedLoss !== undefined) return scannedLoss;
     const [hasMark, record] = await Promise.all([
       mark === undefined ? shared.hasRoster(roster) : shared.hasMark(cluster, mark),
       last && shared.record(last.name, last.epoch),
@@ -109,10 +110,7 @@ export class StoreAudit implements Completeness {
     await this.require();
     if (clock.nowMs() >= period.scanMs) {
       period.scanMs = Infinity;
-      this.#scan(period).catch((error) => {
-        period.scanMs = 0;
-        this.#setProblem(error, period);
-      });
+      this.#scan(period).catch(() => period.scanMs = 0);
     }
     if (clock.nowMs() < period.markMs || reserve.isFull) return;
     await this.addMark(() => this.require());
@@ -120,7 +118,8 @@ export class StoreAudit implements Completeness {
   }
 
   #setProblem(error: unknown, period: Period): void {
-    if (period !== this.#period) return;
+    // An audit can succeed after a concurrent scan has found a loss.
+    if (period !== this.#period || (error === undefined && period.scannedLoss !== undefined)) return;
     const isIncomplete = error instanceof StoreIncomplete;
     if (isIncomplete && !period.isLogged) {
       this.#deps.events.event("fleet_store_incomplete", { problem: error.message });
@@ -171,7 +170,8 @@ export class StoreAudit implements Completeness {
       ? "it has lost a list of the fleet's clusters"
       : undefined;
     if (period !== this.#period) return;
-    if (loss !== undefined) throw this.report(loss);
+    period.scannedLoss = loss;
+    if (loss !== undefined) this.#setProblem(this.report(loss), period);
     period.scanMs = clock.nowMs() + Math.max(AUDITS_PER_MARK, count / OBJECTS_PER_AUDIT) * this.#auditMs;
   }
 
@@ -200,6 +200,8 @@ export class StoreAudit implements Completeness {
 interface Period {
   /** The last owner record that the leader relied on. */
   last?: Pick<Ownership, "epoch" | "cluster"> & { readonly name: string };
+  /** The loss that a scan found. It counts until the repair, even if no alarm could be written. */
+  scannedLoss?: string | undefined;
   /** When the next audit, mark and scan are due. */
   auditMs: Milliseconds;
   markMs: Milliseconds;

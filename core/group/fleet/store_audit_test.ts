@@ -97,3 +97,12 @@ Deno.test("StoreAudit raises no alarm on a follower, or from evidence that a rep
   await idle();
   deepStrictEqual(await node.shared.openAlarms(), []);
 });
+
+Deno.test("StoreAudit remembers a loss for which it cannot raise an alarm", async () => {
+  const { node, objects, audit, run } = await start();
+  await run();
+  objects.delete("clusters/00000001");
+  await run();
+  await rejects(audit.require(), INCOMPLETE);
+  deepStrictEqual(await node.shared.openAlarms(), []);
+});

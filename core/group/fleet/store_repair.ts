@@ -163,7 +163,12 @@ export class StoreRepair {
 
   /** Makes this cluster accept the repaired store as its past. */
   async accept(repair: string): Promise<void> {
+    const { placements } = this.#deps.store;
     await this.#requireOpen(repair);
+    // A database that arrived after the inventory could win an epoch that the repair has overruled.
+    for (const name of placements.mayBePending) {
+      if (isPending(placements.at(name))) throw changedMeanwhile(name);
+    }
     await this.#audit.addMark(() => this.#requireOpen(repair));
     this.#audit.reset();
   }

@@ -8,6 +8,9 @@ import type { FleetOperator } from "./fleet_operator.ts";
 import type { SimCluster } from "./sim_cluster.ts";
 import { codeOf, type SimFleet, TIMEOUT_MS } from "./sim_fleet.ts";
 
+/** Every leader scans the store within this time. */
+const SCAN_MS = 1_000;
+
 /** A copy of one machine's disk. */
 export interface Image {
   readonly disk: SimDisk;
@@ -55,6 +58,7 @@ export class FleetDisasters {
       "notice the loss",
       () => fleet.names.every((name) => fleet.leaderOf(name)?.fleet?.storeProblem),
     );
+    await fleet.wait(SCAN_MS);
     for (const database of FLEET_DATABASES) {
       const outcomes: string[] = [];
       for (const name of fleet.names) {
@@ -90,13 +94,12 @@ export class FleetDisasters {
       const request = writeOf(database, ["DELETE FROM ballast"]);
       const outcome = await fleet.outcome(() => fleet.ask(name, (service) => service.write(request)));
       const records = await this.records(database);
-      const arrivalIndex = records.findLast(({ arrival }) => arrival !== undefined)?.arrival?.index ?? 0;
+      const arrival = records.findLast((record) => record.cluster === name && record.arrival)?.arrival;
       // The image may or may not have an arrival that was in progress.
-      const allowed = records.at(-1)!.cluster !== name
-        ? ["database_moved"]
-        : arrivalIndex === 0
-        ? ["ok"]
-        : ["data_damaged", ...arrivalIndex < index ? ["ok"] : []];
+      const allowed = records.at(-1)!.cluster !== name ? ["database_moved"] : [
+        ...records.some((record) => record.cluster !== name) ? ["data_damaged"] : [],
+        ...(arrival?.index ?? 0) < index ? ["ok"] : [],
+      ];
       if (!allowed.includes(outcome)) {
         throw new Error(`A write to ${database} on old disks ended with ${outcome}`);
       }

@@ -137,8 +137,18 @@ export class SimFleet {
   client(cluster: string, attemptsMax: number, delay = (_url: string): Promise<void> | void => {}): Client {
     const fetch: Fetch = async (url, { signal: _, ...init }) => {
       await delay(url);
-      return await this.#askNode(new URL(url).host, (node) => this.#handlerOf(node)(url, init))
-        .catch((error) => Promise.reject(error instanceof Lost ? new TypeError("connection reset") : error));
+      return await this.#askNode(new URL(url).host, async (node) => {
+        const response = await this.#handlerOf(node)(url, init);
+        // A power failure causes internal errors that a real client would never receive.
+        const { error } = response.status === 500
+          ? await response.clone().json()
+          : {} as { error?: NodeError };
+        if (error?.code === "internal") throw new NodeError("internal", error.message);
+        return response;
+      }).catch((error) => {
+        if (!(error instanceof Lost)) this.#violation ??= error;
+        throw new TypeError("connection reset");
+      });
     };
     const runtime = {
       ...manualRuntime(this.clock, fetch),
@@ -233,7 +243,7 @@ export class SimFleet {
   /** Retries a request on the healthy fleet while it fails for a passing reason, such as a lock of a lost client. */
   async outcome(request: () => Promise<unknown>): Promise<string> {
     for (let attempt = 1;; attempt++) {
-      const ended = request().then(() => "ok", (error) => codeOf(error, "data_damaged"));
+      const ended = request().then(() => "ok", (error) => codeOf(error, "data_damaged", "fleet_refused"));
       const outcome = await this.finish("respond", ended);
       if (["ok", "database_moved", "data_damaged"].includes(outcome) || attempt === 20) return outcome;
       await this.wait(500);

@@ -36,9 +36,12 @@ export class StoreAudit implements Completeness {
 
   async require(): Promise<void> {
     const { shared } = this.#deps;
+    const period = this.#period;
     const [loss, [id]] = await Promise.all([this.#findLoss(), shared.openAlarms()]);
     this.isInDoubt = loss !== undefined || id !== undefined;
-    if (loss !== undefined) throw this.report(loss);
+    if (loss !== undefined) {
+      throw period === this.#period ? this.report(loss) : new StoreIncomplete(shared.name, loss);
+    }
     if (id === undefined) return;
     const alarm = await shared.alarm(id);
     throw new StoreIncomplete(shared.name, `cluster ${alarm?.cluster} reports that ${alarm?.reason}`);
@@ -65,7 +68,7 @@ export class StoreAudit implements Completeness {
     return new StoreIncomplete(this.#deps.shared.name, reason);
   }
 
-  /** Returns why the store cannot have all of this cluster's past, using two requests at most. */
+  /** Returns why the store cannot have all of this cluster's past. */
   async #findLoss(): Promise<string | undefined> {
     const { shared, store } = this.#deps;
     const membership = store.placements.membership();

@@ -40,7 +40,7 @@ export class SimStore {
   readonly #random: SeededRandom;
   #restoreCount = 0;
 
-  /** @param faults those of another store, if both fail together */
+  /** @param faults another store's faults, if both fail together */
   constructor(clock: Clock, random: SeededRandom, faults = new Set<StoreFault>()) {
     this.#clock = clock;
     this.#random = random;

@@ -4,8 +4,7 @@
  */
 import { isCall } from "../sql_text/call_statement.ts";
 import { TRUSTED_CALLER } from "../base/caller.ts";
-import { replacing } from "../base/replacing.ts";
-import type { Transaction, WriteRequest } from "../service/sql.ts";
+import type { WriteRequest } from "../service/sql.ts";
 import type { Statement } from "../sql/values.ts";
 
 export function trustedStatement<S extends Statement>(statement: S): S {
@@ -16,10 +15,4 @@ export function trustedStatement<S extends Statement>(statement: S): S {
 export function trustedWrite(request: WriteRequest): WriteRequest {
   if (request.caller !== undefined || !request.statements.some(({ sql }) => isCall(sql))) return request;
   return { ...request, caller: TRUSTED_CALLER };
-}
-
-export function trustedTransaction(transaction: Transaction): Transaction {
-  return replacing(transaction, {
-    run: (statement, options) => transaction.run(trustedStatement(statement), options),
-  });
 }

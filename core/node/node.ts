@@ -1,4 +1,4 @@
-import { trustedStatement, trustedTransaction, trustedWrite } from "./default_caller.ts";
+import { trustedStatement, trustedWrite } from "./default_caller.ts";
 import { callText } from "../sql_text/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
@@ -320,7 +320,7 @@ export class Node implements NodeService {
       const transaction = access === "write"
         ? await this.admission.run("write", { database, timeoutMs }, begin)
         : await begin();
-      return traffic.counting(database, trustedTransaction(transaction), access);
+      return traffic.counting(database, transaction, access);
     } catch (error) {
       traffic.countFailure(database, "BEGIN", error);
       throw error;

@@ -28,7 +28,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/executor/": `${SQL} core/archive/files/ core/archive/ltx/`,
   "core/service/": "type:core/executor/ type:core/sql/ type:core/pages/ type:core/raft/",
   "core/group/": GROUP,
-  "core/node/": `${GROUP} core/service/request_keys.ts`,
+  "core/node/": `${GROUP} core/service/request_keys.ts core/service/transaction_wrapper.ts`,
   "core/host/": `${SQL} core/executor/ deno.json`,
   "net/common/": "core/codec/ core/archive/ core/sql/text_without_values.ts type:core/sql/",
   "net/common/dqlite/": "net/common/tcp/message_stream.ts",

@@ -1,8 +1,9 @@
 import { NodeError } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import { catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import { isFenced } from "../../base/failures/move_errors.ts";
-import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
+import type { Committed, Transaction, TransactionRunOptions } from "../../service/sql.ts";
+import { TransactionWrapper } from "../../service/transaction_wrapper.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 
 interface Route {
@@ -18,14 +19,13 @@ interface Route {
  * A transaction reaches its database only with a statement, so the fence can stop it at any step. At the first
  * statement, it waits and begins again. Later, it has lost its work, and fails once the move has an outcome.
  */
-export class RoutedTransaction implements Transaction {
+export class RoutedTransaction extends TransactionWrapper {
   readonly #route: Route;
-  #inner: Transaction;
   #hasRun = false;
   #isEnded = false;
 
   constructor(inner: Transaction, route: Route) {
-    this.#inner = inner;
+    super(inner);
     this.#route = route;
   }
 
@@ -33,7 +33,7 @@ export class RoutedTransaction implements Transaction {
     const isFirst = !this.#hasRun;
     // libSQL's native client describes each statement first, which leaves no work to lose.
     this.#hasRun ||= options.isDescribed !== true;
-    return catching(() => this.#inner.run(statement, options), (error) => {
+    return catching(() => this.inner.run(statement, options), (error) => {
       if (!isFenced(error) || !isFirst) return this.#fail(error, options.timeoutMs);
       return this.#runAgain(statement, options);
     });
@@ -42,10 +42,10 @@ export class RoutedTransaction implements Transaction {
   async #runAgain(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     await this.#abandon();
     return await this.#route.hold(async () => {
-      this.#inner = await this.#route.begin();
+      this.inner = await this.#route.begin();
       try {
         if (this.#isEnded) throw new NodeError("cancelled", "The transaction was rolled back");
-        return await this.#inner.run(statement, options);
+        return await this.inner.run(statement, options);
       } catch (error) {
         if (this.#isEnded || isFenced(error)) await this.#abandon();
         throw error;
@@ -53,13 +53,13 @@ export class RoutedTransaction implements Transaction {
     }, options.timeoutMs);
   }
 
-  commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
-    return this.#inner.commit(timeoutMs).catch((error) => this.#fail(error, timeoutMs));
+  commit(timeoutMs: Milliseconds): Promise<Committed> {
+    return this.inner.commit(timeoutMs).catch((error) => this.#fail(error, timeoutMs));
   }
 
-  rollback(timeoutMs?: Milliseconds): Promise<void> {
+  override rollback(timeoutMs?: Milliseconds): Promise<void> {
     this.#isEnded = true;
-    return this.#inner.rollback(timeoutMs);
+    return this.inner.rollback(timeoutMs);
   }
 
   async #fail(error: unknown, timeoutMs: Milliseconds): Promise<never> {
@@ -73,34 +73,6 @@ export class RoutedTransaction implements Transaction {
   }
 
   async #abandon(): Promise<void> {
-    if (this.#inner.isOpen) await this.#inner.rollback().catch(() => {});
-  }
-
-  get isOpen(): boolean {
-    return this.#inner.isOpen;
-  }
-
-  get shownIndex(): LogIndex | undefined {
-    return this.#inner.shownIndex;
-  }
-
-  get isReadOnly(): boolean | undefined {
-    return this.#inner.isReadOnly;
-  }
-
-  get hasWriter(): boolean | undefined {
-    return this.#inner.hasWriter;
-  }
-
-  get isConcurrent(): boolean | undefined {
-    return this.#inner.isConcurrent;
-  }
-
-  get isKeyed(): boolean | undefined {
-    return this.#inner.isKeyed;
-  }
-
-  get isProvisional(): boolean | undefined {
-    return this.#inner.isProvisional;
+    if (this.inner.isOpen) await this.inner.rollback().catch(() => {});
   }
 }

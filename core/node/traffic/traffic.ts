@@ -1,6 +1,5 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { attempt } from "../../base/async/maybe_promise.ts";
 import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { StatementStatistics } from "../../executor/monitoring/statement_statistics.ts";
@@ -16,19 +15,8 @@ import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
 import { busiest, BusyDatabases } from "./busy_databases.ts";
 import { type CallSummary, CallTimes, type Histogram } from "./call_times.ts";
+import { CountedTransaction, type Counts } from "./counted_transaction.ts";
 import { UsageSurvey } from "./usage_survey.ts";
-
-/** Records one completed call, given its start time. */
-type Count = (startMs: Milliseconds) => void;
-
-interface Counts {
-  readonly nowMs: () => Milliseconds;
-  readonly startRead: () => Milliseconds | undefined;
-  readonly read: (startMs: Milliseconds | undefined) => void;
-  readonly write: Count;
-  /** Counts the error and rejects with it. */
-  readonly fail: (sql: string, error: unknown) => Promise<never>;
-}
 
 export interface TrafficDeps
   extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs" | "disk" | "memoryBytes" | "measureHost"> {
@@ -115,7 +103,7 @@ export class Traffic {
   }
 
   counting(database: string, transaction: Transaction, access: TransactionAccess): Transaction {
-    return countedTransaction(transaction, access, this.#countsOf(database));
+    return new CountedTransaction(transaction, access, this.#countsOf(database));
   }
 
   countingPages(database: string, writer: PageWriter): PageWriter {
@@ -212,34 +200,6 @@ function seriesOf(steps: readonly (CallSummary & { readonly rate: number | null 
 
 function round(rate: number): number {
   return Math.round(rate * 100) / 100;
-}
-
-/**
- * Wraps a transaction so that each query counts as a read. The commit counts as one write if the transaction
- * held the write lock.
- */
-function countedTransaction(
-  transaction: Transaction,
-  access: TransactionAccess,
-  counts: Counts,
-): Transaction {
-  let hasWriter = access === "write";
-  return replacing(transaction, {
-    run(statement, options) {
-      const startMs = counts.startRead();
-      return attempt(() => transaction.run(statement, options), (fields) => {
-        if (options.needsWriter === true) hasWriter = true;
-        else if (options.isDescribed !== true) counts.read(startMs);
-        return fields;
-      }, (error) => counts.fail(statement.sql, error));
-    },
-    async commit(timeoutMs) {
-      const startMs = counts.nowMs();
-      const response = await transaction.commit(timeoutMs).catch((error) => counts.fail("COMMIT", error));
-      if (hasWriter) counts.write(startMs);
-      return response;
-    },
-  });
 }
 
 /** Wraps a page writer so that each commit counts as a write. */

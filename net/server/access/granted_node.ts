@@ -2,15 +2,15 @@ import { isCall, parseCall } from "../../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
-import { andThen, catching } from "../../../core/base/async/maybe_promise.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { LiveListener } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
-import type { AsOf, Transaction, TransactionAccess } from "../../../core/service/sql.ts";
+import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
+import { GrantedTransaction } from "./granted_transaction.ts";
 import { changesOnlyTemporary, temporaryQualifier } from "./temporary_access.ts";
 import { templateOf } from "./tenant_creation.ts";
 import {
@@ -263,29 +263,14 @@ const OVERRIDES: {
     return node.writeOutcome({ ...request, idempotencyKey: storedKey(principal, request.idempotencyKey) });
   },
   async beginTransaction(client, database, options) {
-    const { node, principal, checkToken } = client;
+    const { node, principal } = client;
     rejectEndUser(principal, "begin a transaction");
     const mayCalls = mayCallSome(principal, database);
     if (!mayCalls) requirePermission(principal, "read", database);
     const access = mayCalls || may(principal, "write", database) ? options.access : "read";
     if (access !== "read") await client.preventImplicitCreate(database);
     const own = { ...options, access, tokenId: principal.id };
-    const transaction = await node.beginTransaction(database, own);
-    const rethrow = (error: unknown) => Promise.reject(client.visibleError(error, database));
-    const qualify = temporaryQualifier(principal, database);
-    const run: Transaction["run"] = (sent, options) => {
-      const statement = qualify(sent);
-      requireTimeout(principal, options.timeoutMs);
-      client.authorizeInTransaction(statement, database, access);
-      return transaction.run({ ...statement, caller: client.callerFor(statement, database) }, options);
-    };
-    return replacing(transaction, {
-      run: (sent, options) => catching(() => andThen(checkToken(), () => run(sent, options)), rethrow),
-      async commit(timeoutMs) {
-        await checkToken();
-        return await transaction.commit(timeoutMs).catch(rethrow);
-      },
-    });
+    return new GrantedTransaction(await node.beginTransaction(database, own), client, database, access);
   },
   restore({ node, principal }, name, chunks, timeoutMs, replacing, ...rest) {
     if (typeof replacing === "object") requireMayKeepAs(principal, replacing.keepAs);

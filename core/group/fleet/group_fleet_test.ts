@@ -374,3 +374,19 @@ Deno.test("GroupFleet accepts no repair that has ended, or that has missed an ar
   await step("begin_repair", repair);
   await rejects(step("accept_repair", repair), refused);
 });
+
+Deno.test("GroupFleet rebuilds a lost arrival, so that old disks do not take the database for a free name", async () => {
+  const { node, step } = await start();
+  node.create("shop");
+  node.place(shop("here", 2, "a", { arrival: ARRIVAL }));
+  // Only the record of an aborted move has survived.
+  await node.shared.decide("shop", 2, { cluster: "a" });
+  await step("begin_repair", { repair: "r" });
+  await step("rebuild", { repair: "r", names: [{ name: "shop", epoch: 0 }] });
+  const old = await start();
+  await old.node.addOwners(
+    (await node.shared.recordsFrom("shop", 0)).map(({ epoch: _, ...record }) => record),
+  );
+  await old.fleet.owners.catchUp("shop", Infinity);
+  strictEqual(old.node.shop?.state, "lost");
+});

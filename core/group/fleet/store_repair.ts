@@ -131,7 +131,10 @@ export class StoreRepair {
     const stored = await shared.decide(name, known, isAway ? { cluster: owner, isRebuilt: true } : record);
     let [epoch, count] = [Math.max(known, present.at(-1) ?? 0), Number(stored.isNew === true)];
     const isOwner = !isAway && (before !== undefined || store.findAtTip(name) !== undefined);
-    if (isOwner && (stored.cluster !== cluster || epoch > known || epochMin > known)) {
+    // The record of the arrival may be among the missing ones, and a later record has none.
+    const lacksArrival = arrival !== undefined && stored.arrival === undefined &&
+      present.filter((each) => each < known).length < known - 1;
+    if (isOwner && (stored.cluster !== cluster || epoch > known || epochMin > known || lacksArrival)) {
       epoch = Math.max(epoch + 1, epochMin);
       // The placement comes first. A cluster that found such a record without it would consider the database lost.
       if (driver.term !== term || store.placements.at(name) !== before) throw changedMeanwhile(name);

@@ -30,12 +30,12 @@ export async function hasProgram(program: string, debianPackage: string): Promis
   }
 }
 
-async function createEnvironment(directory: string, packages: readonly string[]): Promise<void> {
+async function createEnvironment(base: string, directory: string, packages: readonly string[]): Promise<void> {
   const python = `${directory}/bin/python`;
   // Installing pip into the environment takes longer than the packages do, so prefer the system's pip.
-  await run("python3", "-m", "venv", "--without-pip", directory);
+  await run(base, "-m", "venv", "--without-pip", directory);
   const install = ["install", "--quiet", "--no-compile", ...packages];
-  await run("python3", "-m", "pip", "--python", python, ...install).catch(async () => {
+  await run(base, "-m", "pip", "--python", python, ...install).catch(async () => {
     await run(python, "-m", "ensurepip");
     await run(python, "-m", "pip", ...install);
   });
@@ -45,10 +45,15 @@ async function createEnvironment(directory: string, packages: readonly string[])
  * Installs packages into a virtual environment and returns its interpreter. On failure, prints the reason and
  * returns undefined.
  */
-export async function installPython(...packages: readonly string[]): Promise<string | undefined> {
-  const name = `python-${packages.join("-")}`;
+export function installPython(...packages: readonly string[]): Promise<string | undefined> {
+  return installWith("python3", ...packages);
+}
+
+/** Like `installPython`, for a specific interpreter. */
+export async function installWith(base: string, ...packages: readonly string[]): Promise<string | undefined> {
+  const name = `${base}-${packages.join("-")}`;
   try {
-    return `${await sharedDirectory(name, (empty) => createEnvironment(empty, packages))}/bin/python`;
+    return `${await sharedDirectory(name, (empty) => createEnvironment(base, empty, packages))}/bin/python`;
   } catch (error) {
     console.error(`SKIPPED: ${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`);
     return undefined;

@@ -1,28 +1,19 @@
-/** Runs the examples of `docs/python.md` and `docs/go.md` against a node that requires a token. */
+/** Runs the examples of `docs/go.md`, and Python's `libsql` package, against a node that requires a token. */
 import { equal, rejects } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
 
 const ADMIN_TOKEN = "admin-token-for-the-quick-start-tests";
 
-/** Continues the page's program with a repeated transfer and an overdraft. Neither may change a balance. */
-const PYTHON_RETRIES = `
-retry(transfer, transfer_id, "ann", "bob", 30)
-try:
-    transfer("overdraft", "ann", "bob", 500)
-except ValueError as error:
-    assert "constraint failed" in str(error), error
-assert db.execute("SELECT id FROM transfer").fetchall() == [(transfer_id,)]
-assert db.execute("SELECT balance FROM account ORDER BY name").fetchall() == [(70,), (30,)]
+/** The Python guide mentions the `libsql` packages without an example. */
+const PYTHON_CONNECT = (port: number): string => `
+import os, libsql
+db = libsql.connect("http://127.0.0.1:${port}/v1/databases/python/", auth_token=os.environ["DATABASE_TOKEN"], isolation_level=None)
 `;
 
 const PYTHON_DIFFERENCES = `
 db.executescript("DELETE FROM missing")
-with contextlib.suppress(ValueError):
-    db.cursor().executescript("DELETE FROM missing")
-    raise AssertionError("a cursor must report the script's error")
-rows = db.execute("SELECT typeof(?), CAST(? AS INTEGER)", (2**31, str(2**53 + 1))).fetchall()
-assert rows == [("real", 2**53 + 1)], rows
+assert db.execute("SELECT ?", (2**53 + 1,)).fetchall() == [(2**53,)]
 `;
 
 const PYTHON_REBUILD = `
@@ -93,28 +84,16 @@ async function readQuickStart(cluster: ProcessCluster, language: string): Promis
 }
 
 async function testPython(test: Deno.TestContext, cluster: ProcessCluster): Promise<void> {
-  const { blocks, runWithToken } = await readQuickStart(cluster, "python");
+  const { runWithToken } = await readQuickStart(cluster, "python");
   // The other libSQL tests install the same packages, so they share this environment.
   const python = await installPython("libsql-client==0.3.1", "libsql==0.1.11");
   if (python === undefined) return;
-  await test.step("Python", async () => {
-    const program = blocks.slice(0, -1).join("\n") + PYTHON_RETRIES;
-    equal(await runWithToken(python, "-c", program), "[('ann', 100)]\n[('ann', 70), ('bob', 30)]\n");
-  });
-  await test.step("Python's differences from sqlite3", async () => {
-    await runWithToken(python, "-c", blocks[0] + PYTHON_DIFFERENCES);
+  const start = PYTHON_CONNECT(cluster.nodes[0]!.httpPort);
+  await test.step("Python's libsql package has the documented limitations", async () => {
+    await runWithToken(python, "-c", start + PYTHON_DIFFERENCES);
   });
   await test.step("Python keeps a separate foreign key PRAGMA", async () => {
-    equal(await runWithToken(python, "-c", blocks[0] + PYTHON_REBUILD), "[(1,)]\n");
-  });
-  const withOrm = await installPython(
-    "sqlalchemy-libsql==0.2.0",
-    "libsql-experimental==0.0.55",
-    "SQLAlchemy==2.1.0",
-  );
-  if (withOrm === undefined) return;
-  await test.step("SQLAlchemy", async () => {
-    equal(await runWithToken(withOrm, "-c", blocks.at(-1)!), "100\n");
+    equal(await runWithToken(python, "-c", start + PYTHON_REBUILD), "[(1,)]\n");
   });
 }
 

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
@@ -127,11 +128,9 @@ export class HranaHttp implements HttpExtension {
         request,
       );
       if (decode !== undefined) return await protobufResponse(endpoint, joinJson(response));
-      return {
-        status: 200,
-        headers: [endpoint === "v3/cursor" ? TEXT_HEADER : JSON_HEADER],
-        body: utf8(response),
-      };
+      return endpoint === "v3/cursor"
+        ? { status: 200, headers: [TEXT_HEADER], body: utf8(response).map(withoutLineSeparators) }
+        : { status: 200, headers: [JSON_HEADER], body: utf8(response) };
     } catch (error) {
       return endpoint === "" ? failure(error, ({ message }) => ({ error: message })) : failure(error);
     }
@@ -205,4 +204,15 @@ const UTF8 = new TextEncoder();
  */
 function utf8(parts: readonly (string | Uint8Array)[]): Uint8Array[] {
   return parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
+}
+
+const LINE_SEPARATORS = [["\u0085", "\\u0085"], ["\u2028", "\\u2028"], ["\u2029", "\\u2029"]]
+  .map((pair) => pair.map((text) => Buffer.from(text).toString("latin1")) as [bytes: string, escape: string]);
+
+/** Escapes the characters other than a newline at which Python's driver splits a cursor's lines. */
+function withoutLineSeparators(json: Uint8Array): Uint8Array {
+  const buffer = Buffer.from(json.buffer, json.byteOffset, json.length);
+  if (!LINE_SEPARATORS.some(([bytes]) => buffer.includes(bytes, 0, "latin1"))) return json;
+  const escaped = LINE_SEPARATORS.reduce((text, pair) => text.replaceAll(...pair), buffer.toString("latin1"));
+  return Buffer.from(escaped, "latin1");
 }

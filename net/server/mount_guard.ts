@@ -44,7 +44,7 @@ export class MountGuard {
     if (device === this.#device) return undefined;
     const [known, mountPoint] = [await this.#read(), await mountPointOf(path, device)];
     const isMounted = known === undefined || `${mountPoint}/`.startsWith(`${known}/`);
-    if (!isMounted && await isEmpty(this.#directory)) {
+    if (!isMounted && !await hasDirectories(this.#directory)) {
       return `nothing is mounted at ${known}; mount it, or delete ${this.#file} to use the directory as it is`;
     }
     if (mountPoint === known || await this.#write(mountPoint, device)) this.#device = device;
@@ -98,11 +98,12 @@ async function mountPointOf(path: string, device: number): Promise<string> {
   return point;
 }
 
-async function isEmpty(directory: string): Promise<boolean> {
+/** A store has directories. An empty mount point may have a file such as `.keep`. */
+async function hasDirectories(directory: string): Promise<boolean> {
   try {
-    for await (const _ of Deno.readDir(directory)) return false;
+    for await (const entry of Deno.readDir(directory)) if (!entry.isFile) return true;
   } catch (error) {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
   }
-  return true;
+  return false;
 }

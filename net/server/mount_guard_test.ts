@@ -43,6 +43,9 @@ Deno.test(
     await rejects(store.get("a"), unmounted);
     await rejects(Array.fromAsync(store.list("")), unmounted);
     deepStrictEqual([...Deno.readDirSync(empty)], []);
+    await Deno.mkdir(directory);
+    await Deno.writeTextFile(`${directory}/NOT_MOUNTED`, "");
+    await rejects(store.put("a", [], 0), unmounted);
     await mount(volume);
     equal(await store.put("a", [], 0), true);
 

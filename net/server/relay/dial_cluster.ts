@@ -3,9 +3,10 @@ import { Buffer } from "node:buffer";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { isClusterUrl } from "../../common/fleet_names.ts";
+import { isLoopback } from "../../common/host_port.ts";
 import { withoutByteOrderMarks } from "../../common/secret_file.ts";
 import { type ByteStream, closeSocket, writeAll } from "../../common/tcp/byte_stream.ts";
-import { RELAY_PATH, RELAY_PROTOCOL } from "./relay_protocol.ts";
+import { LOCAL_HEADER, RELAY_PATH, RELAY_PROTOCOL } from "./relay_protocol.ts";
 import type { RelayStream } from "./relay_socket.ts";
 
 export interface DialDeps {
@@ -35,6 +36,7 @@ export async function dialCluster(url: string, clusterId: string, deps: DialDeps
       "connection: upgrade",
       `upgrade: ${RELAY_PROTOCOL}`,
       `walraft-cluster: ${clusterId}`,
+      ...isLoopback(target.hostname) ? [`${LOCAL_HEADER}: 1`] : [],
       ...token === undefined ? [] : [`authorization: Bearer ${token}`],
     ];
     const result = await upgrade(target, head.join("\r\n") + HEAD_END, deps);

@@ -18,6 +18,8 @@ import type { Credential } from "../../common/principal.ts";
 export const RELAY_PATH = "/v1/fleet/relay";
 /** The value of the `upgrade` header. A request field that an older owner must not ignore needs a new version. */
 export const RELAY_PROTOCOL = "walraft-relay/1";
+/** Sent by a node that dialed a loopback address. */
+export const LOCAL_HEADER = "walraft-local";
 
 interface Method<Request, Response> {
   readonly request: Request;

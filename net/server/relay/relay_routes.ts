@@ -57,9 +57,11 @@ export class RelayRoutes {
 
   async #followAfter<T>(error: unknown, database: string, attempt: () => MaybePromise<T>): Promise<T> {
     let unusable: NotRelayed | undefined;
-    for (let hops = 0; hops < HOPS_MAX; hops++) {
+    for (let hops = 0; hops <= HOPS_MAX; hops++) {
       const isMoved = error instanceof NodeError && error.code === "database_moved";
       if (!isMoved || (error as NodeError).details.database !== database) throw error;
+      // Only a redirect proves that the last attempt had no effect.
+      if (hops === HOPS_MAX) break;
       const { message, details } = error as NodeError;
       if (error instanceof NotRelayed) {
         // This cluster may know of a later owner.

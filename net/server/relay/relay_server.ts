@@ -3,7 +3,7 @@ import { isLoopback } from "../../common/host_port.ts";
 import { ADMIN, forbidden, type Principal } from "../../common/principal.ts";
 import type { HttpExtension, HttpRequest, HttpResponse } from "../http/http_message.ts";
 import type { Drain } from "../waits/drain.ts";
-import { RELAY_PATH, RELAY_PROTOCOL } from "./relay_protocol.ts";
+import { LOCAL_HEADER, RELAY_PATH, RELAY_PROTOCOL } from "./relay_protocol.ts";
 import type { RelayStream } from "./relay_socket.ts";
 import { type CallerDeps, RelayedCallers } from "./relayed_callers.ts";
 import { ServedLink, type ServedLinkDeps } from "./served_link.ts";
@@ -12,6 +12,11 @@ type RelayServerDeps = ServedLinkDeps & CallerDeps & { readonly drain: Drain };
 
 const ACCEPTED =
   `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${RELAY_PROTOCOL}\r\n\r\n`;
+
+/** A proxy may replace `host` with its own upstream address, so the other node must have dialed loopback too. */
+export function isLocalLink(headers: HttpRequest["headers"]): boolean {
+  return headers.get(LOCAL_HEADER) === "1" && isLoopback((headers.get("host") ?? "").replace(/:\d*$/, ""));
+}
 
 /** Accepts links from the fleet's other clusters on the HTTP port. */
 export class RelayServer implements HttpExtension {
@@ -40,7 +45,7 @@ export class RelayServer implements HttpExtension {
       );
     }
     if (drain.isStarted) throw new NodeError("stopping", "Cannot accept the link: the node is stopping");
-    const isLocal = isLoopback((headers.get("host") ?? "").replace(/:\d*$/, ""));
+    const isLocal = isLocalLink(headers);
     return {
       status: 101,
       headers: [],

@@ -1,5 +1,6 @@
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { setTimeout as sleep } from "node:timers/promises";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -8,7 +9,11 @@ import { ADMIN_TOKEN, RelayFleet } from "../../../tests/support/relay_fleet.ts";
 import { compatibilityWrites } from "../../common/compatibility_table.ts";
 import { ADMIN, type Right } from "../../common/principal.ts";
 import { FOLLOWS_HEADER } from "../../common/proxy_headers.ts";
+import { TableNeeded } from "../../protocols/mysql/sql/table_facts.ts";
+import { KnownTables } from "../../protocols/mysql/tables/known_tables.ts";
 import { digestOf } from "../access/tokens.ts";
+import { LOCAL_HEADER } from "./relay_protocol.ts";
+import { isLocalLink } from "./relay_server.ts";
 
 const INSERT = "INSERT INTO t VALUES (1)";
 const COUNT = "SELECT count(*) FROM t";
@@ -187,6 +192,11 @@ Deno.test("a call needs the caller's own password, and its permission in both cl
   await define("a", "one", "write");
   const app = await logIn();
   await app.write();
+  const narrowed = await app.begin("deferred");
+  await define("b", "one", "read");
+  await rejects(app.run(narrowed, INSERT), { code: /^(forbidden|read_only)$/ });
+  await fleet.finish(narrowed.rollback());
+  await define("b", "one", "write");
   const transaction = await app.begin("write");
   await app.run(transaction, INSERT);
   await fleet.finish(fixture.node("b").access.tokens.revoke("app@%"));
@@ -218,6 +228,31 @@ Deno.test("a client without a credential is relayed only if the owner's port wou
     new Caller(fixture, a.access.nodeFor(named)).count(),
     /does not trust the client's certificate/,
   );
+});
+
+Deno.test("a link through a proxy on the owner's machine is not local", () => {
+  equal(isLocalLink(new Map([["host", "127.0.0.1:4001"], [LOCAL_HEADER, "1"]])), true);
+  equal(isLocalLink(new Map([["host", "127.0.0.1:4001"]])), false);
+  equal(isLocalLink(new Map([["host", "db.example:4001"], [LOCAL_HEADER, "1"]])), false);
+});
+
+Deno.test("a relayed MySQL client learns of a new table that refers to one that it knows", async () => {
+  await using setup = await start();
+  const { admin, fleet } = setup;
+  const tables = new KnownTables(admin.node);
+  const children = async () => {
+    const facts = await fleet.finish(Promise.resolve(tables.withTables(() => {
+      const known = tables.get("shop", "parent");
+      if (known === undefined) throw new TableNeeded("shop", "parent");
+      return known;
+    })));
+    return (facts.restrictions ?? []).map(({ child }) => child);
+  };
+  await admin.write("CREATE TABLE parent (id INTEGER PRIMARY KEY)");
+  deepStrictEqual(await children(), []);
+  await admin.write("CREATE TABLE child (id REFERENCES parent (id))");
+  await sleep(1_050);
+  deepStrictEqual(await children(), ["child"]);
 });
 
 Deno.test("a connection's ID cancels only its own statement in the owner", async () => {

@@ -170,8 +170,14 @@ export class ServedLink implements Drainable {
     switch (method) {
       case "query": {
         const response = await node.query({ ...request, signal });
+        const { bytes, spooled } = response.fields;
+        const rejection = this.#deps.memory.responses.queryRejection(bytes.length);
+        if (rejection !== undefined) {
+          if (spooled !== undefined) node.closeSpooled(spooled);
+          throw rejection;
+        }
         this.#noteSpool(response.fields, client);
-        return this.#withSpace(response, response.fields.bytes);
+        return response;
       }
       case "write":
         return { ...await node.write(request), committedMs: undefined };
@@ -195,12 +201,6 @@ export class ServedLink implements Drainable {
     }
   }
 
-  #withSpace<T>(response: T, bytes: Uint8Array): T {
-    const rejection = this.#deps.memory.responses.queryRejection(bytes.length);
-    if (rejection !== undefined) throw rejection;
-    return response;
-  }
-
   async #transaction(
     call: TransactionCall,
     timeoutMs: Milliseconds,
@@ -210,7 +210,8 @@ export class ServedLink implements Drainable {
     if (own !== undefined && !isSameClient(own, client)) throw notOwn("transaction");
     // No transaction has the ID 0, so the response reports a rollback.
     if (own === undefined) return await this.#step({ step: "commit", id: 0 }, timeoutMs);
-    own.user = client.user;
+    // The client's grants may have changed, or its token may have been renewed.
+    Object.assign(own, { user: undefined, expiresMs: undefined }, client);
     const node = this.#deps.access.nodeFor(own);
     const response = await this.#step(call, timeoutMs, {
       beginTransaction: (database, options) => node.beginTransaction(database, { ...options, timeoutMs }),

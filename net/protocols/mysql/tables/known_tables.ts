@@ -89,7 +89,8 @@ export class KnownTables {
     const known = this.#cache.get(key);
     const isTemporary = this.#isTemporary(database, table);
     const own = valid ?? await factsOf(this.#node, database, table, known?.facts, isTemporary);
-    const isCurrent = own === known?.facts && index === known.index && index !== null;
+    // A spare or a relaying node has no copy, so its index stays 0 while other tables change.
+    const isCurrent = own === known?.facts && index === known.index && index !== null && index !== 0;
     const facts = isCurrent || isTemporary ? own : await withRestrictions(this.#node, database, own);
     this.#loaded.set(key, facts);
     if (valid !== undefined) return;

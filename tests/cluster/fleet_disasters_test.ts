@@ -92,6 +92,32 @@ Deno.test("a lost cluster is replaced from its archive", { ignore: isMinioMissin
   match(await fleet.ok("a", ...restore, "--url", rehearsal.nodes[0]!.url), /Databases: 3 restored/);
 });
 
+Deno.test("a restore fails if another cluster took a name after the store and its owner were lost", async () => {
+  await using fleet = await ProcessFleet.start({ a: 1, b: 1 }, {
+    archives: true,
+    token: TOKEN,
+    extra: ["--archive-every=1s", QUICK_ELECTION],
+  });
+  for (const name of ["early", "kept", "taken"]) await add(fleet, "a", name, "first");
+  await untilArchived(fleet, "a");
+  await fleet.cluster("a").nodes[0]!.kill();
+  await Deno.remove(`${fleet.store}/claims`, { recursive: true });
+  await fleet.add("a", 1);
+  await fleet.ok("a", ...REPLACE);
+  await fleet.ok("b", "fleet", "repair");
+  await add(fleet, "b", "taken", "new");
+
+  const restore = ["restore", "--all", fleet.archiveOf("a")];
+  await add(fleet, "a", "early", "second");
+  match(await fleet.fails("a", ...restore), /Cannot restore early: it already exists/);
+  // A join must not make an unfinished restore look complete.
+  match((await fleet.run("a", "fleet", "join", "a")).err, /a restore from an archive is unfinished/);
+  match(await fleet.fails("b", "move", "*", "--to", "b"), /cluster a is being restored/);
+  const printed = await fleet.fails("a", ...restore, "--replace");
+  match(printed, /taken: not restored, because cluster b has since created its own/);
+  deepStrictEqual(await valuesIn(fleet, "a", "kept"), ["first"]);
+});
+
 Deno.test("no restore or recovery revives a database that moved, or an older epoch", async () => {
   await using fleet = await ProcessFleet.start({ a: 2, b: 1 }, {
     archives: true,

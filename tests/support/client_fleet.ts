@@ -61,7 +61,7 @@ export class ClientFleet {
       const access = this.accessOf(service);
       const hrana = new HranaService(service, access, true, clock, new SeededRandom(1 + this.#handlers.size));
       const extensions = [new HranaHttp(hrana, "0")];
-      this.#handlers.set(node, fetchFrom(createApp({ clock, version: "test", extensions, access })));
+      this.#handlers.set(node, fetchFrom(createApp({ clock, version: "1.2.3", extensions, access })));
     }
     return this.#handlers.get(node)!;
   }

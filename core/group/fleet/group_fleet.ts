@@ -331,6 +331,7 @@ export class GroupFleet {
   onLeadershipLost(): void {
     this.#refreshProblem = undefined;
     this.#audit.reset();
+    this.owners.onLeadershipLost();
     this.#rollCall = undefined;
     this.#deps.store.placements.unappendedIndex = 0;
     this.#source.sessions.endAll();

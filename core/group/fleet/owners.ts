@@ -47,7 +47,8 @@ export class Owners implements NameClaims {
   }
 
   async #claim(name: string, deadlineMs: Milliseconds): Promise<void> {
-    const { completeness, shared, store: { placements } } = this.#deps;
+    const { completeness, driver, shared, store: { placements } } = this.#deps;
+    const { term } = driver;
     requireValidName(name);
     const suspension = placements.suspension?.();
     if (suspension !== undefined) throw suspension;
@@ -65,7 +66,10 @@ export class Owners implements NameClaims {
       throw other === undefined ? databaseMoving(name) : databaseMoved(name, other);
     }
     if (!first.isNew) await completeness.require();
-    if (owner.epoch === 0) return void this.#claimed.set(name, true);
+    if (owner.epoch === 0) {
+      if (driver.term !== term) throw leaderChanged(name);
+      return void this.#claimed.set(name, true);
+    }
     // The outcome of a failed entry does not matter to the caller, whose own change has not begun.
     await this.#reconcile(name, false, deadlineMs).catch((error) => {
       throw error instanceof NodeError && error.mayHaveCommitted ? databaseMoving(name) : error;
@@ -83,6 +87,11 @@ export class Owners implements NameClaims {
     if (placement?.state !== "here" || placement.arrival === undefined) return;
     // Without this record, a replacement of this cluster learns of the drop only from the archive.
     shared.addDrop(name, placement.arrival).catch(() => {});
+  }
+
+  /** A drop or a repair under another leader would not reach these claims. */
+  onLeadershipLost(): void {
+    this.#claimed.clear();
   }
 
   /** Waits for the decisions in progress, and makes every later creation ask the store again. */
@@ -229,7 +238,7 @@ export class Owners implements NameClaims {
   #requireUnchanged(name: string, before: Placement | undefined, term: number): void {
     const { driver, store } = this.#deps;
     if (driver.term === term && store.placements.at(name) === before) return;
-    throw new NodeError("not_leader", `Cannot record the owner of ${name}: the leader changed; try again`);
+    throw leaderChanged(name);
   }
 
   isBusy(name: string): boolean {
@@ -246,6 +255,10 @@ export class Owners implements NameClaims {
       if (this.#turns.get(name) === turn) this.#turns.delete(name);
     }
   }
+}
+
+function leaderChanged(name: string): NodeError {
+  return new NodeError("not_leader", `Cannot record the owner of ${name}: the leader changed; try again`);
 }
 
 /**

@@ -27,6 +27,8 @@ export class FleetRestore {
   readonly context: ClientContext;
   readonly #own: Peer;
   #others: readonly Peer[];
+  /** The clusters that did not respond. Asking one for each database would take too long. */
+  readonly #silent = new Set<string>();
 
   constructor(fleet: FleetInfo, own: Peer, context: ClientContext) {
     this.context = { ...context, client: own.client };
@@ -50,6 +52,18 @@ export class FleetRestore {
   /** Returns the name of the cluster that has the database, if that is another one. */
   async otherOwner(name: string): Promise<string | undefined> {
     return (await this.#own.client.locate(name, this.#own.call)).cluster?.name;
+  }
+
+  /**
+   * Whether the owner created its own database with the name, which happens if the store lost this cluster's claim.
+   * An owner that does not respond counts as having received the database.
+   * @param origin the ID of the cluster that wrote the archive
+   */
+  async isTakenBy(owner: string, name: string, origin: string | undefined): Promise<boolean> {
+    const peer = this.#others.find((other) => other.name === owner);
+    if (peer === undefined || peer.clusterId === origin || this.#silent.has(owner)) return false;
+    const location = await peer.client.locate(name, peer.call).catch(() => void this.#silent.add(owner));
+    return location?.state === "here" && location.arrival === undefined;
   }
 
   /**

@@ -7,6 +7,7 @@ import { writeSettings } from "../../client/cluster/settings_rows.ts";
 import { type FleetCluster, isWalraftError } from "../../client/mod.ts";
 import { compatibilityWrites } from "../../common/compatibility_table.ts";
 import { CLUSTER_URLS_MAX } from "../../common/fleet_names.ts";
+import { isUnfinished } from "../backup/archive/unfinished_restore.ts";
 import { type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import { copyRevocations, copyTokens } from "./copy_tokens.ts";
 import { optionDifference, optionsOf } from "./node_options.ts";
@@ -70,11 +71,22 @@ export async function joinFleet(
   }
   if (before.listed?.state !== "member" && members.length > 0) await copyDefaults(members[0]!, own);
   await own.step("admit", {});
+  await endRestoring(own, context);
+  await onEach(others, "update", ({ step }) => step("refresh", {}));
+  await printMember(context);
+}
+
+/** A join also copies tokens again, so it does not show that an interrupted restore is unwanted. */
+async function endRestoring(own: Peer, context: FleetContext): Promise<void> {
+  if (await isUnfinished(undefined, { client: own.client, signal: context.signal })) {
+    return context.output.stderr(
+      "Warning: a restore from an archive is unfinished; run walraft restore --all again. To give it up, run " +
+        `DROP TABLE unfinished_restores in database ${SETTINGS_DATABASE}, and then this command again\n`,
+    );
+  }
   await own.step("restoring", { isRestoring: false }).catch((error) =>
     isUnknownStep(error) || Promise.reject(error)
   );
-  await onEach(others, "update", ({ step }) => step("refresh", {}));
-  await printMember(context);
 }
 
 export async function leaveFleet(name: string, context: FleetContext): Promise<void> {

@@ -28,6 +28,8 @@ export interface MovePlan {
    */
   readonly copySettings: (write: WriteSettings | undefined) => Promise<void>;
   readonly clock: Pick<Clock, "after">;
+  /** Whether a node of the target runs release 0.7, which forwards a receipt but rejects a step that has it. */
+  readonly isTargetOlder?: boolean;
   readonly onProgress?: (progress: MoveProgress) => void;
 }
 
@@ -66,7 +68,7 @@ export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
   const plan = { ...requested, move };
   try {
     const { receipt } = await target("stage", { name, to, ...opened });
-    const copy = new Copy(plan, opened.size, receipt);
+    const copy = new Copy(plan, opened.size, plan.isTargetOlder ? undefined : receipt);
     await Promise.all([copy.catchUp(), plan.copySettings(copy.writeSettings)]);
     await copy.verify();
     await copy.catchUp();

@@ -29,9 +29,11 @@ export class Mover {
   hasGivenUp = false;
   readonly #target: Peer;
   readonly #signal: AbortSignal;
+  readonly #isTargetOlder: boolean;
   readonly #copiers = new Map<Peer, SettingsCopier>();
 
-  constructor(target: Peer, signal: AbortSignal) {
+  constructor(target: Peer, signal: AbortSignal, isTargetOlder = false) {
+    this.#isTargetOlder = isTargetOlder;
     this.#target = target;
     this.#signal = signal;
   }
@@ -53,6 +55,7 @@ export class Mover {
       target: endingSteps(this.#target),
       copySettings: this.copierFrom(source).copying(name),
       clock: { after: (ms: number, action: () => void) => runtime.startTimer(ms, action) },
+      isTargetOlder: this.#isTargetOlder,
       onProgress,
     };
     for (let [attempt, unavailableCount] = [1, 0];; attempt++) {

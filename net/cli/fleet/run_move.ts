@@ -9,7 +9,13 @@ import { EXIT } from "../command.ts";
 import { formatJson } from "../terminal/json_output.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { type MoveOutcome, Mover } from "./mover.ts";
-import { optionDifference, optionsOf, versionDifference } from "./node_options.ts";
+import {
+  type ClusterOptions,
+  hasRelease07,
+  optionDifference,
+  optionsOf,
+  versionDifference,
+} from "./node_options.ts";
 import { type FleetContext, onEach, type Peer, peersOf, requireFleet } from "./peers.ts";
 import { releaseCopies, type Released } from "./release_copies.ts";
 import { isUnknownStep } from "./run_step.ts";
@@ -51,9 +57,9 @@ export async function runMove(options: MoveOptions, context: FleetContext): Prom
   }
   const selected = await select(patterns, peers, target, context);
   const moving = selected.filter(({ source, refusal }) => source !== target && refusal === undefined);
-  await requireCompatible([...new Set(moving.map(({ source }) => source))], target);
+  const targetOptions = await requireCompatible([...new Set(moving.map(({ source }) => source))], target);
   if (moving.length > 0) await requireFit(target, moving.reduce((sum, { bytes }) => sum + bytes, 0));
-  const mover = new Mover(target, context.signal);
+  const mover = new Mover(target, context.signal, targetOptions !== undefined && hasRelease07(targetOptions));
   await forEachConcurrently(
     moving,
     concurrency,
@@ -155,8 +161,12 @@ async function select(
   return [...found.values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
 
-async function requireCompatible(sources: readonly Peer[], target: Peer): Promise<void> {
-  if (sources.length === 0) return;
+/** Returns the target's options, unless there is nothing to move. */
+async function requireCompatible(
+  sources: readonly Peer[],
+  target: Peer,
+): Promise<ClusterOptions | undefined> {
+  if (sources.length === 0) return undefined;
   const [to, ...others] = await onEach([target, ...sources], "read the options of", async (peer) => ({
     ...await optionsOf(peer),
     hasArchive: (await peer.client.cluster(peer.call)).archive !== undefined,
@@ -168,6 +178,7 @@ async function requireCompatible(sources: readonly Peer[], target: Peer): Promis
     const reason = versionDifference(from, to!) ?? optionDifference(from, to!) ?? lacksArchive;
     if (reason !== undefined) throw new Error(`Cannot move databases to ${target.name}: ${reason}`);
   }
+  return to;
 }
 
 async function requireFit(target: Peer, bytes: number): Promise<void> {

@@ -36,6 +36,8 @@ interface RestoreAllOptions extends RestoreOptions {
 }
 
 interface RunOptions extends RestoreAllOptions {
+  /** The ID of the cluster that wrote the archive. */
+  readonly origin: string | undefined;
   /** Called before each upload. */
   readonly prepare: (name: string, path: string) => Promise<void>;
 }
@@ -99,7 +101,7 @@ export async function runRestoreAll(
     if (!isResumed) await range.before(name, path);
     await begin();
   };
-  const run = new DatabasesRun(source, { ...options, prepare }, context);
+  const run = new DatabasesRun(source, { ...options, origin, prepare }, context);
   await run.restore(new Set(done.map(({ name }) => name)));
   const sinceIndex = await begin();
 
@@ -119,7 +121,7 @@ export async function runRestoreAll(
     );
   }
   await fleet?.requireNoneLost();
-  return run.outdatedCount === 0 ? EXIT.ok : EXIT.failure;
+  return run.leftCount === 0 ? EXIT.ok : EXIT.failure;
 }
 
 /** A directory may hold only a database that was dropped, or was created after the `--as-of` time. */
@@ -211,6 +213,7 @@ class DatabasesRun {
     skipped: 0,
     "in other clusters": 0,
     outdated: 0,
+    "with a taken name": 0,
   };
   readonly #source: ArchiveSource;
   readonly #options: RunOptions;
@@ -226,9 +229,9 @@ class DatabasesRun {
     this.#bar = new ProgressBar(context.output, "transferred", undefined);
   }
 
-  /** The number of databases whose archived state precedes their move to this cluster. */
-  get outdatedCount(): number {
-    return this.#counts.outdated;
+  /** The number of databases that the operator must restore from another archive or under another name. */
+  get leftCount(): number {
+    return this.#counts.outdated + this.#counts["with a taken name"];
   }
 
   /** Resolves once every database has been restored or deliberately skipped. */
@@ -290,6 +293,14 @@ class DatabasesRun {
     const { fleet } = this.#options;
     const owner = await fleet?.otherOwner(name);
     if (owner !== undefined) {
+      const { origin } = this.#options;
+      if (
+        await willRestore(this.#source, name, this.#options) && await fleet!.isTakenBy(owner, name, origin)
+      ) {
+        this.#counts["with a taken name"]++;
+        return `not restored, because cluster ${owner} has since created its own ${name}. Restore this one ` +
+          "under another name, with walraft restore";
+      }
       this.#counts["in other clusters"]++;
       return `in cluster ${owner}, skipped`;
     }

@@ -11,17 +11,21 @@ const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
   archive TEXT, as_of TEXT, since_index INTEGER NOT NULL, PRIMARY KEY (archive, as_of)
 ) STRICT, WITHOUT ROWID`;
 const ADD = "INSERT OR IGNORE INTO unfinished_restores VALUES (?, ?, ?)";
-const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
+const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = coalesce(?, archive)";
 /**
  * Deletes the records of earlier restores that used another archive or point in time. The databases from
  * those restores must not count as restored.
  */
 const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
 
-/** Whether an earlier run began to restore the archive. */
-export async function isUnfinished(archive: string, { client, signal }: ClientContext): Promise<boolean> {
+/** Whether an earlier run began to restore the archive, or any archive if it is undefined. */
+export async function isUnfinished(
+  archive: string | undefined,
+  { client, signal }: Pick<ClientContext, "client" | "signal">,
+): Promise<boolean> {
   try {
-    return (await client.database(SETTINGS_DATABASE).query(SELECT, [archive], { signal })).rows.length > 0;
+    return (await client.database(SETTINGS_DATABASE).query(SELECT, [archive ?? null], { signal })).rows
+      .length > 0;
   } catch (error) {
     if (isWalraftError(error, "database_not_found") || isWalraftError(error, "sql_error")) return false;
     throw error;

@@ -8,7 +8,6 @@ import {
   type Progress,
 } from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
-import type { Stall } from "../../sql/procedures/built_in/built_in.ts";
 import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { MountedWriter } from "./mounted_writer.ts";
@@ -22,6 +21,7 @@ import {
   type PendingWrite,
 } from "./pending_write.ts";
 import { Reservation } from "./reservation.ts";
+import { Stalls } from "./stalls.ts";
 import type { HeldWriter, PartOptions, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 import { PartSender } from "./part_sender.ts";
 
@@ -106,15 +106,13 @@ export class DatabaseWriter implements HeldWriter {
   #unreserved: ToNote["unreserved"];
   /** Set from the start of a spilled commit until its last part is proposed or the lock is released. */
   #sender: PartSender | undefined;
-  /** The recent periods in which workers could not renew their leases, oldest first. */
-  #stalls: readonly Stall[];
+  readonly #stalls: Stalls;
 
   constructor(database: Database, deps: WriterDeps) {
     this.database = database;
     this.deps = deps;
     this.#queue = new WaitingWrites(database.name);
-    // A new writer cannot know how long the database was unavailable, as in an outage or a move.
-    this.#stalls = [{ fromMs: 0, untilMs: deps.clock.wallMs() }];
+    this.#stalls = new Stalls(deps.clock.wallMs());
   }
 
   get isIdle(): boolean {
@@ -257,17 +255,18 @@ export class DatabaseWriter implements HeldWriter {
       moduleRejection: systemTables.moduleRejection(),
       partsRejection: this.deps.versions.partsRejection(),
       unreserved: this.#unreserved,
-      stalls: this.#recentStalls(),
+      stalls: this.#stalls.list(...this.#holdTimes()),
       // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
       // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,
     };
   }
 
-  #recentStalls(): readonly Stall[] | undefined {
-    if (this.#stalls.length === 0) return undefined;
-    const sinceMs = this.deps.clock.wallMs() - LIMITS.leaseGraceMsMax;
-    return this.#stalls = this.#stalls.filter(({ untilMs }) => untilMs > sinceMs);
+  /** Returns the wall clock times at which the lock was granted, and now. */
+  #holdTimes(): [lockedMs: Milliseconds, nowMs: Milliseconds] {
+    const { clock } = this.deps;
+    const wallMs = clock.wallMs();
+    return [wallMs - (clock.nowMs() - this.#lockedMs), wallMs];
   }
 
   noted<R extends ToNote>(results: R, options: () => PartOptions): R | Promise<R> {
@@ -342,14 +341,7 @@ export class DatabaseWriter implements HeldWriter {
       "The write lock was released by a request that does not hold it",
     );
     if (this.isSendingParts) this.#stopSender(new NodeError("cancelled", "The write lock was released"));
-    const { clock } = this.deps;
-    const heldMs = clock.nowMs() - this.#lockedMs;
-    if (heldMs >= LONG_WRITE_MS) {
-      this.#stalls = [...this.#recentStalls() ?? [], {
-        fromMs: clock.wallMs() - heldMs,
-        untilMs: clock.wallMs(),
-      }];
-    }
+    this.#stalls.onRelease(...this.#holdTimes());
     this.#lockHolder = undefined;
     this.#queue.putBack(again, oneByOne);
     this.pump();
@@ -372,7 +364,7 @@ export class DatabaseWriter implements HeldWriter {
   expire(nowMs: Milliseconds): void {
     this.#sender?.expire(nowMs);
     this.#lockHolder?.expire(nowMs, this.#queue.length === 0);
-    this.#queue.expire(nowMs);
+    if (this.#queue.expire(nowMs)) this.#stalls.onTimeout(this.deps.clock.wallMs());
     this.#queue.limitReservations(nowMs, this.#lockHolder === undefined ? 0 : nowMs - this.#lockedMs);
   }
 }
@@ -506,10 +498,10 @@ class WaitingWrites implements Iterable<Pending> {
     this.#waiting = [...others, ...this.#waiting.filter(isReservation)];
   }
 
-  /** Rejects the requests that have timed out. */
-  expire(nowMs: Milliseconds): void {
+  /** Rejects the requests that have timed out, and returns whether there were any. */
+  expire(nowMs: Milliseconds): boolean {
     const expired = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
-    if (expired.length === 0) return;
+    if (expired.length === 0) return false;
     this.#waiting = this.#waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
     for (const each of expired) {
       this.#bytes -= sizeOf(each);
@@ -517,6 +509,7 @@ class WaitingWrites implements Iterable<Pending> {
         new NodeError("timeout", `Write to ${this.#database} timed out while waiting for the write lock`),
       );
     }
+    return true;
   }
 }
 

@@ -66,7 +66,7 @@ export function writeColumn(writer: ResultWriter, statement: EngineStatement, co
   }
 }
 
-function tooLarge(what: string, name: string, value: number): NodeError {
+export function tooLarge(what: string, name: string, value: number): NodeError {
   return new NodeError(
     "result_too_large",
     `Cannot return more than ${value} ${what} (limit ${name}); add a LIMIT, or fetch the result in parts` +

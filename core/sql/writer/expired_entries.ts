@@ -4,11 +4,16 @@ import { SessionTables } from "../procedures/session_tables.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { WalMemory } from "./wal_memory.ts";
 
+/** Above this fraction of the quota, a transaction searches the whole cache. */
+const NEARLY_FULL = 0.9;
+
 /** Removes expired cache entries when a client's write needs their space. */
 export class ExpiredEntries {
   readonly #session: SqlSession;
   readonly #wal: WalMemory;
   readonly #tables: SessionTables;
+  /** The cache's table has this time too, but a rollback undoes that. */
+  #pauseEndMs = 0;
 
   constructor(session: SqlSession, wal: WalMemory, clock: Clock) {
     this.#session = session;
@@ -17,7 +22,7 @@ export class ExpiredEntries {
   }
 
   exist(): boolean {
-    return this.#attempt(() => hasExpired(this.#tables));
+    return this.#tables.nowMs >= this.#pauseEndMs && this.#attempt(() => hasExpired(this.#tables));
   }
 
   /** Commits the removal, and returns whether the session can run another request. */
@@ -26,7 +31,7 @@ export class ExpiredEntries {
     [wal.onlyDeletes, wal.isWithinQuota] = [true, undefined];
     const isDone = this.#attempt(() => {
       session.internal("BEGIN IMMEDIATE");
-      removeExpired(this.#tables);
+      removeExpired(this.#tables, true);
       session.internal("COMMIT");
       return true;
     });
@@ -41,7 +46,8 @@ export class ExpiredEntries {
     const { connection } = this.#session;
     return this.#attempt(() => {
       const changes = connection.changes();
-      removeExpired(this.#tables);
+      const { pageCount, pageCountMax } = this.#wal;
+      this.#pauseEndMs = removeExpired(this.#tables, pageCount > NEARLY_FULL * pageCountMax);
       connection.setChanges(changes);
       return true;
     });

@@ -369,6 +369,14 @@ Deno.test("a write whose response is too large to store commits once (promise 5)
   assert.deepEqual(decode(Uint8Array.fromBase64(JSON.parse(stored).answer)), { results: [] });
 });
 
+Deno.test("a response that exceeds the result limit only in the client's format rolls back the write", async () => {
+  const database = await openTable({ limits: { idempotencyAnswerBytesMax: 100, resultBytesMax: 2_000 } });
+  const options = { idempotencyKey: "k", mayOmitResponse: true };
+  // JSON needs six bytes for each of these characters.
+  assert.equal(codeOf(() => database.execute(INSERT, ["\x01".repeat(1_000)], options)), "result_too_large");
+  assert.deepEqual(database.execute("SELECT count(*) FROM t").rows, [[0]]);
+});
+
 Deno.test("while an older node runs, a response that is too large to store rolls back the write", async () => {
   const database = await openTable({ limits: { idempotencyAnswerBytesMax: 1_000 } });
   const error = errorOf(() => database.execute(INSERT, ["x".repeat(2_000)], { idempotencyKey: "k" }));

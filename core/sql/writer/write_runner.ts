@@ -291,14 +291,15 @@ export class WriteRunner {
 
   #runKeyed(job: WriteJob, key: string): Response {
     const hash = hashRequest(job.kind, job.statements);
-    let replayed = true;
-    const stored = this.#inTransaction(() => {
+    return this.#inTransaction(() => {
       const found = this.#keys.find(key, hash);
-      if (found !== undefined) return found;
-      replayed = false;
-      return this.#runAndStore(job, key, hash);
+      if (found !== undefined) return { fields: this.#fromStored(found, job), replayed: true };
+      // A response that is too large in the client's format must fail before the commit.
+      const response = this.#runAndStore(job, key, hash);
+      const { idempotencyAnswerBytesMax, resultBytesMax } = this.#limits;
+      const bytesMax = response.length > idempotencyAnswerBytesMax + 1 ? resultBytesMax : Infinity;
+      return { fields: this.#fromStored(response, job, bytesMax), replayed: false };
     });
-    return { fields: this.#fromStored(stored, job), replayed };
   }
 
   #runAndStore(job: WriteJob, key: string, hash: Uint8Array): Uint8Array {
@@ -350,9 +351,9 @@ export class WriteRunner {
     });
   }
 
-  #fromStored(stored: Uint8Array, { format, rowShape }: WriteJob): EncodedFields {
+  #fromStored(stored: Uint8Array, { format, rowShape }: WriteJob, bytesMax?: number): EncodedFields {
     const writer = this.#statements.writers.get(format, rowShape);
-    const outcome = writeStoredResult(stored, writer);
+    const outcome = writeStoredResult(stored, writer, bytesMax);
     return { format, ...writer.take(), outcome };
   }
 

@@ -51,6 +51,41 @@ Deno.test("a worker keeps its job while a transaction blocks the renewal, but a 
     await stop();
   }));
 
+Deno.test("a worker keeps its job behind a series of transactions, and during the one that takes jobs", () =>
+  withCluster(async (fixture) => {
+    const { db } = fixture;
+    await db.jobs.add("slow");
+    const runs: Job[] = [];
+    const stop = hangingWorker(fixture, runs);
+    await pass(fixture, 100);
+    const begun = [await db.begin(), db.begin()];
+    for (const beginning of begun) {
+      const tx = await beginning;
+      for (let step = 0; step < 7; step++) {
+        await Promise.all([pass(fixture, 600), tx.execute("INSERT INTO t VALUES (1)")]);
+      }
+      if (beginning === begun[1]) {
+        const { rows } = await tx.execute("CALL jobs.take(?)", ['{"names":"*","lease_ms":3000}']);
+        assert.deepEqual(JSON.parse(String(rows[0]!.result)).jobs, []);
+      }
+      await tx.commit();
+    }
+    await pass(fixture, 2_000);
+    assert.equal(runs[0]!.signal.aborted, false);
+    await stop();
+  }));
+
+Deno.test("releasing a hung job keeps the delay of its replacement", () =>
+  withCluster(async (fixture) => {
+    const { db } = fixture;
+    const id = await db.jobs.add("slow", null, { unique: "k" });
+    await db.execute("CALL jobs.take(?)", ['{"names":"slow"}']);
+    await db.jobs.add("slow", null, { unique: "k", delayMs: 3_600_000 });
+    await db.jobs.retry({ id, state: "running" });
+    const { rows } = await db.execute("CALL jobs.take(?)", ['{"names":"slow"}']);
+    assert.deepEqual(JSON.parse(String(rows[0]!.result)).jobs, []);
+  }));
+
 Deno.test("a metric shows a hung job, and an operator can release it", () =>
   withCluster(async (fixture) => {
     const { db, cluster } = fixture;

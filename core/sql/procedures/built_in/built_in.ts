@@ -70,7 +70,8 @@ export interface SystemTables {
 /** A period of wall clock time. */
 export interface Stall {
   readonly fromMs: number;
-  readonly untilMs: number;
+  /** Undefined if the period has not ended. */
+  readonly untilMs?: number;
 }
 
 export interface OwnRow {

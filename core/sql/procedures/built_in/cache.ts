@@ -6,6 +6,7 @@ import { CACHE_TABLE } from "./cache_table.ts";
 import { type Fields, fieldsOf, numberOf, wrong } from "./job_input.ts";
 
 const { name: TABLE } = CACHE_TABLE;
+const UNUSED_TOTAL = "key = '' AND size = 0 AND value IS NULL";
 
 /** The bytes that an entry occupies in the table and its index, excluding the key and value. */
 const ENTRY_SIZE = 64;
@@ -43,7 +44,7 @@ export const CACHE: BuiltInModule = {
       const hasEnd = (fields.ttl_ms ?? null) !== null;
       const expiresMs = hasEnd ? tables.nowMs + numberOf(fields, "ttl_ms", undefined, 1, TTL_MS_MAX) : null;
       tables.open(CACHE_TABLE);
-      if (hasExpired(tables, true)) removeExpired(tables);
+      if (hasExpired(tables)) removeExpired(tables);
       const [before] = tables.all(`SELECT size FROM ${TABLE} WHERE key = ?`, key);
       tables.run(
         `INSERT INTO ${TABLE}(key, size, used_ms, expires_ms, value) VALUES (?, ?, ?, ?, ?) ON CONFLICT (key) DO UPDATE
@@ -79,11 +80,14 @@ export const CACHE: BuiltInModule = {
         ...range,
       );
       const count = Number(sum?.count ?? 0);
-      if (count === 0) return { count };
+      // The row for the total size remains after the last entry has expired.
+      if (count === 0 && tables.all(`SELECT 1 FROM ${TABLE} WHERE ${UNUSED_TOTAL}`).length === 0) {
+        return { count };
+      }
       tables.run(`DELETE FROM ${TABLE} WHERE ${fits}`, ...range);
       grow(tables, -Number(sum!.size));
       // Drop the table if no entries remain, because a system table would prevent a downgrade.
-      tables.run(`DELETE FROM ${TABLE} WHERE key = '' AND size = 0 AND value IS NULL`);
+      tables.run(`DELETE FROM ${TABLE} WHERE ${UNUSED_TOTAL}`);
       tables.close(CACHE_TABLE);
       return { count };
     },

@@ -2,7 +2,7 @@
  * Removes expired cache entries. No index has their times, so the row with the empty key limits the searches:
  *
  * - `expires_ms` is the earliest time at which an entry expires, or NULL if that is unknown.
- * - `used_ms` is the negated time before which `cache.set` does not search again.
+ * - `used_ms` is the negated time before which no search begins.
  *
  * Release 0.7.0 ignores both. Entries that it stores are found by the next search.
  */
@@ -10,40 +10,45 @@ import type { SystemTables } from "./built_in.ts";
 import { CACHE_TABLE } from "./cache_table.ts";
 
 const { name: TABLE } = CACHE_TABLE;
-/** A search examines this many entries, least recently used first. That takes about 50 ms. */
+/** A partial search examines this many entries, least recently used first. That takes about 50 ms. */
 const SEARCHED_MAX = 20_000;
 /** The pause after a search is a millisecond for this many entries, so searches take a few percent of the time. */
 const ENTRIES_PER_PAUSE_MS = 10;
-const SEARCHED =
+const ALL = `SELECT key, size, expires_ms FROM ${TABLE} WHERE key > ''`;
+const OLDEST =
   `SELECT key, size, expires_ms FROM ${TABLE} WHERE used_ms > 0 ORDER BY used_ms, key LIMIT ${SEARCHED_MAX}`;
 
-/** @param mayPause whether to return false during the pause after a search */
-export function hasExpired(tables: SystemTables, mayPause = false): boolean {
+/** Returns false during the pause after a search. */
+export function hasExpired(tables: SystemTables): boolean {
   const [total] = tables.all(`SELECT used_ms, expires_ms FROM ${TABLE} WHERE key = ''`);
-  return total !== undefined &&
-    Math.max(Number(total.expires_ms), mayPause ? -Number(total.used_ms) : 0) <= tables.nowMs;
+  return total !== undefined && Math.max(Number(total.expires_ms), -Number(total.used_ms)) <= tables.nowMs;
 }
 
 export function noteExpiry(tables: SystemTables, expiresMs: number): void {
   tables.run(`UPDATE ${TABLE} SET expires_ms = ?1 WHERE key = '' AND expires_ms > ?1`, expiresMs);
 }
 
-export function removeExpired(tables: SystemTables): void {
+/**
+ * @param isWhole whether to examine every entry, because the database is out of space
+ * @returns the time at which the pause after this search ends
+ */
+export function removeExpired(tables: SystemTables, isWhole = false): number {
   const { nowMs } = tables;
+  const searched = isWhole ? ALL : OLDEST;
   const [found] = tables.all(
     `SELECT count(*) AS count, sum(size) FILTER (WHERE expires_ms <= ?1) AS size,
-      min(expires_ms) FILTER (WHERE expires_ms > ?1) AS next_ms FROM (${SEARCHED})`,
+      min(expires_ms) FILTER (WHERE expires_ms > ?1) AS next_ms FROM (${searched})`,
     nowMs,
   );
   const [count, size] = [Number(found!.count), Number(found!.size)];
   if (size > 0) {
     tables.run(
-      `DELETE FROM ${TABLE} WHERE key IN (SELECT key FROM (${SEARCHED}) WHERE expires_ms <= ?)`,
+      `DELETE FROM ${TABLE} WHERE key IN (SELECT key FROM (${searched}) WHERE expires_ms <= ?)`,
       nowMs,
     );
   }
   const pauseEndMs = nowMs + Math.floor(count / ENTRIES_PER_PAUSE_MS);
-  const nextMs = count < SEARCHED_MAX
+  const nextMs = isWhole || count < SEARCHED_MAX
     ? found!.next_ms ?? Number.MAX_SAFE_INTEGER
     : size > 0
     ? nowMs
@@ -54,4 +59,5 @@ export function removeExpired(tables: SystemTables): void {
     nextMs,
     -pauseEndMs,
   );
+  return pauseEndMs;
 }

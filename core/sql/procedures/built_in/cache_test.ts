@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { callText } from "../../../sql_text/call_statement.ts";
-import { errorOf, SqlDatabase } from "../../../../tests/support/sql_database.ts";
+import { batchJob, errorOf, SqlDatabase } from "../../../../tests/support/sql_database.ts";
 
 class Cache {
   readonly database: SqlDatabase;
@@ -84,6 +84,35 @@ Deno.test("expired entries are removed before live ones are evicted", async () =
   }
   const sizes = await cache.database.rows("SELECT key, size FROM sqlite_walraft_cache ORDER BY key");
   assert.deepEqual(sizes, [["", 1_148], ["page:5", 1_072], ["session", 76]]);
+});
+
+Deno.test("deleting all keys drops the table although the last entry has been swept away", async () => {
+  const cache = await Cache.open();
+  cache.call("set", { key: "a", value: 1, ttl_ms: 1_000 });
+  cache.database.clock.advance(1_000);
+  cache.database.writer.limitSize(1);
+  assert.equal(
+    errorOf(() => cache.database.execute("CREATE TABLE t AS SELECT zeroblob(99999)")).code,
+    "database_full",
+  );
+  assert.deepEqual(cache.call("delete", { keys: "*" }), { count: 0 });
+  assert.deepEqual(await cache.database.rows("SELECT name FROM sqlite_schema WHERE name LIKE '%cache'"), []);
+});
+
+Deno.test("a full database finds expired entries behind more than one search's worth of live ones", async () => {
+  const { database } = await Cache.open();
+  const set = (key: string) => `CALL cache.set('{"key":"${key}","value":1}')`;
+  database.execute("CREATE TABLE t (a)");
+  for (let first = 0; first < 20_000; first += 1_000) {
+    database.run(batchJob(Array.from({ length: 1_000 }, (_, at) => set(`${first + at}`))));
+  }
+  database.clock.advance(1);
+  new Cache(database).call("set", { key: "page", value: "x".repeat(200_000), ttl_ms: 1_000 });
+  database.writer.limitSize(4_096 * Number(database.execute("PRAGMA page_count").rows![0]![0]));
+  const insert = () => database.execute("INSERT INTO t VALUES (zeroblob(100000))");
+  assert.equal(errorOf(insert).code, "database_full");
+  database.clock.advance(5_000);
+  insert();
 });
 
 Deno.test("a key that cannot be stored is a miss", async () => {

@@ -142,7 +142,8 @@ export const JOBS: BuiltInModule = {
       }
       if (fields.state === "running" && (fields.id ?? null) !== null) {
         // Without the lease, the old worker can no longer end the job.
-        const release = `UPDATE ${TABLE} SET taken_ms = NULL, due_ms = ?, is_new = 1, lease = 0 WHERE id = ?`;
+        const release =
+          `UPDATE ${TABLE} SET taken_ms = NULL, due_ms = max(?, is_new), is_new = 1, lease = 0 WHERE id = ?`;
         return changeEach(tables, fields, (id) => tables.run(release, dueMs, id));
       }
       const change = `UPDATE ${TABLE} SET is_new = 1, due_ms = ? WHERE id = ? AND taken_ms IS NULL`;
@@ -311,8 +312,14 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
  * than a third of a lease does not count, because workers renew earlier.
  * @param leaseMs the caller's lease duration, which stands in for the unknown one of the job's worker
  */
-function graceEndOf({ stalls = [] }: SystemTables, takenMs: number, dueMs: number, leaseMs: number): number {
+function graceEndOf(
+  { stalls = [], nowMs }: SystemTables,
+  takenMs: number,
+  dueMs: number,
+  leaseMs: number,
+): number {
   const ends = stalls
+    .map(({ fromMs, untilMs = nowMs }) => ({ fromMs, untilMs }))
     .filter(({ fromMs, untilMs }) =>
       takenMs < Math.floor(untilMs) && dueMs > fromMs && untilMs - fromMs >= leaseMs / 3
     )

@@ -27,6 +27,7 @@ Deno.test("a column, table or database declares the order of ranges, ORDER BY an
       ["utf8", "", "", ORDERS.general],
       ["latin1", "CHARACTER SET utf8mb4", "", ORDERS.unicode],
       ["latin1", "CHARACTER SET utf8", "COLLATE utf8mb4_bin", ORDERS.general],
+      ["utf8mb4", "COLLATE utf8mb4_unicode_ci", "COLLATE utf8mb4_bin", ORDERS.unicode],
     ];
     for (const [database, column, table, expected] of cases) {
       await client.run(

@@ -171,11 +171,18 @@ async function uploadLocalFile(
   try {
     const path = `${directory}/script.db`;
     await build(path);
-    const result = await openSource(path, context);
     const look = { timeoutMs, signal };
-    const { bytes, index } = replace
-      ? await findContent(client, database, look)
-      : { bytes: undefined, index: await checkStillEmpty(client, database, look) };
+    const { bytes, index, orderSql } = await (replace ? findContent : checkStillEmpty)(
+      client,
+      database,
+      look,
+    );
+    if (bytes === undefined && orderSql !== undefined) {
+      using db = new PrivateDatabase(path);
+      db.run({ sql: orderSql });
+      db.finish();
+    }
+    const result = await openSource(path, context);
     return await uploadFile(options, result, { hasTables: bytes !== undefined, index }, context);
   } finally {
     await Deno.remove(directory, { recursive: true });

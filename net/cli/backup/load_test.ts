@@ -73,6 +73,18 @@ Deno.test("load uploads a database file unchanged", async () => {
   });
 });
 
+Deno.test("loading a script keeps the collation from MySQL's CREATE DATABASE", async () => {
+  for (const marker of ["walraft mysql order 1 general", "walraft mysql case-sensitive"]) {
+    await withScene(async ({ node, load }) => {
+      await load("created.sql", `CREATE VIEW "${marker}" AS SELECT 1`);
+      await load("seed.sql", "CREATE TABLE t (a)");
+      assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema ORDER BY name"), [{ name: "t" }, {
+        name: marker,
+      }]);
+    });
+  }
+});
+
 Deno.test("load shows a progress bar on a terminal and clears it", async () => {
   await using node = new SqliteNode();
   const directory = await Deno.makeTempDir();

@@ -27,7 +27,12 @@ interface Content {
   readonly bytes: number | undefined;
   /** The log index at which the database was inspected, or 0 if it does not exist. */
   readonly index: number;
+  /** The statement that records the text order from MySQL's CREATE DATABASE. A file that is built locally needs it. */
+  readonly orderSql?: string | undefined;
 }
+
+/** The hidden view that records a text order. It does not make a database non-empty. */
+const IS_ORDER = "name LIKE 'walraft mysql order %'";
 
 export async function findContent(
   client: Client,
@@ -36,14 +41,14 @@ export async function findContent(
 ): Promise<Content> {
   const call = { timeoutMs: Math.min(timeoutMs, LOOK_MS_MAX), ...(signal && { signal }) };
   try {
-    const { rows: [row], index } = await client.database(name).query<{ count: number }>(
-      // MySQL's CREATE DATABASE records a collation in a hidden view.
-      `SELECT count(*) AS count FROM sqlite_schema WHERE ${IS_USER_OBJECT} AND name NOT LIKE 'walraft mysql %'`,
+    const { rows: [row], index } = await client.database(name).query<{ count: number; view: string | null }>(
+      `SELECT count(*) FILTER (WHERE NOT ${IS_ORDER}) AS count, max(sql) FILTER (WHERE ${IS_ORDER}) AS view
+        FROM sqlite_schema WHERE ${IS_USER_OBJECT}`,
       [],
       call,
     );
     const bytes = row?.count === 0 ? undefined : (await client.describeDatabase(name, call)).bytes;
-    return { bytes, index };
+    return { bytes, index, orderSql: row?.view?.replace(/^CREATE VIEW/, "$& IF NOT EXISTS") };
   } catch (error) {
     if (isWalraftError(error, "database_not_found")) return { bytes: undefined, index: 0 };
     throw error;
@@ -53,15 +58,15 @@ export async function findContent(
 /**
  * Checks again that the database has no tables, because preparing the upload may have taken a long time.
  * Throws if it has any.
- * @returns the log index to pass as `ifUnchangedSince`
+ * Pass the returned index as `ifUnchangedSince`.
  */
 export async function checkStillEmpty(
   client: Client,
   name: string,
   options: LookOptions,
-): Promise<number> {
-  const { bytes, index } = await findContent(client, name, options);
-  if (bytes === undefined) return index;
+): Promise<Content> {
+  const content = await findContent(client, name, options);
+  if (content.bytes === undefined) return content;
   throw new Error(
     `Cannot replace ${name}: another client created tables in it during the load; nothing was uploaded, so try again`,
   );

@@ -57,7 +57,8 @@ class LargeTransaction implements OpenTransaction {
 
   /** The statement timeout does not apply to the upload. */
   async commit({ timeoutMs: _, ...options }: SendOptions): Promise<CommitFacts> {
-    const ifUnchangedSince = await checkStillEmpty(this.#client, this.#name, options);
+    const { index: ifUnchangedSince, orderSql } = await checkStillEmpty(this.#client, this.#name, options);
+    if (orderSql !== undefined) this.#db.run({ sql: orderSql });
     this.#db.run({ sql: "COMMIT" });
     const warnings = this.#db.finish();
     const { index } = await this.#client.database(this.#name)

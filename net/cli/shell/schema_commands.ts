@@ -4,7 +4,7 @@ import type { SqlRowArray } from "../../client/mod.ts";
 import { ScriptConnection } from "../../client/scripts/script_runner.ts";
 import { toScriptStatement } from "../../client/scripts/script_statement.ts";
 import { visible } from "../../common/table_format.ts";
-import { IS_USER_OBJECT } from "../schema/user_objects.ts";
+import { IS_LISTED } from "../schema/user_objects.ts";
 import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";
 
@@ -16,7 +16,7 @@ import type { ShellSession } from "./shell_session.ts";
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>
   async (session, [pattern = null], signal) => {
-    const sql = `SELECT ${column} FROM sqlite_schema WHERE ${where} AND ${IS_USER_OBJECT}
+    const sql = `SELECT ${column} FROM sqlite_schema WHERE ${where} AND ${IS_LISTED}
        AND (?1 IS NULL OR ${named} LIKE ?1) ORDER BY ${column === "sql" ? "rowid" : "name"}`;
     const { results, results: { destination } } = session;
     const query = { sql, params: [pattern] };

@@ -12,7 +12,7 @@ import type { SqlRowArray, SqlStatement } from "../../client/mod.ts";
 import { KEYWORDS } from "../../../core/sql_text/sql_keywords.ts";
 import { visible } from "../../common/table_format.ts";
 import { quoteName } from "../../common/value_text.ts";
-import { IS_USER_OBJECT } from "../schema/user_objects.ts";
+import { IS_LISTED } from "../schema/user_objects.ts";
 import { dotCommandNames, isDotCommand } from "./dot_commands.ts";
 import type { Completion } from "./line_editor.ts";
 
@@ -25,7 +25,7 @@ const NAMES_MAX = 20_000;
 /** A longer list would scroll the screen away. */
 const LISTED_MAX = 200;
 const RELATIONS =
-  `SELECT name, type FROM pragma_table_list WHERE type <> 'shadow' AND ${IS_USER_OBJECT} LIMIT ${NAMES_MAX}`;
+  `SELECT name, type FROM pragma_table_list WHERE type <> 'shadow' AND ${IS_LISTED} LIMIT ${NAMES_MAX}`;
 const COLUMNS =
   `SELECT DISTINCT c.name FROM json_each(?) t, pragma_table_xinfo(t.value) c LIMIT ${NAMES_MAX}`;
 /** The last token may be an unterminated comment, string or quoted name. */

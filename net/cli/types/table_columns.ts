@@ -2,7 +2,7 @@
 import { checkLiterals } from "../../../core/sql_text/check_choices.ts";
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
-import { IS_USER_OBJECT } from "../schema/user_objects.ts";
+import { IS_LISTED } from "../schema/user_objects.ts";
 import { literalTypes } from "./check_unions.ts";
 import type { ColumnInfo, IntegerType } from "./row_interfaces.ts";
 
@@ -13,7 +13,7 @@ const RELATIONS = `
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
   WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow'
     AND made.name NOT IN ('applied_migration', 'applied_repeatable_migration')
-    AND made.name NOT GLOB 'applied_migration_*' AND ${IS_USER_OBJECT.replaceAll("name", "made.name")}
+    AND made.name NOT GLOB 'applied_migration_*' AND ${IS_LISTED.replaceAll("name", "made.name")}
   ORDER BY made.rowid`;
 
 /**

@@ -11,6 +11,8 @@ export interface QueueEntry {
   readonly ticket: number;
   readonly name: string;
   readonly connectionId: number;
+  /** How often the connection acquired the lock, or 0 while it waits. It must release the lock as many times. */
+  count: number;
 }
 
 /** The name includes the format version. The row with the lowest `position` for a name holds that lock. */
@@ -39,11 +41,12 @@ export class LockQueues {
 
   /**
    * Replaces this process's entries and renews them. Removes expired entries, and those from before a restart.
+   * A holder's missing entry stays missing, because another connection may have had the lock meanwhile.
    * @param lastTicket protects newer entries, because a write that timed out can commit after a later one
    */
   async store(entries: readonly QueueEntry[], lastTicket: number): Promise<void> {
     const list = JSON.stringify(
-      entries.map(({ ticket, name, connectionId }) => [ticket, name, connectionId]),
+      entries.map(({ ticket, name, connectionId, count }) => [ticket, name, connectionId, count]),
     );
     const own = [this.#node.nodeId, this.#process, list];
     const statements = [{ sql: CREATE, parameters: [] }, {
@@ -53,7 +56,9 @@ export class LockQueues {
     }, {
       sql:
         `INSERT INTO ${TABLE} SELECT NULL, value ->> 1, ?1, ?2, value ->> 0, value ->> 2, ${NOW} + ${ENTRY_MS}
-        FROM json_each(?3) WHERE true ON CONFLICT DO UPDATE SET expires_ms = excluded.expires_ms`,
+        FROM json_each(?3)
+        WHERE value ->> 3 = 0 OR value ->> 0 IN (SELECT ticket FROM ${TABLE} WHERE process = ?2)
+        ON CONFLICT DO UPDATE SET expires_ms = excluded.expires_ms`,
       parameters: own,
     }];
     const write = async (): Promise<void> =>

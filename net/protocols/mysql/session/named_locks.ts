@@ -6,8 +6,6 @@ import { MysqlFailure } from "../failure.ts";
 import { ENTRY_MS, LockQueues, type QueueEntry } from "./lock_queues.ts";
 
 interface Claim extends QueueEntry {
-  /** How often the connection acquired the lock, or 0 while it waits. It must release the lock as many times. */
-  count: number;
   /** When the last successful write of the entry began. */
   storedMs: Milliseconds | undefined;
   readonly createdMs: Milliseconds;
@@ -30,6 +28,7 @@ const RENEW_MS = 3_000;
 const VALID_MS = ENTRY_MS / 2;
 /** The pause between checks of the queues doubles from the first value to the second. */
 const [POLL_MS_MIN, POLL_MS_MAX] = [5, 200];
+const WATCH_MS = 500;
 const FOREVER_MS = 2 ** 31 - 1;
 const PROCESS_ID_BYTES = 8;
 
@@ -207,6 +206,7 @@ export class NamedLocks {
   /** Stores the claims if `writes` is set, and reads their places. Returns whether that succeeded. */
   async #update(writes: boolean): Promise<boolean> {
     const [claims, startMs] = [this.#all, this.#deps.clock.nowMs()];
+    const stopWatching = this.#watchHolders();
     try {
       if (writes) await this.#queues.store(claims, this.#lastTicket);
       const first = claims.length === 0 ? undefined : await this.#queues.firstTickets();
@@ -227,7 +227,19 @@ export class NamedLocks {
         else if (this.#isOverdue(claim)) this.#lose(claim);
       }
       return false;
+    } finally {
+      stopWatching();
     }
+  }
+
+  /** A request can hang for longer than a lock is valid. Returns a function that ends the watch. */
+  #watchHolders(): () => void {
+    const check = (): void => {
+      for (const claim of this.#all) if (claim.count > 0 && this.#isOverdue(claim)) this.#lose(claim);
+      stopTimer = this.#deps.clock.after(WATCH_MS, check);
+    };
+    let stopTimer = this.#deps.clock.after(WATCH_MS, check);
+    return () => stopTimer();
   }
 
   #has(claim: Claim): boolean {

@@ -1,5 +1,6 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import type { NodeService } from "../../../../core/service/node_service.ts";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { NamedLocks } from "./named_locks.ts";
@@ -58,6 +59,34 @@ Deno.test("the holder on an isolated node is disconnected before another node gr
   deepStrictEqual(events, [1]);
   await cluster.advance(10_000, STEP_MS);
   deepStrictEqual(events, [1, 2]);
+  await cluster.close();
+});
+
+Deno.test("a holder is disconnected in time although its renewal hangs", async () => {
+  const cluster = await NodeCluster.start(1);
+  const [real, clock, lost] = [cluster.node(1), cluster.network.clock, [] as number[]];
+  let hangs = false;
+  const node = {
+    nodeId: real.nodeId,
+    createDatabase: real.createDatabase.bind(real),
+    query: real.query.bind(real),
+    write: (request) => hangs ? new Promise(() => {}) : real.write(request),
+  } as NodeService;
+  const locks = new NamedLocks({ node, clock, random: new SeededRandom(1), onLost: (id) => lost.push(id) });
+  strictEqual(await cluster.finish(locks.take("main/x", 1, 0, signal)), 1);
+  hangs = true;
+  await cluster.advance(16_000, STEP_MS);
+  deepStrictEqual(lost, [1]);
+  await cluster.close();
+});
+
+Deno.test("a holder is disconnected if its entry vanishes, as in a restore of the settings", async () => {
+  const cluster = await NodeCluster.start(1);
+  const lost: number[] = [];
+  strictEqual(await cluster.finish(locksOf(cluster, 1, lost).take("main/x", 1, 0, signal)), 1);
+  await cluster.execute("DROP TABLE named_locks_1", SETTINGS_DATABASE);
+  await cluster.advance(4_000, STEP_MS);
+  deepStrictEqual(lost, [1]);
   await cluster.close();
 });
 

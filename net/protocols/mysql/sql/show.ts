@@ -103,7 +103,7 @@ const CREATE_TABLE = (named: Named): string =>
     declared(named, "COLUMN_NAME", "' COLLATE ' || name")
   }, iif(COLLATION_NAME = '${EXACT_COLLATION}' OR COLLATION_NAME NOT NULL AND ${
     IS_EXACT(named)
-  }, ' COLLATE ' || COLLATION_NAME, ''))
+  }, ' COLLATE ' || iif(COLLATION_NAME = '${EXACT_COLLATION}', COLLATION_NAME, '${COLLATION_NAMES.unicode}'), ''))
       || iif(GENERATION_EXPRESSION = '', '', ' GENERATED ALWAYS AS (' || GENERATION_EXPRESSION || ') ' || substr(EXTRA, 1, instr(EXTRA, ' ') - 1))
       || iif(IS_NULLABLE = 'NO', ' NOT NULL', '')
       || CASE WHEN COLUMN_DEFAULT IS NULL THEN

@@ -74,8 +74,8 @@ export function responsesOfNodes(): void {
   type Member = ResponseBody<"Cluster">["members"][number];
   type Busy = ResponseBody<"Activity">["activity"][number];
   type Load = ResponseBody<"Traffic">["members"][number];
-  // The client adds `cluster` when it merges the listings of a fleet.
-  same<InJson<Exclude<keyof DatabaseInfo, "cluster">>, keyof ResponseBody<"Database">>();
+  // The client adds `cluster` when it merges the listings of a fleet. Only its own drops use `epoch`.
+  same<InJson<Exclude<keyof DatabaseInfo, "cluster">>, Exclude<keyof ResponseBody<"Database">, "epoch">>();
   same<InJson<keyof ClusterInfo>, keyof ResponseBody<"Cluster">>();
   same<ClusterInfo["role"], ResponseBody<"Cluster">["role"]>();
   same<InJson<keyof MemberInfo>, keyof Member>();

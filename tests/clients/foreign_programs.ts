@@ -30,7 +30,11 @@ export async function hasProgram(program: string, debianPackage: string): Promis
   }
 }
 
-async function createEnvironment(base: string, directory: string, packages: readonly string[]): Promise<void> {
+async function createEnvironment(
+  base: string,
+  directory: string,
+  packages: readonly string[],
+): Promise<void> {
   const python = `${directory}/bin/python`;
   // Installing pip into the environment takes longer than the packages do, so prefer the system's pip.
   await run(base, "-m", "venv", "--without-pip", directory);

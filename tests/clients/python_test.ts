@@ -6,7 +6,13 @@ import { freePorts } from "../support/free_ports.ts";
 import { isMissing } from "../support/installed_program.ts";
 import { installWith, run } from "./foreign_programs.ts";
 
-const PACKAGES = ["turso-serverless==0.1.0", "sqlalchemy-dqlite==0.8.0", "SQLAlchemy==2.1.10", "alembic==1.20.1", "PyMySQL==1.2.4"];
+const PACKAGES = [
+  "turso-serverless==0.1.0",
+  "sqlalchemy-dqlite==0.8.0",
+  "SQLAlchemy==2.1.10",
+  "alembic==1.20.1",
+  "PyMySQL==1.2.4",
+];
 const read = (path: string): string => Deno.readTextFileSync(new URL(path, import.meta.url));
 
 Deno.test({
@@ -19,13 +25,24 @@ Deno.test({
   async fn() {
     const python = await installWith("python3.13", ...PACKAGES);
     if (python === undefined) return;
-    await using cluster = await ProcessCluster.empty(["--exit-with-parent", "--token", "admin-token-for-the-python-tests"]);
+    await using cluster = await ProcessCluster.empty([
+      "--exit-with-parent",
+      "--token",
+      "admin-token-for-the-python-tests",
+    ]);
     const certs = `${cluster.directory}/certs`;
     equal((await walraft(["certs", certs, "node", "--host", "127.0.0.1"])).code, 0);
     const mysqlPort = freePorts(3);
     for (let at = 0; at < 3; at++) {
       const node = cluster.addNode();
-      node.extra.push("--tls-cert", `${certs}/node/cert.pem`, "--tls-key", `${certs}/node/key.pem`, "--tls-ca", `${certs}/ca.pem`);
+      node.extra.push(
+        "--tls-cert",
+        `${certs}/node/cert.pem`,
+        "--tls-key",
+        `${certs}/node/key.pem`,
+        "--tls-ca",
+        `${certs}/ca.pem`,
+      );
       node.extra.push("--listen", `mysql=127.0.0.1:${mysqlPort + at}`);
       node.listen("dqlite");
       node.authority = await Deno.readTextFile(`${certs}/ca.pem`);
@@ -34,7 +51,9 @@ Deno.test({
     await cluster.ready();
     const leader = await cluster.leader();
     const follower = cluster.nodes.find((node) => node !== leader)!;
-    const { body } = await leader.request("POST", "/v1/tokens", { grants: [{ database: "bank", right: "schema" }] });
+    const { body } = await leader.request("POST", "/v1/tokens", {
+      grants: [{ database: "bank", right: "schema" }],
+    });
     equal((await walraft(["certs", certs, body.id])).code, 0);
 
     const blocks = [...read("../../docs/python.md").matchAll(/^```python\n(.*?)^```/gms)].map(([, code]) =>
@@ -43,13 +62,19 @@ Deno.test({
     );
     // The engine with TLS replaces the one in the first SQLAlchemy example.
     const [plain, withTls] = blocks.splice(-3, 2);
-    const program = [...blocks, plain!.replace(/^engine = .*$/m, () => withTls!), read("python_guide.py")].join("\n");
+    const program = [...blocks, plain!.replace(/^engine = .*$/m, () => withTls!), read("python_guide.py")]
+      .join("\n");
     const variables = [
       `DATABASE_TOKEN=${body.token}`,
       `SSL_CERT_FILE=${certs}/ca.pem`,
       `LEADER_PID=${leader.processId}`,
-      `MYSQL_URL=mysql+pymysql://${body.id}:${body.token}@127.0.0.1:${mysqlPort + cluster.nodes.indexOf(follower)}/bank`,
+      `MYSQL_URL=mysql+pymysql://${body.id}:${body.token}@127.0.0.1:${
+        mysqlPort + cluster.nodes.indexOf(follower)
+      }/bank`,
     ];
-    equal(await run("sh", "-c", `${variables.join(" ")} exec "$@"`, "sh", python, "-c", program), "[('ann', 100)]\n[('ann', 70), ('bob', 30)]\n100\n");
+    equal(
+      await run("sh", "-c", `${variables.join(" ")} exec "$@"`, "sh", python, "-c", program),
+      "[('ann', 100)]\n[('ann', 70), ('bob', 30)]\n100\n",
+    );
   },
 });

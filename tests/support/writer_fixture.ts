@@ -64,7 +64,7 @@ export class WriterFixture {
     quarantine: { admit: () => false, exonerate: () => {} },
     nextBatchNumber: () => ++this.#batchNumber,
     commits: this.commits,
-    versions: { keyTable: undefined, partsRejection: () => undefined },
+    versions: { keyTable: undefined, mayOmitResponse: true, partsRejection: () => undefined },
     events: { event: () => {} },
     largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
     systemTables: {

@@ -95,12 +95,12 @@ export class FleetListing {
 
   async #describeAll(names: readonly string[], parts: readonly Part[]): Promise<DatabaseInfo[]> {
     const { routes } = this.#runner.router;
-    // Every cluster has its own settings database, and the client's calls reach only the home cluster's.
-    const copies = Map.groupBy(
-      parts.flatMap(({ databases }) => databases)
-        .filter(({ name, cluster }) => name !== SETTINGS_DATABASE || routes.named(cluster!) === routes.home),
-      ({ name }) => name,
-    );
+    const copies = new Map<string, DatabaseInfo[]>();
+    for (const found of parts.flatMap(({ databases }) => databases)) {
+      // Every cluster has its own settings database, and the client's calls reach only the home cluster's.
+      if (found.name === SETTINGS_DATABASE && routes.named(found.cluster!) !== routes.home) continue;
+      copies.set(found.name, [...copies.get(found.name) ?? [], found]);
+    }
     const listed = new Map<string, DatabaseInfo | undefined>();
     for (const [name, found] of copies) {
       if (found.length === 1 || this.#isStale) listed.set(name, found.at(-1));

@@ -36,6 +36,9 @@ export class RunGuard implements CancelFlag {
   #statements = 0;
   #checks = 0;
   #beganMs: Milliseconds = 0;
+  #checkedMs: Milliseconds = 0;
+  /** The longest time between two checks. It is probably a preemption or a garbage collection, so it does not count. */
+  #gapMs: Milliseconds = 0;
 
   begin(statements: number): void {
     this.#statements = statements;
@@ -48,9 +51,13 @@ export class RunGuard implements CancelFlag {
   }
 
   isCancelled(nowMs: Milliseconds): boolean {
-    if (this.#checks++ === 0) this.#beganMs = nowMs;
+    if (this.#checks++ === 0) {
+      this.#beganMs = nowMs;
+      this.#gapMs = 0;
+    } else this.#gapMs = Math.max(this.#gapMs, nowMs - this.#checkedMs);
+    this.#checkedMs = nowMs;
     if (!this.isExtended) return false;
-    return this.#checks > EXTENSION.checksMax || nowMs - this.#beganMs >= EXTENSION.ms;
+    return this.#checks > EXTENSION.checksMax || nowMs - this.#beganMs - this.#gapMs >= EXTENSION.ms;
   }
 }
 

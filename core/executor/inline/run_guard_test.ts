@@ -12,7 +12,23 @@ Deno.test("RunGuard allows further checks only during the first millisecond", ()
     while (!guard.isCancelled(7 + checks * msPerCheck)) checks++;
     return checks;
   };
-  deepStrictEqual([5, 1 / 256, 0].map(checksAt), [CHECKS_MAX, 256, EXTENSION.checksMax]);
+  deepStrictEqual([5, 1 / 256, 0].map(checksAt), [CHECKS_MAX, 257, EXTENSION.checksMax]);
+});
+
+Deno.test("RunGuard does not count one preemption against a statement, but does count a second", () => {
+  const guard = new RunGuard();
+  const isStopped = (...preemptedAt: number[]): boolean => {
+    guard.begin(1);
+    let nowMs = 0;
+    return Array.from({ length: 200 }, (_, check) => nowMs += preemptedAt.includes(check) ? 20 : 0.002)
+      .some((timeMs) => guard.isCancelled(timeMs));
+  };
+  deepStrictEqual([isStopped(10), isStopped(100), isStopped(10, 100), isStopped(100)], [
+    false,
+    false,
+    true,
+    false,
+  ]);
 });
 
 Deno.test("an inline statement never blocks the main thread, regardless of its data and parameters", async () => {

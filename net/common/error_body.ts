@@ -35,7 +35,7 @@ export const HTTP_STATUS = {
   procedure_failed: 422,
   archive_failed: 502,
   idempotency_mismatch: 422,
-  response_not_stored: 410,
+  response_not_stored: 500,
   database_not_found: 404,
   database_exists: 409,
   database_mounted: 423,

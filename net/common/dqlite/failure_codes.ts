@@ -124,7 +124,7 @@ const CODES: Record<ErrorCode, number> = {
   procedure_failed: FailureCode.error,
   archive_failed: FailureCode.error,
   idempotency_mismatch: FailureCode.error,
-  response_not_stored: FailureCode.error,
+  response_not_stored: FailureCode.commitUnknown,
   database_not_found: FailureCode.objectNotFound,
   database_exists: FailureCode.error,
   database_mounted: FailureCode.busy,

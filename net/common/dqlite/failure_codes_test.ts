@@ -10,7 +10,7 @@ const REPEATED = [0, 12, 8202, 8458, 10250, 10506];
 
 Deno.test("failureOf() never gives a write with an unknown outcome a retryable code: promise 5", () => {
   const unknown = CODES.filter((code) => ERROR_CODES[code].mayHaveCommitted);
-  deepEqual(unknown, ["commit_unknown"]);
+  deepEqual(unknown, ["response_not_stored", "commit_unknown"]);
   for (const code of unknown) {
     for (const sqlite_code of [undefined, ...REPEATED]) {
       const details = sqlite_code === undefined ? {} : { sqlite_code };

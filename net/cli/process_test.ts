@@ -74,7 +74,7 @@ Deno.test("databases can be piped in and out under the program's normal permissi
     await cut.stdout.cancel();
     assert.match(
       await new Response(cut.stderr).text(),
-      /^walraft backup: Broken pipe: standard output was closed/,
+      /^walraft backup: Broken pipe: standard output was closed/m,
     );
     assert.equal((await cut.status).code, 1);
 

@@ -5,6 +5,7 @@
  */
 import type { Clock, Random } from "../base/ports.ts";
 import type { InstancePool } from "./instance_pool.ts";
+import type { ValueSink } from "./results/result_writer.ts";
 import type { SqlValue } from "./values.ts";
 import type { VectorMetric } from "./vectors/vector_values.ts";
 
@@ -249,6 +250,12 @@ export interface AddedCollation {
    * positive number. It must not throw. Creating a view of each string would cost more than comparing them.
    */
   compare(bytes: Uint8Array, a: number, aLength: number, b: number, bLength: number): number;
+  /**
+   * The weights of the 128 ASCII characters, which let an engine skip most calls of `compare`. The first pair of
+   * different bytes with different weights decides the order, and otherwise the shorter string comes first. If a
+   * pair of different bytes before that is not ASCII, `compare` decides.
+   */
+  readonly asciiRanks?: Uint8Array;
 }
 
 /**
@@ -411,6 +418,11 @@ export interface EngineStatement {
    * engines that do not support declared types.
    */
   columnOrigin(column: number): ColumnOrigin | undefined;
+  /**
+   * Passes a value to the sink's method for its storage class. It is faster than the methods below, but there must
+   * be a current row, and the column must exist.
+   */
+  writeColumn(column: number, sink: ValueSink): void;
   columnType(column: number): number;
   /** Returns a number for a safe integer, and a bigint otherwise. */
   columnInteger(column: number): number | bigint;

@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { ResultColumn, ResultWriter } from "./result_writer.ts";
-import { type EngineStatement, StorageClass } from "../engine.ts";
+import type { EngineStatement } from "../engine.ts";
 import type { ResultFormat } from "../values.ts";
 import { isLoweredByBudget } from "../session_limits.ts";
 
@@ -43,27 +43,12 @@ export function writeRows(
     rows += 1;
     writer.startRow();
     for (let column = 0; column < count; column += 1) {
-      writeColumn(writer, statement, column);
+      statement.writeColumn(column, writer);
       if (writer.length > limits.bytesMax) throw tooLarge("bytes", limits.bytesName, limits.bytesMax);
     }
   }
   writer.endRows();
   return rows;
-}
-
-export function writeColumn(writer: ResultWriter, statement: EngineStatement, column: number): void {
-  switch (statement.columnType(column)) {
-    case StorageClass.integer:
-      return writer.integer(statement.columnInteger(column));
-    case StorageClass.text:
-      return writer.text(statement.columnText(column));
-    case StorageClass.real:
-      return writer.real(statement.columnReal(column));
-    case StorageClass.blob:
-      return writer.blob(statement.columnBlob(column));
-    default:
-      return writer.null();
-  }
 }
 
 export function tooLarge(what: string, name: string, value: number): NodeError {

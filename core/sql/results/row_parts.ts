@@ -3,7 +3,7 @@ import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { EngineStatement } from "../engine.ts";
 import { isLoweredByBudget } from "../session_limits.ts";
-import { type ResponseTarget, writeColumn } from "./result_encoder.ts";
+import type { ResponseTarget } from "./result_encoder.ts";
 import type { ResultColumn } from "./result_writer.ts";
 
 /**
@@ -29,7 +29,7 @@ export function writeRowParts(
     const lengthMax = writer.length + limits.bytesMax;
     writer.startRow();
     for (let column = 0; column < columns.length; column += 1) {
-      writeColumn(writer, statement, column);
+      statement.writeColumn(column, writer);
       if (writer.length > lengthMax) throw rowTooLarge(rowCount + 1, limits.bytesName, limits.bytesMax);
     }
     rowCount += 1;

@@ -1,21 +1,31 @@
-/** The instructions and the module layout of the vector kernels. */
+/** The instructions and the module layout of the kernels. */
 import { type Bytes, FUNCTION_KIND, HEADER, Section, section, text } from "./wasm_binary.ts";
 
 export const [F32, V128, NO_RESULT] = [0x7d, 0x7b, 0x40];
 const MEMORY_KIND = 0x02;
+const ANY_SIZE = [0, 0];
+export const MEMORY_IMPORT: Bytes = [...text("host"), ...text("memory"), MEMORY_KIND, ...ANY_SIZE];
 const SIMD = 0xfd;
 export const Op = {
   block: 0x02,
   loop: 0x03,
+  if: 0x04,
   end: 0x0b,
   branch: 0x0c,
   branchIf: 0x0d,
+  return: 0x0f,
+  call: 0x10,
   localGet: 0x20,
   localSet: 0x21,
+  i32LoadByte: 0x2d,
   i32Const: 0x41,
+  i32NotEqual: 0x47,
   i32LessUnsigned: 0x49,
   i32Add: 0x6a,
   i32Subtract: 0x6b,
+  i32And: 0x71,
+  i32Or: 0x72,
+  i32ShiftRight: 0x76,
   f32Sqrt: 0x91,
   f32Add: 0x92,
   f32Multiply: 0x94,
@@ -68,11 +78,10 @@ type Definition = readonly [type: Bytes, body: Bytes];
 
 function assemble(definitions: Readonly<Record<string, Definition>>): Bytes {
   const functions = Object.values(definitions);
-  const anySize = [0, 0];
   return [
     ...HEADER,
     ...section(Section.types, functions.map(([type]) => type)),
-    ...section(Section.imports, [[...text("host"), ...text("memory"), MEMORY_KIND, ...anySize]]),
+    ...section(Section.imports, [MEMORY_IMPORT]),
     ...section(Section.functions, functions.map((_, at) => [at])),
     ...section(
       Section.exports,

@@ -94,6 +94,7 @@ export interface SqliteModule {
     keyOut: number,
     autoincrementOut: number,
   ): number;
+  _sqlite3_column_value(statement: number, column: number): number;
   _sqlite3_column_type(statement: number, column: number): number;
   _sqlite3_column_int64(statement: number, column: number): number;
   _sqlite3_column_double(statement: number, column: number): number;
@@ -217,7 +218,8 @@ export interface SqliteInstance {
   /** During the row hook, writes the address of a column's `sqlite3_value` to `valueOut`. */
   changedValue?(db: number, isOld: boolean, column: number, valueOut: number): number;
   replaceFunction(db: number, replacement: SqlFunction): number;
-  addCollation(db: number, name: string, compare: CompareCallback): number;
+  /** @param asciiRanks see `AddedCollation`; a build may ignore them */
+  addCollation(db: number, name: string, compare: CompareCallback, asciiRanks?: Uint8Array): number;
   checkpointTruncate(db: number): number;
 }
 

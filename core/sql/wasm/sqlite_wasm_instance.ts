@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { type EngineHost, type EngineMemory, type EngineModule, ResultCode } from "../engine.ts";
 import { INSTANCE_BYTES, type InstancePool, SWAPPED_HEAP_BYTES_MAX } from "../instance_pool.ts";
+import { compileCollationKernel } from "./collation_kernel.ts";
 import { compileInt64Adapter } from "./int64_adapter.ts";
 import { FIXED_BYTES, imageChecksum, overwriteImage, saveImage } from "./memory_image.ts";
 import {
@@ -37,7 +38,8 @@ const CHECKPOINT = "PRAGMA wal_checkpoint(TRUNCATE)";
  * file is used. Its JavaScript would set up a complete browser API on every start.
  */
 export function sqliteWasmEngine(wasm: WebAssembly.Module): EngineModule {
-  const build = { wasm, adapter: compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS }) };
+  const adapter = compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS });
+  const build = { wasm, adapter, collation: compileCollationKernel() };
   return {
     name: "sqlite-wasm",
     knowsDeclaredTypes: true,
@@ -173,12 +175,18 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
     );
   }
 
-  addCollation(db: number, name: string, compare: CompareCallback): number {
+  addCollation(db: number, name: string, compare: CompareCallback, asciiRanks?: Uint8Array): number {
     const place = this.callbacks.collations.push(compare) - 1;
-    const collate = this.#entered.address("collate");
+    assert(place <= 0xff, "The kernel stores the index of a collation in one byte");
+    const runtime = this.#entered;
+    // The kernel's table is never freed. Without memory for it, JavaScript compares all strings.
+    const table = asciiRanks === undefined ? 0 : runtime.c.sqlite3_malloc(1 + asciiRanks.length);
+    if (table !== 0) runtime.memory.bytes.set([place, ...asciiRanks!], table);
+    const [argument, collate] = table === 0 ? [place, "collate"] : [table, "collateAscii"];
     return this.#withText(
       name,
-      (pointer) => this.#c.sqlite3_create_collation(db, pointer, UTF8_ENCODING, place, collate),
+      (pointer) =>
+        this.#c.sqlite3_create_collation(db, pointer, UTF8_ENCODING, argument, runtime.address(collate)),
     );
   }
 

@@ -139,6 +139,7 @@ export function sqliteWasmModule(
     _sqlite3_column_table_name: c.sqlite3_column_table_name,
     _sqlite3_column_origin_name: c.sqlite3_column_origin_name,
     _sqlite3_table_column_metadata: c.sqlite3_table_column_metadata,
+    _sqlite3_column_value: c.sqlite3_column_value,
     _sqlite3_column_type: c.sqlite3_column_type,
     _sqlite3_column_int64: adapted.sqlite3_column_int64,
     _sqlite3_column_double: c.sqlite3_column_double,

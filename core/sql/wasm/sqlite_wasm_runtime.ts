@@ -23,6 +23,7 @@ const DEFAULT_PREALLOCATED_PAGES = 20;
 export interface SqliteWasmBuild {
   readonly wasm: WebAssembly.Module;
   readonly adapter: WebAssembly.Module;
+  readonly collation: WebAssembly.Module;
   /** Recorded by the first instance. */
   initial?: { readonly constants: Uint8Array; readonly image: Uint8Array };
 }
@@ -52,16 +53,20 @@ export class SqliteWasmRuntime implements PooledInstance {
     const clock = { wallMs: () => callbacks.current.clock.wallMs() };
     const { exports } = new WebAssembly.Instance(build.wasm, sqliteWasmImports(build.wasm, memory, clock));
     const c = this.c = exports as unknown as SqliteWasmExports;
+    const functions = callbacks.functions(c.sqlite3_user_data);
     const adapted = new WebAssembly.Instance(build.adapter, {
       calls: exports as Record<string, WebAssembly.ImportValue>,
-      callbacks: callbacks.functions(c.sqlite3_user_data),
+      callbacks: functions,
+    }).exports;
+    const kernel = new WebAssembly.Instance(build.collation, {
+      host: { memory: memory.memory, collate: functions.collate },
     }).exports;
     // A C function pointer is an index into this table, so it is the same in every runtime.
     const table = c.__indirect_function_table;
-    const names = [...Object.keys(CALLBACKS), "sqlite3_free"];
+    const names = [...Object.keys(CALLBACKS), "sqlite3_free", "collateAscii"];
     const start = table.grow(names.length);
     for (const [position, name] of names.entries()) {
-      table.set(start + position, (adapted[name] ?? exports[name]) as CallableFunction);
+      table.set(start + position, (adapted[name] ?? kernel[name] ?? exports[name]) as CallableFunction);
       this.#addresses.set(name, start + position);
     }
     this.module = sqliteWasmModule(

@@ -289,11 +289,12 @@ export class WasmConnection implements EngineConnection {
     assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);
   }
 
-  addCollation(name: string, { compare }: AddedCollation): void {
+  addCollation(name: string, { compare, asciiRanks }: AddedCollation): void {
     const code = this.#instance.addCollation(
       this.#db,
       name,
       (aLength, a, bLength, b) => compare(this.#module.HEAPU8, a, aLength, b, bLength),
+      asciiRanks,
     );
     assert(code === 0, () => `Cannot add the collation ${name}: SQLite returned ${code}`);
   }

@@ -1,8 +1,10 @@
-import { type ColumnOrigin, type EngineStatement, ResultCode, SqliteError } from "../engine.ts";
+import { type ColumnOrigin, type EngineStatement, ResultCode, SqliteError, StorageClass } from "../engine.ts";
+import type { ValueSink } from "../results/result_writer.ts";
 import type { BindingArena } from "./binding_arena.ts";
 import type { WasmConnection } from "./wasm_connection.ts";
 import type { ModuleSource, SqliteModule } from "./sqlite_module.ts";
 import { toHalves, toInteger } from "./int64.ts";
+import { checkRowLayout, VALUE_BYTES, writeValue } from "./value_struct.ts";
 
 const STATUS_FULL_SCAN = 1;
 const STATUS_AUTO_INDEX = 3;
@@ -25,6 +27,9 @@ export class WasmStatement implements EngineStatement {
   readonly #arena: BindingArena;
   readonly #pointer: number;
   #holdsArena = false;
+  /** The address of the current row's first value, or 0 until it is needed. */
+  #row = 0;
+  #isLayoutChecked = false;
 
   constructor(instance: ModuleSource, connection: WasmConnection, arena: BindingArena, pointer: number) {
     const { module } = instance;
@@ -118,6 +123,7 @@ export class WasmStatement implements EngineStatement {
   }
 
   step(): boolean {
+    this.#row = 0;
     const code = this.#module._sqlite3_step(this.#pointer);
     if (code === ResultCode.row) return true;
     if (code === ResultCode.done) return false;
@@ -164,6 +170,33 @@ export class WasmStatement implements EngineStatement {
     if (table === 0 || name === 0) return undefined;
     const facts = this.#connection.columnFacts(table, name);
     return { table: module.UTF8ToString(table), column: module.UTF8ToString(name), ...facts };
+  }
+
+  writeColumn(column: number, sink: ValueSink): void {
+    const module = this.#module;
+    if (this.#row === 0) this.#findRow(module);
+    if (!writeValue(module, this.#row + column * VALUE_BYTES, sink)) this.#writeConverted(column, sink);
+  }
+
+  #findRow(module: SqliteModule): void {
+    if (!this.#isLayoutChecked) checkRowLayout(module, this.#pointer);
+    this.#isLayoutChecked = true;
+    this.#row = module._sqlite3_column_value(this.#pointer, 0);
+  }
+
+  #writeConverted(column: number, sink: ValueSink): void {
+    switch (this.columnType(column)) {
+      case StorageClass.integer:
+        return sink.integer(this.columnInteger(column));
+      case StorageClass.text:
+        return sink.text(this.columnText(column));
+      case StorageClass.real:
+        return sink.real(this.columnReal(column));
+      case StorageClass.blob:
+        return sink.blob(this.columnBlob(column));
+      default:
+        return sink.null();
+    }
   }
 
   columnType(column: number): number {

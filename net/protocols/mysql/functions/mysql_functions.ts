@@ -16,12 +16,7 @@ import { PATTERN_FUNCTIONS, REGEXP_OPERATOR } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 import { VALUE_FUNCTIONS } from "./value_functions.ts";
-import {
-  compareAsGeneral,
-  compareAsLatin1,
-  compareAsUnicode,
-  compareWithoutCase,
-} from "../values/collation.ts";
+import { GENERAL_ORDER, LATIN1_ORDER, NOCASE_ORDER, UNICODE_ORDER } from "../values/collation.ts";
 import { comparePrintedJson } from "../values/json.ts";
 import type { TextOrder } from "../values/types.ts";
 
@@ -86,10 +81,10 @@ export const MYSQL_FUNCTIONS: AddedFunctions = new Map<
 >([
   ...Object.entries({ ...ALL, ...AGGREGATES }).map(([name, added]) => [PREFIX + name, added] as const),
   ["regexp", REGEXP_OPERATOR],
-  [COLLATION, { compare: compareWithoutCase }],
-  [UNICODE_COLLATION, { compare: compareAsUnicode }],
-  [ORDER_COLLATIONS.general, { compare: compareAsGeneral }],
-  [ORDER_COLLATIONS.latin1, { compare: compareAsLatin1 }],
+  [COLLATION, NOCASE_ORDER],
+  [UNICODE_COLLATION, UNICODE_ORDER],
+  [ORDER_COLLATIONS.general, GENERAL_ORDER],
+  [ORDER_COLLATIONS.latin1, LATIN1_ORDER],
   [JSON_COLLATION, {
     compare: (bytes, a, aLength, b, bLength) =>
       comparePrintedJson(bytes.subarray(a, a + aLength), bytes.subarray(b, b + bLength)),

@@ -98,6 +98,10 @@ function latin1Weight(folded: string): string {
   return SWEDISH_WEIGHTS[folded.charCodeAt(0) - 0xe0] ?? folded;
 }
 
+function collation(weights: Weights): AddedCollation {
+  return { compare: comparison(weights), asciiRanks: weights.ranks };
+}
+
 /** Returns a comparison of UTF-8 strings. */
 function comparison({ ranks, keyOf }: Weights): AddedCollation["compare"] {
   /** The first code unit of each character's key. It is 0 until it is needed, and for an accent. */
@@ -137,13 +141,13 @@ export const ASCII_RANKS: Readonly<Record<"unicode" | "general", Uint8Array>> = 
 };
 
 /** Sorts ASCII strings like SQLite's NOCASE. */
-export const compareWithoutCase: AddedCollation["compare"] = comparison(unicodeWeights(""));
+export const NOCASE_ORDER: AddedCollation = collation(unicodeWeights(""));
 /** Sorts punctuation like MySQL 8. */
-export const compareAsUnicode: AddedCollation["compare"] = comparison(UNICODE);
+export const UNICODE_ORDER: AddedCollation = collation(UNICODE);
 /** Sorts like `utf8mb4_general_ci`. */
-export const compareAsGeneral: AddedCollation["compare"] = comparison(GENERAL);
+export const GENERAL_ORDER: AddedCollation = collation(GENERAL);
 /** Sorts like `latin1_swedish_ci`. */
-export const compareAsLatin1: AddedCollation["compare"] = comparison(simpleWeights(latin1Weight));
+export const LATIN1_ORDER: AddedCollation = collation(simpleWeights(latin1Weight));
 
 /** Decodes a UTF-8 character of up to three bytes. Returns 0 for anything else. */
 function codeAt(bytes: Uint8Array, at: number, end: number): number {
@@ -163,7 +167,7 @@ function foldedAt(bytes: Uint8Array, start: number, length: number): string {
   return foldCase(UTF8.decode(bytes.subarray(start, start + length)));
 }
 
-/** Returns a NOCASE lower bound for the strings that `compareAsUnicode` puts between two ASCII bounds. */
+/** Returns a NOCASE lower bound for the strings that `UNICODE_ORDER` puts between two ASCII bounds. */
 export function rangeStart(low: string, high: string): string {
   let end = 0;
   while (end < low.length && low[end] === high[end]) end += 1;

@@ -1,7 +1,8 @@
 /**
- * Binary message framing. The layout is `[length of the rest][head length][part count][length of each
- * part][head][parts]`, with 32-bit numbers. The head is JSON, and each part is a typed array. A value that
- * JSON cannot represent appears in the head as a placeholder: an object whose only key is the empty string.
+ * Encodes a message as self-contained bytes, unlike `pipe/`, whose frames depend on earlier ones. The layout is
+ * `[length of the rest][head length][part count][length of each part][head][parts]`, with 32-bit numbers. The
+ * head is JSON, and each part is a typed array. A value that JSON cannot represent appears in the head as a
+ * placeholder: an object whose only key is the empty string.
  */
 import { Buffer } from "node:buffer";
 
@@ -18,36 +19,25 @@ type Mark = [ArrayType, part: number] | ["number" | "bigint", digits: string] | 
 ];
 
 const LENGTH_BYTES = 4;
-/** Frames up to this size are copied into one buffer, so that they take a single write. */
-const JOINED_BYTES_MAX = 64 * 1024;
-
-/** @returns the chunks to write, in order */
-export function encodeFrame(message: object): Uint8Array[] {
-  const parts: Uint8Array[] = [];
-  const head = Buffer.from(JSON.stringify(toJson(message, parts)));
-  const start = LENGTH_BYTES * (3 + parts.length);
-  const partBytes = parts.reduce((sum, { length }) => sum + length, 0);
-  const total = start + head.length + partBytes;
-  const isJoined = total <= JOINED_BYTES_MAX;
-  const first = Buffer.allocUnsafe(isJoined ? total : start);
-  let at = first.writeUInt32LE(total - LENGTH_BYTES, 0);
-  at = first.writeUInt32LE(head.length, at);
-  at = first.writeUInt32LE(parts.length, at);
-  for (const { length } of parts) at = first.writeUInt32LE(length, at);
-  if (!isJoined) return [first, head, ...parts];
-  first.set(head, at);
-  at += head.length;
-  for (const part of parts) {
-    first.set(part, at);
-    at += part.length;
-  }
-  return [first];
-}
 
 /** Encodes a message as a single buffer, which can be embedded in another message. */
 export function toBytes(message: object): Uint8Array {
-  const chunks = encodeFrame(message);
-  return chunks.length === 1 ? chunks[0] as Uint8Array : Buffer.concat(chunks);
+  const parts: Uint8Array[] = [];
+  const head = Buffer.from(JSON.stringify(toJson(message, parts)));
+  const total = parts.reduce(
+    (sum, { length }) => sum + length,
+    LENGTH_BYTES * (3 + parts.length) + head.length,
+  );
+  const frame = Buffer.allocUnsafe(total);
+  let at = frame.writeUInt32LE(total - LENGTH_BYTES, 0);
+  at = frame.writeUInt32LE(head.length, at);
+  at = frame.writeUInt32LE(parts.length, at);
+  for (const { length } of parts) at = frame.writeUInt32LE(length, at);
+  for (const part of [head, ...parts]) {
+    frame.set(part, at);
+    at += part.length;
+  }
+  return frame;
 }
 
 /** @param bytes the output of `toBytes`; typed arrays in the result may share its memory */
@@ -126,39 +116,4 @@ function fromMark(mark: Mark, parts: readonly Buffer[]): unknown {
   if (type === "b") return new Uint8Array(buffer, byteOffset, length);
   // Copy the bytes, because a typed array with multi-byte elements must be aligned in its buffer.
   return new ARRAYS[type](buffer.slice(byteOffset, byteOffset + length));
-}
-
-/**
- * Reassembles frames from chunks of any size. Each frame gets its own buffer, so keeping one message does not
- * keep other messages in memory.
- */
-export class FrameReader<M> {
-  readonly #onMessage: (message: M) => void;
-  readonly #length = Buffer.alloc(LENGTH_BYTES);
-  #lengthCount = 0;
-  #frame: Buffer | undefined;
-  #frameCount = 0;
-
-  constructor(onMessage: (message: M) => void) {
-    this.#onMessage = onMessage;
-  }
-
-  push(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length;) {
-      if (this.#frame === undefined) {
-        this.#length[this.#lengthCount++] = bytes[at++] as number;
-        if (this.#lengthCount < LENGTH_BYTES) continue;
-        this.#frame = Buffer.allocUnsafeSlow(this.#length.readUInt32LE(0));
-        this.#lengthCount = this.#frameCount = 0;
-      }
-      const taken = bytes.subarray(at, at + this.#frame.length - this.#frameCount);
-      this.#frame.set(taken, this.#frameCount);
-      this.#frameCount += taken.length;
-      at += taken.length;
-      if (this.#frameCount < this.#frame.length) continue;
-      const frame = this.#frame;
-      this.#frame = undefined;
-      this.#onMessage(decodeFrame(frame) as M);
-    }
-  }
 }

@@ -1,6 +1,7 @@
 import { finished, type Readable, type Writable } from "node:stream";
 import type { MessagePipe } from "../base/ports.ts";
-import { encodeFrame, FrameReader } from "../codec/frames.ts";
+import { PipeDecoder } from "../codec/pipe/pipe_decoder.ts";
+import { PipeEncoder } from "../codec/pipe/pipe_encoder.ts";
 
 /** Smaller chunks are left to the garbage collector. */
 const FREED_BYTES_MIN = 8 * 1024;
@@ -9,6 +10,7 @@ const FREED_BYTES_MIN = 8 * 1024;
 export class ProcessPipe implements MessagePipe {
   readonly #input: Readable;
   readonly #output: Writable;
+  readonly #encoder = new PipeEncoder();
   #isCorked = false;
 
   constructor(input: Readable, output: Writable) {
@@ -29,14 +31,14 @@ export class ProcessPipe implements MessagePipe {
         this.#output.uncork();
       });
     }
-    for (const chunk of encodeFrame(message)) this.#output.write(chunk);
+    for (const chunk of this.#encoder.encode(message)) this.#output.write(chunk);
   }
 
   listen(onMessage: (message: unknown) => void, onEnd: () => void): void {
-    const reader = new FrameReader(onMessage);
+    const decoder = new PipeDecoder(onMessage);
     this.#input.on("data", (bytes: Uint8Array<ArrayBuffer>) => {
-      reader.push(bytes);
-      // The reader has copied the chunk. Free it now, because V8 would let hundreds of megabytes pile up.
+      decoder.push(bytes);
+      // The decoder has copied the chunk. Free it now, because V8 would let hundreds of megabytes pile up.
       if (bytes.length >= FREED_BYTES_MIN && bytes.length === bytes.buffer.byteLength) {
         bytes.buffer.transfer(0);
       }

@@ -2,7 +2,8 @@ import { Buffer } from "node:buffer";
 import { setImmediate } from "node:timers";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock, MessagePipe } from "../../core/base/ports.ts";
-import { encodeFrame, FrameReader } from "../../core/codec/frames.ts";
+import { PipeDecoder } from "../../core/codec/pipe/pipe_decoder.ts";
+import { PipeEncoder } from "../../core/codec/pipe/pipe_encoder.ts";
 
 /** One end of an in-memory pipe. Messages are serialized as between processes, and arrive in order. */
 export class MemoryPipe implements MessagePipe {
@@ -11,8 +12,9 @@ export class MemoryPipe implements MessagePipe {
   delayMs: () => Milliseconds = () => 0;
   readonly #clock: Pick<Clock, "after">;
   readonly #queue: { readonly bytes: Uint8Array; isDue: boolean }[] = [];
+  readonly #encoder = new PipeEncoder();
   #other: MemoryPipe | undefined;
-  #reader: FrameReader<unknown> | undefined;
+  #decoder: PipeDecoder<unknown> | undefined;
   #onEnd: () => void = () => {};
   #isPaused = false;
 
@@ -27,14 +29,14 @@ export class MemoryPipe implements MessagePipe {
   }
 
   listen(onMessage: (message: unknown) => void, onEnd: () => void): void {
-    this.#reader = new FrameReader(onMessage);
+    this.#decoder = new PipeDecoder(onMessage);
     this.#onEnd = onEnd;
   }
 
   send(message: object): void {
     this.sentCount++;
     const delayMs = this.delayMs();
-    const frame = { bytes: Buffer.concat(encodeFrame(message)), isDue: delayMs === 0 };
+    const frame = { bytes: Buffer.concat(this.#encoder.encode(message)), isDue: delayMs === 0 };
     this.#queue.push(frame);
     if (frame.isDue) return queueMicrotask(() => this.#deliver());
     this.#clock.after(delayMs, () => {
@@ -64,7 +66,7 @@ export class MemoryPipe implements MessagePipe {
 
   #deliver(): void {
     if (this.#isPaused || this.#other === undefined || !this.#queue[0]?.isDue) return;
-    this.#other.#reader?.push(this.#queue.shift()!.bytes);
+    this.#other.#decoder?.push(this.#queue.shift()!.bytes);
     // Let the receiver act on this message before the next one arrives.
     if (this.#queue.length > 0) setImmediate(() => this.#deliver());
   }

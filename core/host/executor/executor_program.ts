@@ -21,7 +21,8 @@ import { SystemRandom } from "../system_random.ts";
 import { StopWord } from "./executor_file.ts";
 import type { ExecutorSettings } from "./executor_process.ts";
 import { heapGuard } from "./heap_guard.ts";
-import { encodeFrame, FrameReader } from "../../codec/frames.ts";
+import { PipeDecoder } from "../../codec/pipe/pipe_decoder.ts";
+import { PipeEncoder } from "../../codec/pipe/pipe_encoder.ts";
 import { openedAhead, spillPath, temporaryDisk } from "./temporary_disk.ts";
 
 const READ_BYTES = 256 * 1024;
@@ -78,12 +79,12 @@ export async function runExecutor(
   });
   post({ kind: "ready" });
   const messages: MessageToExecutor[] = [];
-  const reader = new FrameReader<MessageToExecutor>((message) => messages.push(message));
+  const decoder = new PipeDecoder<MessageToExecutor>((message) => messages.push(message));
   const buffer = new Uint8Array(READ_BYTES);
   for (;;) {
     const count = Deno.stdin.readSync(buffer);
     if (count === null) return;
-    reader.push(buffer.subarray(0, count));
+    decoder.push(buffer.subarray(0, count));
     for (const message of messages.splice(0)) {
       // Discard buffered messages if the node has exited.
       if (stopWord.isLeft) return;
@@ -128,9 +129,12 @@ function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {
   };
 }
 
+/** The encoder for standard output. */
+const encoder = new PipeEncoder();
+
 function post(message: MessageFromExecutor): void {
   try {
-    for (const chunk of encodeFrame(message)) {
+    for (const chunk of encoder.encode(message)) {
       for (let at = 0; at < chunk.length;) at += Deno.stdout.writeSync(chunk.subarray(at));
     }
   } catch (error) {

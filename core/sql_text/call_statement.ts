@@ -19,12 +19,13 @@ const HEAD = /^\s*CALL\s+([A-Za-z_]\w*)\s*\.\s*([A-Za-z_]\w*)\s*(?=\()/i;
 const COMMENT = /^\/\*[^*()]*\*\/$/;
 /** The optional second argument, which is always a literal. */
 const JSON_MODE = /,\s*'(plain|tagged)'\s*\)$/i;
+const MAY_BE_CALL = /^[\s/C-]/i;
 const BEGINS_WITH_CALL = /^\s*CALL\b/i;
 const BEGINS_WITH_COMMENT = /^\s*(?:--|\/\*)/;
 
 /** Whether the statement starts with CALL. This check runs for every statement, so it must be cheap. */
 export function isCall(sql: string): boolean {
-  return BEGINS_WITH_CALL.test(withoutComment(sql));
+  return MAY_BE_CALL.test(sql) && BEGINS_WITH_CALL.test(withoutComment(sql));
 }
 
 function withoutComment(sql: string): string {

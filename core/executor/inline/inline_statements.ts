@@ -17,6 +17,12 @@ interface Approval {
   resumeMs: Milliseconds;
 }
 
+interface KnownText {
+  readonly number: number;
+  /** The approval's key for the latest database. A new string would have to be hashed for each lookup. */
+  latest?: DatabaseKey & { readonly key: string };
+}
+
 export interface DatabaseKey {
   readonly groupId: GroupId;
   readonly id: DatabaseId;
@@ -28,7 +34,7 @@ export interface DatabaseKey {
  */
 export class InlineStatements {
   /** Many databases run the same SQL, so each string is stored once and referred to by a number. */
-  readonly #numbers = new RecentMap<string, number>(TEXTS_MAX);
+  readonly #texts = new RecentMap<string, KnownText>(TEXTS_MAX);
   readonly #approvals = new RecentMap<string, Approval>(ENTRIES_MAX);
   readonly #clock: Clock;
   #lastNumber = 0;
@@ -38,7 +44,7 @@ export class InlineStatements {
   }
 
   add({ groupId, databaseId, sql, schemaCookie }: InlineSql): void {
-    if (this.#numbers.get(sql) === undefined) this.#numbers.set(sql, ++this.#lastNumber);
+    if (this.#texts.get(sql) === undefined) this.#texts.set(sql, { number: ++this.#lastNumber });
     const key = this.#keyOf({ groupId, id: databaseId }, sql);
     if (this.#approvals.get(key)?.schemaCookie === schemaCookie) return;
     this.#approvals.set(key, { schemaCookie, pauseMs: 0, resumeMs: 0 });
@@ -70,6 +76,11 @@ export class InlineStatements {
   }
 
   #keyOf({ groupId, id }: DatabaseKey, sql: string): string {
-    return `${groupId} ${id} ${this.#numbers.get(sql) ?? 0}`;
+    const text = this.#texts.get(sql);
+    if (text === undefined) return "";
+    if (text.latest?.id !== id || text.latest.groupId !== groupId) {
+      text.latest = { groupId, id, key: `${groupId} ${id} ${text.number}` };
+    }
+    return text.latest.key;
   }
 }

@@ -6,6 +6,7 @@ import type { CancelFlag } from "../../sql/sql_session.ts";
 /** A session polls the guard before each page read, and also once per this many VDBE operations. */
 const OPERATIONS_PER_CHECK = 20;
 export const CHECKS_MAX = 64;
+const CHECKS_PER_TIMED = 8;
 /**
  * A run may continue beyond `CHECKS_MAX` while it is within both of these limits. The count also bounds
  * it in the simulator, whose clock stands still.
@@ -48,6 +49,13 @@ export class RunGuard implements CancelFlag {
   /** Whether the latest run needed more than `CHECKS_MAX` checks per statement. */
   get isExtended(): boolean {
     return this.#checks > this.#statements * CHECKS_MAX;
+  }
+
+  /** Reading the clock costs more than the operations between two checks, so most checks are only counted. */
+  skipsCheck(): boolean {
+    if (this.#checks % CHECKS_PER_TIMED === 0 || this.#checks >= EXTENSION.checksMax) return false;
+    this.#checks++;
+    return true;
   }
 
   isCancelled(nowMs: Milliseconds): boolean {

@@ -80,6 +80,8 @@ export class ExecutorSlot {
   #executor: Executor | undefined;
   /** The executor's feed position for each database it reads, least recently used first. */
   readonly #cursors = new Map<Database, { readonly cursor: FeedCursor; bytes: number }>();
+  /** The last entry of `#cursors`, which needs no reordering. */
+  #lastFollowed: { readonly cursor: FeedCursor; bytes: number } | undefined;
   /** The estimated memory of the executor's page indexes for those databases. */
   #indexBytes = 0;
   readonly #segments: (groupId: GroupId) => Segments;
@@ -182,8 +184,10 @@ export class ExecutorSlot {
     const bytes = INDEX_BYTES.fixed + INDEX_BYTES.perVersion * (publishedEnd - begin);
     this.#indexBytes += bytes - followed.bytes;
     followed.bytes = bytes;
-    this.#cursors.delete(database);
-    this.#cursors.set(database, followed);
+    if (followed !== this.#lastFollowed) {
+      this.#cursors.delete(database);
+      this.#cursors.set(database, this.#lastFollowed = followed);
+    }
     while (this.#indexBytes > sessionBytesMax / 16 && this.#cursors.size > FOLLOWED_MIN) {
       this.forget(this.#cursors.keys().next().value!);
     }
@@ -199,6 +203,7 @@ export class ExecutorSlot {
     const { groupId, id: databaseId } = database;
     this.#indexBytes -= this.#cursors.get(database)?.bytes ?? 0;
     this.copies.delete(database);
+    this.#lastFollowed = undefined;
     if (!this.#cursors.delete(database)) return;
     this.post({ kind: "close", groupId, databaseId, session: "reader" });
   }

@@ -260,7 +260,7 @@ export class DeferredTransaction implements Transaction, Participant {
       rowShape,
       isDescribed,
       wallMs,
-      ...this.#mayBeConcurrent && spooling === undefined && { isMeasured: true },
+      isMeasured: (this.#mayBeConcurrent && spooling === undefined) || undefined,
     };
     if (spooling !== undefined) {
       const onProgress = (): void => void (this.spooledMs = clock.nowMs());

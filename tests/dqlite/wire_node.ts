@@ -7,6 +7,7 @@ import type { EngineName } from "../../core/sql/engine.ts";
 import { enginesOf } from "../../core/sql/wasm/load_engine.ts";
 import { DqliteServer, type DqliteServerOptions } from "../../net/protocols/dqlite/server.ts";
 import { listen } from "../../net/common/tcp/listen.ts";
+import { checkPlans } from "../../net/server/sessions/plans.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { MemoryNetwork, MemoryTransport } from "../support/memory_transport.ts";
 import { inlineWork, startExecutor } from "../support/node_cluster.ts";
@@ -32,6 +33,7 @@ export class WireNode {
   readonly #clients: WireClient[] = [];
 
   constructor(node: Node, options: Partial<DqliteServerOptions> = {}, httpPort = 0) {
+    checkPlans();
     this.node = node;
     this.httpPort = httpPort;
     const clock = new SystemClock();

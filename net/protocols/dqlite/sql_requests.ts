@@ -30,6 +30,7 @@ import type {
 } from "../../common/dqlite/request.ts";
 import { COUNTS_CHANGES, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
+import { plannedStatementsOf } from "../../server/sessions/statement_plan.ts";
 import { StatementTable } from "../../server/sessions/statement_table.ts";
 
 type Settings = Pick<SessionOptions, "compatibility" | "timeout">;
@@ -141,9 +142,9 @@ export class SqlRequests {
 
   execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Result> {
     const database = this.#databaseOf(databaseId);
-    rejectExcessParameters(statementsOf(sql), parameters);
+    rejectExcessParameters(plannedStatementsOf(sql), parameters);
     const run = (): Promise<Result> =>
-      this.#runForResult(database, statementsOf(sql), parameters, signal, sql);
+      this.#runForResult(database, plannedStatementsOf(sql), parameters, signal, sql);
     return mayShareTemporary(sql) ? database.session.script.run(run) : run();
   }
 
@@ -287,7 +288,7 @@ function existing(statement: StatementText | undefined): StatementText {
 }
 
 function onlyStatement(sql: string): { statement: StatementText; hasTail: boolean } {
-  const statements = statementsOf(sql);
+  const statements = plannedStatementsOf(sql);
   const first = statements.next();
   if (first.done) throw new FailureError(FAILURE.statementEmpty);
   return { statement: first.value, hasTail: !statements.next().done };

@@ -1,5 +1,6 @@
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
+import type { StatementText } from "../../../core/sql_text/statements.ts";
+import { plannedStatementsOf } from "../../server/sessions/statement_plan.ts";
 import type { StreamRequest } from "./messages.ts";
 import { clientStatementsOf } from "./select_call.ts";
 
@@ -36,9 +37,9 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
  */
 export function onlyReads(requests: readonly StreamRequest[]): boolean {
   const texts = requests.flatMap(sqlOf);
-  if (statementsOf(texts[0]?.sql ?? "").next().value?.kind === "begin_read_only") return true;
+  if (plannedStatementsOf(texts[0]?.sql ?? "").next().value?.kind === "begin_read_only") return true;
   const isForAny = (each: StatementText) => isQuery(each) || each.kind === "call";
-  return texts.every(({ sql }) => sql !== undefined && statementsOf(sql).every(isForAny)) &&
+  return texts.every(({ sql }) => sql !== undefined && plannedStatementsOf(sql).every(isForAny)) &&
     !requests.some(({ type }) => type === "store_sql");
 }
 
@@ -59,17 +60,19 @@ export function mayOutlastStream(statement: StatementText, isAutocommit: boolean
 export function mayBegin(requests: readonly StreamRequest[]): boolean {
   const begins = ({ kind }: StatementText): boolean => kind.startsWith("begin") || kind === "savepoint";
   return requests.flatMap((request) => request.type === "store_sql" ? [request] : sqlOf(request))
-    .some(({ sql = "" }) => statementsOf(sql).some(begins));
+    .some(({ sql = "" }) => plannedStatementsOf(sql).some(begins));
 }
 
 /** Whether `sql` may end a transaction, so that later statements would run in autocommit mode. */
 export function endsTransaction(sql: string): boolean {
-  return statementsOf(sql).some(({ kind }) => kind === "commit" || kind === "rollback");
+  return plannedStatementsOf(sql).some(({ kind }) => kind === "commit" || kind === "rollback");
 }
 
 /** Whether the request runs no statement other than ROLLBACK. */
 export function onlyRollsBack(request: StreamRequest): boolean {
-  return sqlOf(request).every(({ sql = "" }) => statementsOf(sql).every(({ kind }) => kind === "rollback"));
+  return sqlOf(request).every(({ sql = "" }) =>
+    plannedStatementsOf(sql).every(({ kind }) => kind === "rollback")
+  );
 }
 
 /** Whether the request may depend on the recorded foreign key settings, or change them. */

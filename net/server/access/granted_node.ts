@@ -1,4 +1,4 @@
-import { isCall, parseCall } from "../../../core/sql_text/call_statement.ts";
+import { parseCall } from "../../../core/sql_text/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
@@ -11,7 +11,7 @@ import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import { GrantedTransaction } from "./granted_transaction.ts";
-import { changesOnlyTemporary, temporaryQualifier } from "./temporary_access.ts";
+import { temporaryQualifier } from "./temporary_access.ts";
 import { templateOf } from "./tenant_creation.ts";
 import {
   forbidden,
@@ -25,9 +25,7 @@ import {
   requireTimeout,
   type Right,
 } from "../../common/principal.ts";
-import { concurrentSwitch } from "../../../core/sql_text/concurrent_pragma.ts";
-import { hasDqliteSetting } from "../../../core/sql_text/dqlite_mark.ts";
-import { keywordOf } from "../../../core/sql_text/statements.ts";
+import { planOf } from "../sessions/statement_plan.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
 type CheckToken = () => void | Promise<void>;
@@ -235,7 +233,7 @@ const OVERRIDES: {
     const statements = request.statements.map(temporaryQualifier(client.principal, database));
     requirePlainCall(client.principal, request);
     requireTimeout(client.principal, request.timeoutMs);
-    const caller = statements.some(({ sql }) => isCall(sql))
+    const caller = statements.some(({ sql }) => planOf(sql).isCall)
       ? callerOf(client.principal, database)
       : undefined;
     if (caller === undefined) requirePermission(client.principal, "write", database);
@@ -447,7 +445,7 @@ class Client {
 
   /** Returns the caller to send with a statement. Only a CALL needs one. */
   callerFor({ sql, caller }: Pick<Statement, "sql" | "caller">, database: string): Caller | undefined {
-    if (!isCall(sql)) return undefined;
+    if (!planOf(sql).isCall) return undefined;
     const own = callerOf(this.principal, database);
     // The cluster that relayed the statement may grant the same account less.
     return caller?.mayRunInternal === false ? { ...own, mayRunInternal: false } : own;
@@ -480,24 +478,15 @@ class Client {
    */
   authorizeRead(statement: Pick<Statement, "sql">, database: string): void {
     if (may(this.principal, "read", database)) return;
-    if (isCall(statement.sql)) this.#authorizeCall(statement, database);
+    if (planOf(statement.sql).isCall) this.#authorizeCall(statement, database);
     else requirePermission(this.principal, "read", database);
   }
 
-  /**
-   * Authorizes a write. Changes to rows and to temporary tables need write permission. All others need schema
-   * permission, because they may change the schema, bypass its constraints or do maintenance. Only the first
-   * words are checked, because SQL with several statements is rejected later.
-   */
   authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
-    if (isCall(statement.sql)) return this.#authorizeCall(statement, database);
+    const { isCall, writeNeeds } = planOf(statement.sql);
+    if (isCall) return this.#authorizeCall(statement, database);
     requirePermission(this.principal, "write", database);
-    const { sql } = statement;
-    const isWrite = CHANGES_ROWS.test(keywordOf(sql)) || changesOnlyTemporary(sql);
-    const changesRules = hasDqliteSetting(sql, "ignore_check_constraints") ||
-      concurrentSwitch(sql) !== undefined;
-    if (isWrite && !changesRules) return;
-    requirePermission(this.principal, "schema", database);
+    if (writeNeeds === "schema") requirePermission(this.principal, "schema", database);
   }
 
   authorizeInTransaction(
@@ -506,11 +495,11 @@ class Client {
     access: TransactionAccess,
   ): void {
     if (access === "read") return this.authorizeRead(statement, database);
-    const keyword = keywordOf(statement.sql);
-    if (CHANGES_NOTHING.test(keyword)) return;
+    const { transactionNeeds } = planOf(statement.sql);
+    if (transactionNeeds === "nothing") return;
     // Check each statement separately. A client without write permission may open a write transaction in
     // order to call procedures.
-    if (READS_ONLY.test(keyword)) this.authorizeRead(statement, database);
+    if (transactionNeeds === "read") this.authorizeRead(statement, database);
     else this.authorizeWrite(statement, database);
   }
 
@@ -549,10 +538,6 @@ function databaseOf(subject: unknown): string | undefined {
 
 /** Matches an argument that is only a literal or a parameter. */
 const PLAIN_INPUT = /^\(\s*(?:\?\d*|[:@$]\w+|'[^']*(?:''[^']*)*'|-?\d+(?:\.\d+)?|null)?\s*\)$/i;
-const READS_ONLY = /^(?:SELECT|VALUES)$/;
-const CHANGES_NOTHING = /^(?:|SAVEPOINT|RELEASE|ROLLBACK)$/;
-const CHANGES_ROWS =
-  /^(?:|SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)$/;
 
 /**
  * Starts a subscription once the client's token is confirmed, and confirms the token again before each update.

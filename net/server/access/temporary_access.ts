@@ -1,15 +1,10 @@
 import type { Statement } from "../../../core/sql/values.ts";
 import { may, type Principal } from "../../common/principal.ts";
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
+import { planOf } from "../sessions/statement_plan.ts";
 
 /** Bounds the memory for the names in one transaction. A client must qualify any further names itself. */
 const SQL_LENGTH_MAX = 4 * 1024 * 1024;
-
-/** Whether a schema change can affect only a temporary table, view or index. Write permission allows that. */
-export function changesOnlyTemporary(sql: string): boolean {
-  const statement = schemaStatementOf(sql);
-  return statement?.schema === "temp" && statement.type !== "trigger";
-}
 
 /**
  * Returns a function for the statements of one batch or transaction. If the client lacks schema permission, it
@@ -24,8 +19,8 @@ export function temporaryQualifier(
   let length = 0;
   return (statement) => {
     const { sql } = statement;
-    const change = schemaStatementOf(sql);
-    if (change === undefined || may(principal, "schema", database)) return statement;
+    if (!planOf(sql).changesSchema || may(principal, "schema", database)) return statement;
+    const change = schemaStatementOf(sql)!;
     const { verb, type, schema, name, start } = change;
     const other = type === "trigger" ? undefined : change.other?.name;
     const isKnown = schema === undefined && names?.has(verb === "create" ? other : name) === true;

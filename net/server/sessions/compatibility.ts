@@ -83,6 +83,7 @@ export class CompatibilitySettings {
   /** When to try to store the release. */
   #storeMs = Infinity;
   #reading: Promise<void> | undefined;
+  #version = 0;
 
   constructor(node: NodeService, clock: Clock, events?: EventSink) {
     this.#events = events;
@@ -107,6 +108,11 @@ export class CompatibilitySettings {
     return remote === undefined
       ? this.#own(database, name)
       : remote[name] as Compatibility[Name] ?? undefined;
+  }
+
+  /** Returns a number that increases whenever a setting changes, or NaN for another cluster's database. */
+  versionOf(database: string): number {
+    return this.remote?.get(database) === undefined ? this.#version : NaN;
   }
 
   #own<Name extends keyof Compatibility>(
@@ -181,9 +187,11 @@ export class CompatibilitySettings {
     if (this.#identify !== undefined && !this.#rows.get(ALL_DATABASES)?.release) {
       // Restoring an older settings database removes the release. By then, this version has left its own traces.
       this.#unstored ??= before ? { release: before } : await this.#identify();
+      this.#version++;
       await this.#store(this.#unstored);
     }
     if (this.#rows.get(ALL_DATABASES)?.release) [this.#unstored, this.#storeMs] = [undefined, Infinity];
+    this.#version++;
     this.#index = index;
     this.#untilMs = this.#clock.nowMs() + REMOTE_KNOWN_MS;
   }
@@ -191,6 +199,7 @@ export class CompatibilitySettings {
   async #load(level: ReadLevel): Promise<void> {
     const rows = await readCompatibility(this.#node, level, LIMITS.requestMsDefault);
     this.#rows = new Map(rows.map((row) => [row.database, row]));
+    this.#version++;
   }
 
   async #store(settings: CompatibilityChange): Promise<void> {

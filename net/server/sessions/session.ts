@@ -27,6 +27,7 @@ import { SessionCopies } from "./session_copies.ts";
 import { SessionCounters } from "./session_counters.ts";
 import { rejection, sessionClosed, SessionTransaction, transactionLost } from "./session_transaction.ts";
 import { type StatementDescription, toDescription } from "./statement_description.ts";
+import { planOf } from "./statement_plan.ts";
 import type { TransactionPhase } from "./transaction_phase.ts";
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
@@ -35,7 +36,7 @@ import { parseControl } from "../../../core/sql_text/control.ts";
 import { isOptimize, listingOptimize, parsePragma } from "../../../core/sql_text/pragma.ts";
 import { legacyAlterPragma } from "../../../core/sql_text/legacy_alter_table.ts";
 import { type TemporaryName, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
-import { callsOneOf, COUNTS_CHANGES, type StatementText } from "../../../core/sql_text/statements.ts";
+import { COUNTS_CHANGES, type StatementText } from "../../../core/sql_text/statements.ts";
 import { timeoutPragma } from "../../../core/sql_text/statement_timeout.ts";
 import { TimeoutSetting } from "./timeout_setting.ts";
 
@@ -108,11 +109,6 @@ export interface SessionState {
 const ACCESS = { begin: "deferred", begin_immediate: "write", begin_read_only: "read" } as const;
 /** Bounds the memory of a client that never releases its savepoints. It allows about 200,000. */
 const SAVEPOINT_BYTES_MAX = 16 * 1024 * 1024;
-/**
- * Nondeterministic functions. A query that calls them needs the writer, because a deferred transaction could
- * not revalidate the query's result.
- */
-const callsRandomFunction = callsOneOf("random", "randomblob");
 
 /**
  * One client's connection to one database. The session holds the per-connection state that SQLite would
@@ -661,7 +657,7 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads &&
-        (keyword === "PRAGMA" || (isValidated && (this.#endsInRequest || callsRandomFunction(text)))));
+        (keyword === "PRAGMA" || (isValidated && (this.#endsInRequest || planOf(text).isRandom))));
     const mayRehearse = needsWriter && !this.#endsInRequest &&
       (kind === "savepoint" || REHEARSED.test(keyword));
     const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;

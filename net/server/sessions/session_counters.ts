@@ -1,12 +1,10 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { EncodedFields, StatementOutcome } from "../../../core/sql/values.ts";
-import { callsOneOf } from "../../../core/sql_text/statements.ts";
 import { rejection } from "./session_transaction.ts";
+import { planOf } from "./statement_plan.ts";
 
 type Counters = Pick<StatementOutcome, "lastInsertRowid" | "changes">;
 
-const readsCounters = callsOneOf("last_insert_rowid", "changes");
-const readsTotal = callsOneOf("total_changes");
 /** The counters of a new connection. Reader connections always have these values. */
 const FRESH: Counters = { lastInsertRowid: 0, changes: 0 };
 
@@ -29,18 +27,20 @@ export class SessionCounters {
   }
 
   needWriter(sql: string): boolean {
-    if (this.total !== 0 && readsTotal(sql)) return true;
-    return (this.values.changes !== 0 || this.values.lastInsertRowid !== 0) && readsCounters(sql);
+    if (this.areFresh) return false;
+    const { readsCounters, readsTotal } = planOf(sql);
+    if (readsTotal && this.total !== 0) return true;
+    return readsCounters && (this.values.changes !== 0 || this.values.lastInsertRowid !== 0);
   }
 
   rejectionOf(sql: string): NodeError | undefined {
-    if (this.total === undefined && readsTotal(sql)) {
+    if (this.total === undefined && planOf(sql).readsTotal) {
       return rejection(
         "total_changes() is unknown after a lost stream, a write with an unknown outcome, or a write on an older " +
           "leader; use changes(), or open a new connection",
       );
     }
-    if (!this.areLost || !readsCounters(sql)) return undefined;
+    if (!this.areLost || !planOf(sql).readsCounters) return undefined;
     return rejection(
       "last_insert_rowid() and changes() are unknown because the previous stream was lost; use RETURNING instead",
     );

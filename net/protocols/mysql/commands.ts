@@ -5,7 +5,8 @@ import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/sessions/client_memory.ts";
 import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
-import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
+import { writeColumn, writeEof } from "./packets/result_columns.ts";
+import { NULL_VALUE } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import type { SqlParameter } from "../../../core/sql/values.ts";
 import { hasOnlyAscii } from "./packets/result_text.ts";
@@ -21,6 +22,7 @@ import { PreparedStatements, writePrepared } from "./session/prepared_statements
 import { Capability, Command, Status } from "./packets/protocol.ts";
 import type { Reply } from "./packets/reply.ts";
 import { sendSpooledRows } from "./session/spooled_rows.ts";
+import { type RunPlan, runPlanOf } from "./sql/run_plan.ts";
 import { Script } from "./sql/script.ts";
 import { PreparedStatement } from "./sql/prepared_statement.ts";
 
@@ -164,7 +166,7 @@ export class Commands {
 
   async #prepare(text: string, reply: Reply): Promise<void> {
     const prepared = new PreparedStatement(text, this.#session);
-    const statement = await this.#session.knownTables.withTables(() => prepared.translate([]));
+    const { statement } = await this.#session.knownTables.withTables(() => prepared.plan([]));
     const columns = await this.#session.resultColumnsOf(statement);
     const id = this.#prepared.add(prepared, statement.parameterCount);
     await reply.packets((writer, number) =>
@@ -175,11 +177,10 @@ export class Commands {
   #execute(reader: PayloadReader, reply: Reply, signal: CancelSignal): MaybePromise<void> {
     const session = this.#session;
     const { statement: prepared, values } = this.#prepared.execution(reader);
-    const translate = (): ClientStatement => prepared.translate(values);
-    const translated = session.knownTables.withTables(translate);
+    const translate = (): ClientStatement => prepared.plan(values).statement;
     const response = andThen(
-      translated,
-      (each) => this.#run(each, translate, values, "mysql_prepared", signal),
+      session.knownTables.withTables(() => prepared.plan(values)),
+      (plan) => this.#run(plan, translate, values, "mysql_prepared", signal),
     );
     return andThen(response, (result) => this.#send(result, reply, signal, true, true));
   }
@@ -187,12 +188,13 @@ export class Commands {
   #query(text: string, reply: Reply, signal: CancelSignal): MaybePromise<void> {
     const session = this.#session;
     const translated = session.knownTables.withTables(() =>
-      session.pointReads.translate(text) ?? session.literalStatements.translate(text)
+      session.controlStatements.translate(text) ?? session.pointReads.translate(text) ??
+        session.literalStatements.translate(text)
     );
     return andThen(translated, (reused) => {
       if (reused === undefined) return this.#queryScript(text, reply, signal);
       const translate = (): ClientStatement => toStatement(new Script(text, session).next()!);
-      const response = this.#run(reused.statement, translate, reused.values, "mysql", signal);
+      const response = this.#run(reused.plan, translate, reused.values, "mysql", signal);
       return andThen(response, (result) => this.#send(result, reply, signal, true));
     });
   }
@@ -235,7 +237,8 @@ export class Commands {
         ? BEGIN
         : { ...statement, kind: "write" } as const;
       session.transactions.endsInRequest = isLast ? undefined : () => endsInRequest(first, script.rest());
-      const result = await this.#run(statement, () => toStatement(script.again()), [], "mysql", signal);
+      const plan = runPlanOf(statement, session);
+      const result = await this.#run(plan, () => toStatement(script.again()), [], "mysql", signal);
       // USE and LOCK TABLES switch to another session.
       const endsScope = isLast || session.isReleased || scope !== session.transactions.session.script;
       if (mayShareTables && endsScope) await scope.end();
@@ -246,13 +249,14 @@ export class Commands {
   }
 
   #run(
-    statement: ClientStatement,
+    plan: RunPlan,
     translate: () => ClientStatement,
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
   ): MaybePromise<Result> {
-    return andThen(this.#session.run(statement, translate, values, format, signal), (result) => {
+    const { statement } = plan;
+    return andThen(this.#session.run(plan, translate, values, format, signal), (result) => {
       // A write has already taken effect, so it must not fail here.
       const isQuery = statement.kind === "read" || statement.command === "EXECUTE";
       if ("bytes" in result && isQuery && result.spooled === undefined) {

@@ -173,7 +173,7 @@ function translatorOf(node: WireNode["node"], variables: Map<string, string>) {
   return {
     async reused(sql: string): Promise<Bound | undefined> {
       const found = await tables.withTables(() => statements.translate(toBinary(sql)));
-      return found && bound(found.statement, found.values);
+      return found && bound(found.plan.statement, found.values);
     },
     async plain(sql: string): Promise<Bound> {
       return bound(await tables.withTables(() => new Script(toBinary(sql), facts).next()!), []);

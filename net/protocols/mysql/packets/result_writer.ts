@@ -5,52 +5,26 @@ import type { EncodedFields } from "../../../../core/sql/values.ts";
 import {
   ANY_DECIMALS,
   type Declared,
-  declaredType,
   Seen,
   seenInteger,
   seenText,
-  typeOf,
   type TypeOfColumn,
 } from "./column_types.ts";
 import { decimalOf, doubleText } from "../values/decimals.ts";
 import { printedTemporal } from "../values/temporals.ts";
 import { HEAD_BYTES, PACKET_BYTES_MAX, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
-import { ColumnFlag, ColumnType, Status } from "./protocol.ts";
+import { ColumnType, Status } from "./protocol.ts";
+import { describedColumns, HAS_NULL, hasOwnFormat, type ResultColumns, writeEof } from "./result_columns.ts";
 
 export const NULL_VALUE = 0xfb;
-type ColumnOrigin = NonNullable<ResultColumn["origin"]>;
-
-const NO_ORIGIN: ColumnOrigin = { table: "", column: "", isFilled: false, isKey: false, counts: false };
 const ASCII = new TextDecoder();
-const NOTHING = new Uint8Array(0);
 /** The largest scale that MySQL allows. */
 const DECIMALS_MAX = 30;
 /** `toFixed` is fast, but it prints binary rounding errors once a number has more than 15 digits. */
 const FIXED_DECIMALS_MAX = 6;
 /** MySQL prints a FLOAT with this many significant digits. */
 const FLOAT_DIGITS = 6;
-/** Types whose values are the same in text rows and binary rows. */
-const SENT_AS_STRINGS: ReadonlySet<number> = new Set([
-  ColumnType.json,
-  ColumnType.decimal,
-  ColumnType.blob,
-  ColumnType.text,
-  ColumnType.fixedText,
-]);
-/** Caches the parsed types. A cached statement passes the same column array on every run. */
-const DECLARED = new WeakMap<readonly ResultColumn[], readonly (Declared | undefined)[]>();
-
-function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | undefined)[] {
-  let types = DECLARED.get(columns);
-  if (types === undefined) {
-    DECLARED.set(
-      columns,
-      types = columns.map((column) => declaredType(column.declaredType)),
-    );
-  }
-  return types;
-}
 
 /**
  * Encodes a result as packets: columns, EOF, rows, EOF. Column types depend on the values, so the columns are
@@ -62,11 +36,9 @@ export class MysqlResultWriter implements ResultWriter {
   /** For each row, space for a packet header and a prefix, and then the values as length-encoded strings. */
   readonly #rows = new PacketWriter();
   readonly #result = new PacketWriter();
-  #columns: readonly ResultColumn[] = [];
+  #columns: ResultColumns | undefined;
   #declared: readonly (Declared | undefined)[] = [];
   #seen: number[] = [];
-  /** Whether each column contained a NULL. An outer join can produce NULL in a NOT NULL column. */
-  #hasNull: boolean[] = [];
   #column = 0;
   /** The size of the marker and NULL bitmap that start a binary row. */
   #prefixBytes = 0;
@@ -89,10 +61,9 @@ export class MysqlResultWriter implements ResultWriter {
   endBatch(): void {}
 
   beginRows(columns: readonly ResultColumn[]): void {
-    this.#columns = columns;
-    this.#declared = declaredTypes(columns);
+    this.#columns = describedColumns(columns);
+    this.#declared = this.#columns.declared;
     this.#seen = columns.map(() => 0);
-    this.#hasNull = [];
     this.#prefixBytes = this.#isPrepared ? binaryPrefixBytes(columns.length) : 0;
     this.#starts = [];
   }
@@ -120,20 +91,9 @@ export class MysqlResultWriter implements ResultWriter {
 
   endRows(): void {
     const result = this.#result;
-    const types = this.#seen.map((seen, column) => typeOf(seen, this.#declared[column]));
-    const start = result.begin();
-    result.count(types.length);
-    let number = result.end(start, 1);
-    types.forEach((type, at) => {
-      const { name, origin } = this.#columns[at]!;
-      const shown = isShown(origin) ? origin : undefined;
-      const flags = type.flags | (shown === undefined ? 0 : flagsOf(shown, this.#hasNull[at] === true));
-      number = writeColumn(result, name, { ...type, flags }, number, undefined, shown);
-    });
-    number = writeEof(result, number, Status.autocommit);
-    const isFinal = this.#isPrepared
-      ? this.#hasNull.length === 0 && types.every(({ type }) => SENT_AS_STRINGS.has(type))
-      : !types.some(hasOwnFormat);
+    const { bytes, number, types, keepsTextRows, keepsBinaryRows } = this.#columns!.headFor(this.#seen);
+    result.append(bytes);
+    const isFinal = this.#isPrepared ? keepsBinaryRows : keepsTextRows;
     const isCopied = isFinal && this.#rows.length < PACKET_BYTES_MAX;
     writeEof(result, isCopied ? this.#copyRows(number) : this.#convertRows(types, number), Status.autocommit);
     this.#rows.length = 0;
@@ -173,8 +133,7 @@ export class MysqlResultWriter implements ResultWriter {
 
   null(): void {
     this.#rows.byte(NULL_VALUE);
-    this.#hasNull[this.#column] = true;
-    this.#column += 1;
+    this.#saw(HAS_NULL);
   }
 
   integer(value: number | bigint): void {
@@ -239,63 +198,6 @@ export class MysqlResultWriter implements ResultWriter {
 /** Returns the size of the marker and NULL bitmap that start a binary row. */
 export function binaryPrefixBytes(columnCount: number): number {
   return 1 + ((columnCount + 9) >> 3);
-}
-
-/**
- * Whether to report a column's source table. SQLite's internal tables, which underlie `information_schema`,
- * are not reported.
- */
-function isShown(origin: ColumnOrigin | undefined): boolean {
-  return origin !== undefined && !/^(?:pragma|sqlite)_/.test(origin.table);
-}
-
-/** Returns the column flags that derive from the table definition. */
-function flagsOf({ isFilled, isKey, counts }: ColumnOrigin, hasNull: boolean): number {
-  return ((isFilled || isKey) && !hasNull ? ColumnFlag.notNull : 0) | (isKey ? ColumnFlag.primaryKey : 0) |
-    (counts ? ColumnFlag.autoIncrement : 0);
-}
-
-/** @returns the next sequence number */
-export function writeColumn(
-  writer: PacketWriter,
-  name: string,
-  { type, charset, bytesMax, flags, decimals }: TypeOfColumn,
-  number: number,
-  tail = NOTHING,
-  { table, column }: ColumnOrigin = NO_ORIGIN,
-): number {
-  const start = writer.begin();
-  writer.text("def");
-  // The database name and the table alias are filled in later by `table_names.ts`.
-  writer.byte(0);
-  writer.text(table);
-  writer.text(table);
-  writer.text(name);
-  writer.text(column);
-  writer.byte(0x0c);
-  writer.u16(charset);
-  writer.u32(bytesMax);
-  writer.byte(type);
-  writer.u16(flags);
-  writer.byte(decimals);
-  writer.u16(0);
-  writer.append(tail);
-  return writer.end(start, number);
-}
-
-/** @returns the next sequence number */
-export function writeEof(writer: PacketWriter, number: number, status: number): number {
-  const start = writer.begin();
-  writer.byte(0xfe);
-  writer.u16(0);
-  writer.u16(status);
-  return writer.end(start, number);
-}
-
-/** Whether the type's text format differs from the plain number that `MysqlResultWriter` collects. */
-export function hasOwnFormat({ type, decimals }: TypeOfColumn): boolean {
-  return type === ColumnType.bit || type === ColumnType.year || type === ColumnType.float ||
-    (type === ColumnType.double && decimals !== ANY_DECIMALS);
 }
 
 export function writeTextRow(

@@ -1,7 +1,8 @@
 import type { TypeOfColumn } from "./column_types.ts";
 import { HEAD_BYTES, PACKET_BYTES_MAX, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
-import { binaryPrefixBytes, hasOwnFormat, writeBinaryRow, writeTextRow } from "./result_writer.ts";
+import { hasOwnFormat } from "./result_columns.ts";
+import { binaryPrefixBytes, writeBinaryRow, writeTextRow } from "./result_writer.ts";
 
 /** An EOF packet has a marker, a warning count and the status flags. */
 export const EOF_BYTES = HEAD_BYTES + 5;

@@ -1,4 +1,3 @@
-import { NodeError } from "../../../../core/base/errors.ts";
 import { andThen, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
@@ -22,7 +21,7 @@ import {
 } from "../sql/client_statement.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
 import type { KnownTables } from "../tables/known_tables.ts";
-import { CanceledBegin, MysqlFailure, unsupported } from "../failure.ts";
+import { MysqlFailure, unsupported } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
 import { VERSION } from "../packets/protocol.ts";
 import type { NamedLocks } from "./named_locks.ts";
@@ -31,6 +30,7 @@ import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
 import { withCurrentTables } from "../tables/changed_tables.ts";
 import { analyzeTables } from "./analyze_tables.ts";
+import { ControlStatements } from "./control_statements.ts";
 import { needsNoDatabase, NO_DATABASE } from "./default_database.ts";
 import { LiteralStatements } from "./literal_statements.ts";
 import { PointReads } from "./point_reads.ts";
@@ -41,20 +41,28 @@ import { TemporaryTables } from "./temporary_tables.ts";
 import { asNoWaitFailure, withinWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
-import { requireSafeUpdate, withSelectLimit } from "./safe_updates.ts";
+import { requireSafeUpdate } from "./safe_updates.ts";
+import {
+  queryTimeoutOf,
+  type RunPlan,
+  runPlanOf,
+  type SqlitePlan,
+  sqlitePlanOf,
+  withSelectLimit,
+} from "../sql/run_plan.ts";
 import type { TableFacts } from "../sql/table_facts.ts";
 import { quotedName } from "../sql/literals.ts";
 import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
 import { warningsText } from "../sql/warnings.ts";
 import { warn, type Warning } from "../values/assignment.ts";
-import { requireConsecutiveIds, settingOf } from "../sql/setting_effects.ts";
+import { requireConsecutiveIds } from "../sql/setting_effects.ts";
 import { settingsOf } from "../sql/settings.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { FOUND_ROWS } from "../sql/sql_writer.ts";
 import { hasCounters, hasTable, requireUnreferenced } from "../tables/table_columns.ts";
 import { preparedScript } from "../sql/script.ts";
 import { type ServerFacts, type SqliteStatement } from "../sql/translate.ts";
-import { withTimeoutAdvice } from "../../../server/sessions/timeout_setting.ts";
+import { afterFailure } from "./failed_queries.ts";
 
 /** A result set, or the outcome of a statement that returns no rows. */
 export type Result = Rows | Written;
@@ -102,6 +110,9 @@ export class ClientSession implements ServerFacts {
   /** Whether COMMIT RELEASE or ROLLBACK RELEASE has asked to close the connection. */
   isReleased = false;
   readonly temporary: TemporaryTables;
+  /** Counts the reads of facts whose changes `version` does not track. Each read ends the version. */
+  #untrackedReads = 0;
+  readonly controlStatements: ControlStatements = new ControlStatements(this);
   readonly pointReads: PointReads = new PointReads(this);
   readonly literalStatements: LiteralStatements = new LiteralStatements(this);
 
@@ -123,6 +134,15 @@ export class ClientSession implements ServerFacts {
     return this.temporary.knownTables;
   }
 
+  /** Increases whenever a fact that a translation has read may have changed. */
+  get version(): number {
+    const { transactions, temporary, database } = this;
+    // With version 11, a cluster also has all earlier features.
+    if (!this.hasVersion11 || temporary.isInUse || !transactions.session.temporary.isEmpty) return NaN;
+    return transactions.variables.version + this.#deps.compatibility.versionOf(database) +
+      this.knownTables.versionIn(database) + this.#untrackedReads;
+  }
+
   get countsFound(): boolean {
     return this.#deps.countsFound;
   }
@@ -140,7 +160,9 @@ export class ClientSession implements ServerFacts {
   }
 
   variable(name: string): string | number | undefined {
-    return name === "warning_count" ? this.#warnings.length : this.transactions.variables.get(name);
+    if (name !== "warning_count") return this.transactions.variables.get(name);
+    this.#untrackedReads++;
+    return this.#warnings.length;
   }
 
   fact(name: string): string | number | bigint | undefined {
@@ -169,6 +191,7 @@ export class ClientSession implements ServerFacts {
   }
 
   own(name: string): SqlParameter {
+    this.#untrackedReads++;
     return this.#own.get(name);
   }
 
@@ -214,7 +237,7 @@ export class ClientSession implements ServerFacts {
    * @throws NodeError or MysqlFailure
    */
   run(
-    statement: ClientStatement,
+    { statement, direct }: RunPlan,
     translate: () => ClientStatement,
     values: readonly SqlParameter[],
     format: string,
@@ -224,8 +247,27 @@ export class ClientSession implements ServerFacts {
       this.knownTables,
       statement,
       translate,
-      (current) => this.#runTranslated(current, values, format, signal),
+      (current) =>
+        direct !== undefined && current === statement && !this.temporary.isInUse
+          ? this.#runDirect(direct, values, format, signal)
+          : this.#runTranslated(current, values, format, signal),
     );
+  }
+
+  /** The short path, which skips everything that `runPlanOf` has ruled out. */
+  #runDirect(
+    plan: SqlitePlan,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): MaybePromise<Result> {
+    const { statement } = plan;
+    this.#requireAllowed(statement);
+    return andThen(this.transactions.enter(statement, signal), () => {
+      const warnings = [...statement.warnings];
+      const bind: WritePlace["bind"] = (sources) => valuesOf(sources, values, this, warnings);
+      return this.#runPlan(plan, bind, warnings, format, signal);
+    });
   }
 
   #runTranslated(
@@ -420,7 +462,7 @@ export class ClientSession implements ServerFacts {
       throw new MysqlFailure(1210, "HY000", "Incorrect arguments to EXECUTE");
     }
     return await this.run(
-      toStatement(translated!),
+      runPlanOf(toStatement(translated!), this),
       () => toStatement(script.again()),
       values,
       format,
@@ -466,10 +508,6 @@ export class ClientSession implements ServerFacts {
     return { changes: this.#own.keep(rows, into!), insertId: 0 };
   }
 
-  get #queryTimeoutMs(): number | undefined {
-    return settingOf(this, "max_execution_time") as number | undefined;
-  }
-
   async #rowsOf(
     query: ClientStatement,
     parameters: readonly SqlParameter[],
@@ -478,7 +516,7 @@ export class ClientSession implements ServerFacts {
   ): Promise<readonly (readonly JsonValue[])[]> {
     query.ownText?.report(this.#deps.node, query.database ?? this.database, query.text);
     const sent = query.isSqliteDialect ? toSqlite(query, query.text) : query;
-    const queryTimeoutMs = query.fillsTable ? undefined : this.#queryTimeoutMs;
+    const queryTimeoutMs = query.fillsTable ? undefined : queryTimeoutOf(this);
     const fields = await session.run(sent, parameters, signal, { format: AS_ROWS.format, queryTimeoutMs });
     return toRows(fields!.bytes);
   }
@@ -497,7 +535,7 @@ export class ClientSession implements ServerFacts {
     if (count !== undefined && count.into === undefined) {
       return this.#runTogether({ ...statement, warnings }, bind, format, signal);
     }
-    const limited = { ...withSelectLimit(statement, this.transactions.variables), warnings };
+    const limited = { ...withSelectLimit(statement, this), warnings };
     const response = this.#runIn(limited, bind, format, signal);
     if (count === undefined) return response;
     return andThen(
@@ -560,43 +598,45 @@ export class ClientSession implements ServerFacts {
     bind: WritePlace["bind"],
     format: string,
     signal: CancelSignal,
-    session = this.transactions.sessionFor(statement.database),
+    session?: Session,
   ): MaybePromise<Result> {
+    return this.#runPlan(sqlitePlanOf(statement, this), bind, statement.warnings, format, signal, session);
+  }
+
+  /** @param warnings the list to which `bind` adds */
+  #runPlan(
+    plan: SqlitePlan,
+    bind: WritePlace["bind"],
+    warnings: readonly Warning[],
+    format: string,
+    signal: CancelSignal,
+    session = this.transactions.sessionFor(plan.statement.database),
+  ): MaybePromise<Result> {
+    const { statement, queryTimeoutMs } = plan;
     const { kind, database = this.database } = statement;
-    if (kind === "write" || kind === "call") return this.#write(statement, bind, format, signal, session);
-    const options = { format, queryTimeoutMs: this.#queryTimeoutMs };
+    if (kind === "write" || kind === "call") {
+      return this.#write(plan, bind, warnings, format, signal, session);
+    }
+    const options = { format, queryTimeoutMs };
     statement.ownText?.report(this.#deps.node, database, statement.text);
     const values = bind(statement.sources);
-    // A snapshot may be older than the definitions, which the next translation would not change.
     const seesLatest = !session.transaction.isBegun || session.holdsLock || statement.locking !== undefined ||
       session.isolation === "read_committed";
-    const text = withTypes(statement, seesLatest);
-    const run = (session: Session, own: RunOptions = options) =>
-      session.run(toSqlite(statement, text), values, signal, own);
-    const rethrow = (error: unknown): never => {
-      const hasOwnLimit = kind === "read" && options.queryTimeoutMs !== undefined;
-      throw hasOwnLimit ? withTimeoutAdvice(error, "SET max_execution_time = MS") : error;
-    };
-    const spool = (session: Session, error: unknown): MaybePromise<EncodedFields | undefined> =>
-      kind === "read" && session.maySpool(error)
-        ? catching(() => run(session, { ...options, isSpooled: true }), rethrow)
-        : rethrow(error);
+    const sql = seesLatest ? plan.onLatest : plan.onSnapshot;
+    const run = (session: Session, own: RunOptions = options): MaybePromise<EncodedFields | undefined> =>
+      session.run(sql, values, signal, own);
     const response = catching(
       () => run(session),
       (error) => {
-        if (needsNoDatabase(statement, session, error)) {
-          const other = this.transactions.sessionFor(NO_DATABASE);
-          return catching(() => run(other), (error) => spool(other, error));
+        if (!needsNoDatabase(statement, session, error)) {
+          return afterFailure(plan, format, session, run, error);
         }
-        if (kind === "begin_immediate" && error instanceof NodeError && error.code === "cancelled") {
-          const { number, state, message } = failureOf(error);
-          throw new CanceledBegin(number, state, message);
-        }
-        return spool(session, error);
+        const other = this.transactions.sessionFor(NO_DATABASE);
+        return catching(() => run(other), (error) => afterFailure(plan, format, other, run, error));
       },
     );
     return andThen(response, (fields) => {
-      const result = this.#counted(this.#found(fields), database, statement);
+      const result = this.#counted(this.#found(fields), database, statement, warnings);
       if (fields?.spooled === undefined) return result;
       this.#spooled = fields.spooled;
       return { ...result, spooled: fields.spooled };
@@ -604,8 +644,9 @@ export class ClientSession implements ServerFacts {
   }
 
   async #write(
-    statement: ClientStatement,
+    { statement, onLatest }: SqlitePlan,
     bind: WritePlace["bind"],
+    warnings: readonly Warning[],
     format: string,
     signal: CancelSignal,
     session: Session,
@@ -617,7 +658,8 @@ export class ClientSession implements ServerFacts {
     else this.#writing = session;
     const run: WritePlace["run"] = (text, values) => {
       statement.ownText?.report(this.#deps.node, database, text);
-      return session.run(toSqlite(statement, text), values, signal, { format });
+      const sql = text === statement.text ? onLatest : toSqlite(statement, text);
+      return session.run(sql, values, signal, { format });
     };
     const rows: WritePlace["rows"] = (text, values) =>
       this.#rowsOf(
@@ -632,7 +674,7 @@ export class ClientSession implements ServerFacts {
         : await runWrite(statement, { node: this.#deps.node, database, bind, run, rows });
     try {
       const result = session.holdsLock ? write() : withinWait(write, this.transactions.waitIn(database));
-      return this.#counted(await result, database, statement);
+      return this.#counted(await result, database, statement, warnings);
     } catch (error) {
       // MySQL treats a view as a missing table here, but SQLite rejects the statement.
       if (statement.text.startsWith("DROP TABLE IF EXISTS") && failureOf(error).number === 1051) return DONE;
@@ -662,7 +704,8 @@ export class ClientSession implements ServerFacts {
   #counted(
     result: Written | Uint8Array,
     database: string,
-    { tables, kind, warnings, namesTables }: ClientStatement,
+    { tables, kind, namesTables }: ClientStatement,
+    warnings: readonly Warning[],
   ): Result {
     if (result instanceof Uint8Array) {
       this.#changes = -1;

@@ -41,11 +41,9 @@ Deno.test("a transaction's short query returns synchronously, and still checks t
     });
     const prepare = async (sql: string, ...values: number[]) => {
       const prepared = new PreparedStatement(sql, session);
-      const statement = await cluster.finish(
-        session.knownTables.withTables(() => prepared.translate(values)),
-      );
+      const plan = await cluster.finish(session.knownTables.withTables(() => prepared.plan(values)));
       return () =>
-        session.run(statement, () => statement, values, "mysql_prepared", new AbortController().signal);
+        session.run(plan, () => plan.statement, values, "mysql_prepared", new AbortController().signal);
     };
     const [begin, query] = [await prepare("BEGIN"), await prepare("SELECT v FROM t WHERE id = ?", 1)];
     await cluster.finish(begin());

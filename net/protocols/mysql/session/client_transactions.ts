@@ -218,6 +218,10 @@ export class ClientTransactions {
    */
   enter(statement: ClientStatement, signal: CancelSignal): MaybePromise<boolean> {
     const { kind, keyword, text, database = this.#database } = statement;
+    if (keyword === "SELECT" && database === this.#database && this.session.transaction.isBegun) {
+      this.#otherReads.admitRead(database, text);
+      return true;
+    }
     const checks = keyword === "PRAGMA" ? foreignKeysSwitch(text) : undefined;
     if (checks !== undefined && this.session.isAutocommit) {
       return this.set({ name: "foreign_key_checks", value: checks }).then(() => false);
@@ -453,7 +457,7 @@ export class ClientTransactions {
   withOverrides<T>(overrides: Overrides | undefined, run: () => Promise<T>): Promise<T> {
     if (overrides === undefined) return run();
     const apply = (values: Overrides | undefined): void => {
-      this.variables.overrides = values;
+      this.variables.override(values);
       this.#withSettings(this.session);
     };
     apply(overrides);

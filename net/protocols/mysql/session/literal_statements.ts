@@ -1,10 +1,12 @@
 import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
+import { VersionedPlan } from "../../../server/sessions/plans.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import { type Template, TEMPLATE_LENGTH_MAX, templateOf } from "../sql/literal_template.ts";
 import { allowsParameters, type LiteralUses, literalUses, valueTest } from "../sql/literal_uses.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";
+import type { RunPlan } from "../sql/run_plan.ts";
 import { serverTable } from "../sql/server_tables.ts";
 import type { ServerFacts } from "../sql/sql_writer.ts";
 import { type Column, type TableFacts, TableNeeded } from "../sql/table_facts.ts";
@@ -19,10 +21,16 @@ const BOUND_NUMBER_MAX = 1e15;
 
 interface Kept extends LiteralUses {
   readonly prepared: PreparedStatement;
+  readonly target: VersionedPlan<Target>;
+}
+
+interface Target {
+  /** The column of each literal. Undefined if the literals cannot be parameters, whatever their values are. */
+  readonly columns: readonly (Column | undefined)[] | undefined;
 }
 
 export interface ReusedStatement {
-  readonly statement: ClientStatement;
+  readonly plan: RunPlan;
   readonly values: readonly SqlValue[];
 }
 
@@ -43,18 +51,15 @@ export class LiteralStatements {
    * @throws TableNeeded
    */
   translate(text: string): ReusedStatement | undefined {
-    const facts = this.#facts;
     const template = templateOf(text);
-    if (template === undefined || facts.hasVersion8 !== true) return undefined;
-    if (facts.variable("walraft_dialect") === "sqlite") return undefined;
+    if (template === undefined) return undefined;
     const kept = this.#keep(template);
     if (kept === undefined || !this.#fits(kept, template)) return undefined;
     const { values, types } = template;
     try {
-      const statement = kept.prepared.translate(values, types);
-      return statement.more.length === 0 && bindsCleanly(statement, values)
-        ? { statement, values }
-        : undefined;
+      const plan = kept.prepared.plan(values, types);
+      const { statement } = plan;
+      return statement.more.length === 0 && bindsCleanly(statement, values) ? { plan, values } : undefined;
     } catch (error) {
       if (error instanceof MysqlFailure) return undefined;
       throw error;
@@ -67,22 +72,33 @@ export class LiteralStatements {
     if (kept === undefined) {
       const uses = literalUses(text);
       if (uses === undefined) return undefined;
-      kept = { ...uses, prepared: new PreparedStatement(text, this.#facts) };
+      const facts = this.#facts;
+      kept = { ...uses, prepared: new PreparedStatement(text, facts), target: new VersionedPlan(facts) };
       this.#kept.set(key, kept, Math.max(text.length, WEIGHT_MIN));
     }
     // The counts differ if the client's own text has a question mark.
     return kept.uses.length === values.length ? kept : undefined;
   }
 
-  #fits({ database = this.#facts.database, table: name, uses }: Kept, { values, types }: Template): boolean {
+  #fits(kept: Kept, { values, types }: Template): boolean {
+    const { columns } = kept.target.get(() => ({ columns: this.#columnsOf(kept) }));
+    return columns !== undefined &&
+      columns.every((column, at) =>
+        column !== undefined &&
+        valueTest(kept.uses[at]!.role, column, types[at]!)?.(values[at]!, this.#facts) === true
+      );
+  }
+
+  #columnsOf({ database = this.#facts.database, table: name, uses }: Kept): Target["columns"] {
     const facts = this.#facts;
-    if (serverTable(database, name) !== undefined || facts.isTemporary?.(database, name)) return false;
+    if (facts.hasVersion8 !== true || facts.variable("walraft_dialect") === "sqlite") return undefined;
+    if (serverTable(database, name) !== undefined || facts.isTemporary?.(database, name)) return undefined;
     const table = facts.table(database, name);
     if (table === undefined) throw new TableNeeded(database, name);
-    return allowsParameters(table) && uses.every(({ role, column: key }, at) => {
-      const column = typeof key === "string" ? table.source.get(key)?.column : columnAt(table, key);
-      return column !== undefined && valueTest(role, column, types[at]!)?.(values[at]!, facts) === true;
-    });
+    if (!allowsParameters(table)) return undefined;
+    return uses.map(({ column }) =>
+      typeof column === "string" ? table.source.get(column)?.column : columnAt(table, column)
+    );
   }
 }
 

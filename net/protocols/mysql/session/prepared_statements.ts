@@ -4,7 +4,7 @@ import type { ClientStatement } from "../sql/client_statement.ts";
 import type { PreparedStatement } from "../sql/prepared_statement.ts";
 import type { Kept } from "../../../server/sessions/client_memory.ts";
 import { StatementTable } from "../../../server/sessions/statement_table.ts";
-import { writeColumn, writeEof } from "../packets/result_writer.ts";
+import { writeColumn, writeEof } from "../packets/result_columns.ts";
 import { declaredType, typeOf } from "../packets/column_types.ts";
 import type { DescribedColumn } from "./known_responses.ts";
 import { MysqlFailure } from "../failure.ts";

@@ -3,7 +3,7 @@ import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { NamedLocks } from "./named_locks.ts";
-import type { LockCall, ParameterSource } from "../sql/parameter_sources.ts";
+import { isLockCall, type LockCall, type ParameterSource } from "../sql/parameter_sources.ts";
 
 /** MySQL's limit on the length of a lock name. */
 const NAME_LENGTH_MAX = 64;
@@ -90,8 +90,4 @@ export class SessionLocks {
   close(): void {
     void this.#locks.releaseAll(this.#owner);
   }
-}
-
-function isLockCall(source: ParameterSource): source is LockCall {
-  return typeof source === "object" && "lock" in source;
 }

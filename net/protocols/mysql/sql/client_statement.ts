@@ -19,30 +19,12 @@ export const UNDO = only("ROLLBACK TO several_statements");
 export const RELEASE = only("RELEASE several_statements");
 const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: "" };
 
-/** A prepared statement gets the same string on every run. The statement caches would have to hash a new one. */
-const TYPED = new WeakMap<
-  ClientStatement["tables"],
-  Record<"text" | "definitions" | "typed" | "marked", string>
->();
-
-/**
- * Embeds the types of the result expressions in a SQL comment, which the result writer later reads.
- * @param isMarked whether the query must fail if its tables have changed
- */
-export function withTypes({ text, tables, definitions }: ClientStatement, isMarked = false): string {
-  let known = TYPED.get(tables);
-  if (known?.text !== text || known.definitions !== definitions) {
-    const { types } = tables;
-    const typed = types === ""
-      ? text
-      : text.startsWith("SELECT ")
-      ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
-      : text.replace(/^WITH /, `WITH /*${types}*/ `);
-    // Without the semicolon, the comment could become part of a column's name.
-    const marked = definitions === "" ? typed : `${typed};${definitions}`;
-    TYPED.set(tables, known = { text, definitions, typed, marked });
-  }
-  return isMarked ? known.marked : known.typed;
+/** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
+export function withTypes({ text, tables: { types } }: ClientStatement): string {
+  if (types === "") return text;
+  return text.startsWith("SELECT ")
+    ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
+    : text.replace(/^WITH /, `WITH /*${types}*/ `);
 }
 
 /** Requests result columns whose types depend only on their values, and a REGEXP that ignores case. */

@@ -31,6 +31,10 @@ export interface LockCall {
   readonly values: readonly (string | number | { readonly value: number })[];
 }
 
+export function isLockCall(source: ParameterSource): source is LockCall {
+  return typeof source === "object" && "lock" in source;
+}
+
 export type KnownKind = "variable" | "fact" | "own";
 
 /**

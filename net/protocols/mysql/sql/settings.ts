@@ -76,7 +76,8 @@ export class Variables {
   readonly #snapshotIsolation: boolean;
   readonly #configured: Configured;
   #hasChosenPipes = false;
-  overrides: Overrides | undefined;
+  #overrides: Overrides | undefined;
+  #version = 0;
 
   /** @param snapshotIsolation the listener's default for `innodb_snapshot_isolation` */
   constructor(snapshotIsolation = true, configured: Configured = () => undefined) {
@@ -84,9 +85,19 @@ export class Variables {
     this.#snapshotIsolation = snapshotIsolation;
   }
 
+  /** Increases whenever the client changes a variable. */
+  get version(): number {
+    return this.#version;
+  }
+
+  override(overrides: Overrides | undefined): void {
+    this.#version++;
+    this.#overrides = overrides;
+  }
+
   get(name: string): string | number | undefined {
     name = ALIASES.get(name) ?? name;
-    return this.overrides?.get(name) ?? this.#own.get(name) ?? this.#defaultOf(name);
+    return this.#overrides?.get(name) ?? this.#own.get(name) ?? this.#defaultOf(name);
   }
 
   #defaultOf(name: string): string | number | undefined {
@@ -117,6 +128,7 @@ export class Variables {
    * @throws MysqlFailure for an unknown variable, or an invalid value
    */
   set(name: string, value: string, isComputed = false): Warning | undefined {
+    this.#version++;
     name = ALIASES.get(name) ?? name;
     const applies = appliesSettings({ variable: (each) => this.get(each) });
     const valid = value.toUpperCase() === "DEFAULT" ? value : validated(name, value);

@@ -17,6 +17,7 @@ import { zoneOf } from "./expressions/session_zone.ts";
 import { spellingsIn } from "./expressions/spellings.ts";
 import { type Context, Level, type Value } from "./expressions/value.ts";
 import { type Query, queryOf } from "./forms/query.ts";
+import type { Versioned } from "../../../server/sessions/plans.ts";
 import { ExpressionParser } from "./grammar/expressions.ts";
 import { isQuery } from "./grammar/operators.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
@@ -38,7 +39,7 @@ import { isSameLiteral, sqliteText } from "./sqlite_dialect/text.ts";
 import { NO_TABLE, type TableFacts, TableNeeded, type UsedTable } from "./table_facts.ts";
 
 /** The server and connection state that a statement can read. */
-export interface ServerFacts {
+export interface ServerFacts extends Versioned {
   /** The client's current database. */
   readonly database: string;
   /** Whether every node has the SQL functions of release 0.4. See `Context.isPortable`. */

@@ -25,39 +25,70 @@ interface Known {
 
 type Node = Sql & Pick<Databases, "schemaIndex">;
 
-/** Each node's cache, keyed by database and table name. Connections share it, because many are short-lived. */
-const CACHES = new WeakMap<Sql, RecentMap<string, Known>>();
+interface Cache {
+  /** The keys consist of the database and the table name. */
+  readonly tables: RecentMap<string, Known>;
+  /** Counts the times that a definition was replaced or the cache was cleared. */
+  changes: number;
+}
+
+/** Each node's cache. Connections share it, because many are short-lived. */
+const CACHES = new WeakMap<Sql, Cache>();
 
 /** Loads and caches the table definitions that translation needs. */
 export class KnownTables {
   readonly #node: Node;
-  readonly #cache: RecentMap<string, Known>;
+  readonly #cache: Cache;
   /** The definitions that were loaded for the current statement. They cannot expire while it is translated. */
   readonly #loaded = new Map<string, TableFacts>();
   readonly #isTemporary: (database: string, table: string) => boolean;
+  #version = 0;
+  /** The state for which `#version` stands. */
+  readonly #versioned = { database: "", index: null as LogIndex | null, changes: 0, untilMs: Infinity };
 
   constructor(node: Node, isTemporary: (database: string, table: string) => boolean = () => false) {
     this.#isTemporary = isTemporary;
     this.#node = node;
-    const cache = CACHES.get(node) ?? new RecentMap<string, Known>(TABLES_KNOWN_MAX);
+    const cache = CACHES.get(node) ?? { tables: new RecentMap<string, Known>(TABLES_KNOWN_MAX), changes: 0 };
     CACHES.set(node, this.#cache = cache);
   }
 
   get(database: string, name: string): TableFacts | undefined {
     const key = `${database}/${name}`;
-    return this.#loaded.get(key) ?? this.#valid(key, this.#node.schemaIndex(database));
+    const loaded = this.#loaded.get(key);
+    const versioned = this.#versioned;
+    // The version covers only the cached definitions of one database, so any other lookup ends it.
+    if (loaded !== undefined || database !== versioned.database) versioned.untilMs = -Infinity;
+    if (loaded !== undefined) return loaded;
+    const known = this.#valid(key, this.#node.schemaIndex(database));
+    if (known !== undefined) versioned.untilMs = Math.min(versioned.untilMs, known.untilMs);
+    return known?.facts;
   }
 
-  #valid(key: string, index: LogIndex | null): TableFacts | undefined {
-    const known = this.#cache.get(key);
-    return known?.index === index && index !== null && known.untilMs > performance.now()
-      ? known.facts
-      : undefined;
+  /**
+   * Returns a number that increases whenever a definition that `get` has returned may be outdated.
+   * @param database the client's current database
+   */
+  versionIn(database: string): number {
+    const versioned = this.#versioned;
+    const index = this.#node.schemaIndex(database);
+    const { changes } = this.#cache;
+    const isSame = database === versioned.database && index === versioned.index && index !== null &&
+      changes === versioned.changes && versioned.untilMs > performance.now();
+    if (isSame) return this.#version;
+    Object.assign(versioned, { database, index, changes, untilMs: Infinity });
+    return ++this.#version;
+  }
+
+  #valid(key: string, index: LogIndex | null): Known | undefined {
+    const known = this.#cache.tables.get(key);
+    return known?.index === index && index !== null && known.untilMs > performance.now() ? known : undefined;
   }
 
   /** Clears the cache when a client changes the schema. */
   forget(): void {
-    this.#cache.clear();
+    this.#cache.tables.clear();
+    this.#cache.changes++;
   }
 
   /** Calls `translate` until it no longer throws TableNeeded, and loads each table that it asks for. */
@@ -75,7 +106,7 @@ export class KnownTables {
 
   /** Lets one connection reload an expired definition, which the others then find in the cache. */
   async #loadInTurn(needed: TableNeeded): Promise<void> {
-    const known = this.#cache.get(`${needed.database}/${needed.table}`);
+    const known = this.#cache.tables.get(`${needed.database}/${needed.table}`);
     if (known?.reloading !== undefined) await known.reloading;
     const loading = this.#load(needed);
     if (known === undefined || known.reloading !== undefined) return await loading;
@@ -85,8 +116,8 @@ export class KnownTables {
   async #load({ database, table }: TableNeeded): Promise<void> {
     const key = `${database}/${table}`;
     const index = this.#node.schemaIndex(database);
-    const valid = this.#valid(key, index);
-    const known = this.#cache.get(key);
+    const valid = this.#valid(key, index)?.facts;
+    const known = this.#cache.tables.get(key);
     const isTemporary = this.#isTemporary(database, table);
     const own = valid ?? await factsOf(this.#node, database, table, known?.facts, isTemporary);
     // A spare or a relaying node has no copy, so its index stays 0 while other tables change.
@@ -95,8 +126,8 @@ export class KnownTables {
     this.#loaded.set(key, facts);
     if (valid !== undefined) return;
     // A missing table is not cached, because another client may create it at any moment.
-    if (facts.columns.length > 0) {
-      this.#cache.set(key, { facts, untilMs: performance.now() + KNOWN_MS, index });
-    }
+    if (facts.columns.length === 0) return;
+    const gone = this.#cache.tables.set(key, { facts, untilMs: performance.now() + KNOWN_MS, index });
+    if (gone !== undefined && (gone.facts !== facts || gone.index !== index)) this.#cache.changes++;
   }
 }

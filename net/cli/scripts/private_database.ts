@@ -144,7 +144,7 @@ export class PrivateDatabase implements Disposable {
    * @param table the table's quoted name
    * @param values the values of all rows, `width` per row
    */
-  insert(table: string, width: number, values: readonly (string | null)[]): void {
+  insert(table: string, width: number, values: readonly (string | number | null)[]): void {
     this.#transactions.beginWrite();
     const step = Math.ceil(INSERT_VALUES / width) * width;
     for (let at = 0; at < values.length; at += step) {

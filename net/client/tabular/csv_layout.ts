@@ -241,8 +241,8 @@ function findStart(
 
 /** Whether most of a column's values are numbers or dates. An occasional `NA` does not make it a text column. */
 function isTypedColumn(rows: readonly (readonly Cell[])[], position: number): boolean {
-  const column = rows.map((row) => row[position] ?? null).filter((cell) => shapeOfCell(cell) !== 0);
-  return column.filter(isTyped).length > column.length / 2;
+  const shapes = rows.map((row) => shapeOfCell(row[position])).filter((shape) => shape !== 0);
+  return shapes.filter((shape) => !(shape & SHAPE.text)).length > shapes.length / 2;
 }
 
 /** @param rowNumber the 1-based row number of `single` */

@@ -6,10 +6,9 @@ import {
   type SqlStatement,
   type WalraftError,
 } from "../mod.ts";
-import { columnDefinition, columnValue, RowEncoder } from "./row_encoder.ts";
+import { type BoundValue, columnDefinition, columnValue, rowElement, RowEncoder } from "./row_encoder.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameColumns } from "./csv_layout.ts";
-import type { Cell } from "./csv_scanner.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { isUneven, readRows } from "./read_rows.ts";
 import { findReferences, type Reference, replaceReferencedRows } from "./referring_rows.ts";
@@ -75,7 +74,7 @@ interface BatchTarget {
    * Inserts rows into a table, given its quoted name and the rows' values in one list. Only a local database has
    * this method, for which binding parameters is faster than unpacking JSON.
    */
-  insert?(table: string, width: number, values: readonly Cell[]): void;
+  insert?(table: string, width: number, values: readonly BoundValue[]): void;
 }
 
 interface BatchOutcome {
@@ -247,7 +246,7 @@ class ImportJob {
     this.#firstName = quoteName(`${staging}_`);
     // When importing into an existing table, each staged row ends with its line number, for use in error
     // messages.
-    const line = target === undefined ? [] : [`value->>${this.#columns.length}`];
+    const line = target === undefined ? [] : [rowElement(this.#columns.length)];
     const values = [...this.#columns.map(columnValue), ...line].join(", ");
     this.#insert = `INSERT INTO ${this.#staging} SELECT ${values} FROM jsonb_each(?1)`;
   }
@@ -273,7 +272,8 @@ class ImportJob {
     let [rows, characters, parts] = [0, 0, [] as string[]];
     for await (const chunk of readRows(source, this.#inspection.layout)) {
       signal?.throwIfAborted();
-      const bound: Cell[] = [];
+      const bound: BoundValue[] = [];
+      const encoded: string[] = [];
       for (let i = 0; i < chunk.cells.length; i++) {
         const cells = chunk.cells[i] as (string | null)[];
         if (skipsUneven && isUneven(cells, width)) continue;
@@ -285,12 +285,14 @@ class ImportJob {
         }
         const values = encoder.encode(cells, line);
         const text = this.#target === undefined ? values : `${values.slice(0, -1)},${line}]`;
-        parts.push(text);
+        encoded.push(text);
         characters += text.length;
         if (characters < STATEMENT_CHARACTERS) continue;
-        await this.#add(parts, rows);
+        await this.#add([...parts, ...encoded.splice(0)], rows);
         [characters, parts] = [0, []];
       }
+      // Each row is a tree of small strings. Joining the rows early saves the garbage collector from moving them.
+      if (encoded.length > 0) parts.push(encoded.join(","));
       if (binds) this.#database.insert?.(this.#staging, this.#columns.length, bound);
       onProgress?.({ rows, bytes: chunk.bytes });
     }

@@ -19,12 +19,15 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
 export const columnDefinition = (name: string, type: ColumnType): string =>
   `${quoteName(name)} ${SQL_TYPES[type]}`.trimEnd();
 
+/** Returns the SQL for an element of the row array `value`. With a bare index, SQLite builds this path for each row. */
+export const rowElement = (position: number): string => `value->>'$[${position}]'`;
+
 /**
  * Returns the SQL that extracts one column from the row array `value`. In a mixed-type column, a blob is
  * encoded as `["00ff"]`.
  */
 export function columnValue({ type }: ColumnPlan, position: number): string {
-  const plain = `value->>${position}`;
+  const plain = rowElement(position);
   if (type === "any") return `coalesce(unhex(value->>'$[${position}][0]'), ${plain})`;
   return type === "blob" ? `unhex(${plain})` : plain;
 }
@@ -35,6 +38,9 @@ const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n } as const;
 export const isTooLong = (literal: string): boolean =>
   literal.length > 18 && /^-?\d+$/.test(literal) &&
   (BigInt(literal) > INT64.max || BigInt(literal) < INT64.min);
+
+/** A parameter for a local database. */
+export type BoundValue = string | number | null;
 
 export class RowEncoder {
   readonly #columns: readonly ColumnPlan[];
@@ -69,15 +75,17 @@ export class RowEncoder {
   }
 
   /**
-   * Like `encode`, but appends one parameter per column to `values`. Numbers stay text, so the table must have
-   * the column types from `columnDefinition`, which make SQLite convert them.
+   * Like `encode`, but appends one parameter per column to `values`. The table must have the column types from
+   * `columnDefinition`, because they make SQLite convert the values. Short numbers are parsed here, which is
+   * faster. Other numbers stay text, since a JavaScript number may not hold them exactly.
    */
-  bind(row: Readonly<Row>, line: number, values: Cell[]): void {
+  bind(row: Readonly<Row>, line: number, values: BoundValue[]): void {
     for (const column of this.#columns) {
       const cell = row[column.position] ?? null;
       if (cell === null) values.push(column.type === "text" && this.#empty !== "null" ? "" : null);
       else if (cell === this.#nullText) values.push(null);
-      else if (column.type === "text" || isStoredAsWritten(cell, column)) values.push(cell);
+      else if (column.type === "text") values.push(cell);
+      else if (isStoredAsWritten(cell, column)) values.push(column.type === "date" ? cell : Number(cell));
       else {
         const literal = toLiteral(cell, column, line);
         values.push(literal === "null" ? null : column.type === "date" ? literal.slice(1, -1) : literal);
@@ -129,9 +137,12 @@ function isStoredAsWritten(cell: string, { type, decimal }: ColumnPlan): boolean
     (shape === SHAPE.integer || decimal === ".");
 }
 
+/** Matches quotes, backslashes, control characters and surrogates. This test is faster than `JSON.stringify`. */
+const NEEDS_ESCAPE = /["\\]|[^ -\ud7ff]/;
+
 function toLiteral(cell: string, column: ColumnPlan, line: number): string {
   const { type, decimal, dates } = column;
-  if (type === "text" || type === "any") return JSON.stringify(cell);
+  if (type === "text" || type === "any") return NEEDS_ESCAPE.test(cell) ? JSON.stringify(cell) : `"${cell}"`;
   if (isStoredAsWritten(cell, column)) return type === "date" ? `"${cell}"` : cell;
   if (cell.trim() === "") return "null";
   if (type === "date") {

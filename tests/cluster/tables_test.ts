@@ -101,6 +101,14 @@ Deno.test("tables are imported and exported", async (test) => {
       180_000,
       8_099_910_000,
     ]]);
+
+    // The last row changes a column's type, so the CLI builds that file again.
+    const late = await walraft(["load", scene.url, "late", "-", "--table", "t"], { input: `${many}007,x` });
+    match(late.stdout, /90001 rows as table t/);
+    deepStrictEqual(
+      await rowsOf(scene.database("late"), "SELECT typeof(id), count(*), sum(id = '007') FROM t GROUP BY 1"),
+      [["text", 90_001, 1]],
+    );
   });
 
   await test.step("an SQL export recreates the same database in walraft and in SQLite", async () => {

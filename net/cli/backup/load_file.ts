@@ -70,14 +70,14 @@ async function loadRows(
   startMs: number,
 ): Promise<number> {
   const { table, read = {}, replace, timeoutMs } = options;
-  const customWriter = async (bytes: number): Promise<RowWriter | undefined> => {
+  const localWriter = async (bytes: number): Promise<RowWriter | undefined> => {
     if (bytes < LOCAL_FILE_BYTES_MIN) return undefined;
     const look = { timeoutMs, signal: context.signal };
     const { bytes: old } = await findContent(client, options.database, look);
     return old === undefined ? (...rows) => writeRowsThroughFile(options, context, ...rows) : undefined;
   };
   const database = client.database(options.database);
-  const load = { table, read, replace, timeoutMs, customWriter };
+  const load = { table, read, replace, timeoutMs, localWriter };
   const summary = await loadTable(database, source, load, context);
   report(`${summary}, ${secondsSince(startMs)}`, options, source, context);
   return EXIT.ok;
@@ -90,10 +90,14 @@ async function loadRows(
 async function writeRowsThroughFile(
   options: LoadOptions,
   context: ClientContext,
-  ...[table, file, inspection, importOptions]: Parameters<RowWriter>
+  ...[table, file, inspection, importOptions, draftPath]: Parameters<RowWriter>
 ): Promise<ImportResult> {
-  let rows = 0;
+  let { rows } = inspection;
   const { index } = await uploadLocalFile({ ...options, replace: false }, context, async (path) => {
+    if (draftPath !== undefined) {
+      await importOptions.beforeEnd?.();
+      return await Deno.rename(draftPath, path);
+    }
     using db = new PrivateDatabase(path);
     const batch = (statements: readonly SqlStatement[]) => {
       for (const statement of statements) db.run(statement);

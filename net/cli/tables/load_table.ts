@@ -6,7 +6,7 @@ import {
   importRows,
 } from "../../client/tabular/import_rows.ts";
 import { encodingOf } from "../../client/tabular/file_text.ts";
-import { inspectFile } from "../../client/tabular/inspect_file.ts";
+import { inspectFile, type RowObserver } from "../../client/tabular/inspect_file.ts";
 import { storedForm } from "../../client/tabular/row_encoder.ts";
 import { readTable } from "../../client/tabular/target_table.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
@@ -16,6 +16,7 @@ import { type Source, spool } from "../backup/source.ts";
 import type { CommandContext } from "../command.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 import { askQuestions } from "./ask_questions.ts";
+import { TableDraft } from "./table_draft.ts";
 
 interface TableLoad {
   /** The target table. Defaults to the file name. */
@@ -29,15 +30,17 @@ interface TableLoad {
    * header. The `read` options can override that assumption.
    */
   readonly isPositional?: boolean;
-  /** Returns an alternative writer for a file of this size, or undefined to use the default. */
-  readonly customWriter?: (bytes: number) => Promise<RowWriter | undefined>;
+  /** Returns a writer that uploads a local SQLite file, or undefined if a file of this size is sent in batches. */
+  readonly localWriter?: (bytes: number) => Promise<RowWriter | undefined>;
 }
 
+/** @param draftPath a SQLite file that already has the table and all its rows */
 export type RowWriter = (
   table: string,
   file: FileSource,
   inspection: Inspection,
   options: ImportOptions,
+  draftPath: string | undefined,
 ) => Promise<ImportResult>;
 
 /**
@@ -72,20 +75,21 @@ function tableNameOf(source: Source): string {
 export async function loadTable(
   database: ImportDatabase,
   source: Source,
-  { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, isPositional, customWriter }:
-    TableLoad,
+  { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, isPositional, localWriter }: TableLoad,
   context: Pick<CommandContext, "input" | "output" | "signal">,
 ): Promise<string> {
   return await withTableFile(source, async (file) => {
     const target = await readTable(database, table, context);
     const isQuiet = isPositional === true && target !== undefined;
     let options: ReadOptions = { ...(isQuiet ? { header: false } : {}), ...read, target };
-    let inspection = await inspect(file, options, context);
+    const isLocal = target === undefined && await localWriter?.(file.bytes ?? 0) !== undefined;
+    using draft = isLocal ? new TableDraft(table) : undefined;
+    let inspection = await inspect(file, options, draft, context);
     // Answering one question can raise another. The loop terminates because each answer sets a different
     // option.
     while (inspection.questions.length > 0) {
       options = { ...options, ...await askQuestions(inspection.questions, source.name, context) };
-      inspection = await inspect(file, options, context);
+      inspection = await inspect(file, options, draft, context);
     }
     if (!isQuiet) context.output.stderr(describePlan(inspection, context.output.columns));
     report(context.output, [
@@ -93,16 +97,19 @@ export async function loadTable(
       ...encodingAdvice(inspection, read),
       ...headerAdvice(inspection),
     ]);
-    const write = await customWriter?.(file.bytes ?? 0) ??
-      ((...args: Parameters<RowWriter>) => importRows(database, ...args));
+    // Choose the writer again, because another client may have created tables during the inspection.
+    const write = await localWriter?.(file.bytes ?? 0);
     using bar = new ProgressBar(context.output, "writing", file.bytes);
-    const result = await write(table, file, inspection, {
+    const importOptions: ImportOptions = {
       signal: context.signal,
       timeoutMs,
       replace,
       onProgress: ({ bytes }) => bar.update(bytes),
       beforeEnd: () => source.checkUnchanged(),
-    });
+    };
+    const result = write === undefined
+      ? await importRows(database, table, file, inspection, importOptions)
+      : await write(table, file, inspection, importOptions, draft?.path);
     bar.end();
     report(context.output, result.notes);
     return summaryOf(result, table);
@@ -118,10 +125,11 @@ function summaryOf({ rows, isAppended, index }: ImportResult, table: string): st
 async function inspect(
   file: FileSource,
   read: ReadOptions,
+  observer: RowObserver | undefined,
   { output, signal }: Pick<CommandContext, "output" | "signal">,
 ): Promise<Inspection> {
   using bar = new ProgressBar(output, "reading", file.bytes);
-  return await inspectFile(file, read, { signal, onBytes: (bytes) => bar.update(bytes) });
+  return await inspectFile(file, read, { signal, observer, onBytes: (bytes) => bar.update(bytes) });
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   WrongEncoding,
 } from "./file_text.ts";
 import { rowDepthOf } from "./json_rows.ts";
-import { isUneven, type LeftOut, readRows } from "./read_rows.ts";
+import { isUneven, type LeftOut, readRows, type RowChunk } from "./read_rows.ts";
 import {
   type FileFormat,
   type FileLayout,
@@ -39,10 +39,22 @@ export const ENCODINGS: Question["choices"] = [
 /** Matches common labels for a totals row. */
 const TOTAL = /^\s*(?:(?:grand |sub)?total|sum|summe|gesamt|somme|suma|totale|итого)\b[\s:]*$/iu;
 
+/** Receives the rows that an inspection reads. */
+export interface RowObserver {
+  /**
+   * Begins a pass over the file. If the encoding turns out to be wrong, another pass begins.
+   * @param inspectSoFar returns or throws what the inspection would if the file ended after the latest chunk
+   */
+  start(inspectSoFar: () => Inspection): void;
+  add(chunk: RowChunk): void;
+  end(inspection: Inspection): void;
+}
+
 interface InspectCall {
   readonly signal?: AbortSignal;
   /** Receives the number of bytes read so far. */
   readonly onBytes?: (bytes: number) => void;
+  readonly observer?: RowObserver | undefined;
 }
 
 /**
@@ -106,12 +118,17 @@ async function inspectAs(
   const columns = found === undefined ? new JsonColumns(options) : new CsvColumns(found, options);
   const survey = new Survey(layout, isAssumed, columns, options.uneven);
   const names = [...layout.names];
+  const conclude = (): Inspection => survey.conclude(names, options, found ?? { questions: [], notes: [] });
+  call.observer?.start(conclude);
   for await (const chunk of readRows(source, layout, names, survey.leftOut)) {
     call.signal?.throwIfAborted();
     survey.add(chunk.cells, chunk.lines);
+    call.observer?.add(chunk);
     call.onBytes?.(chunk.bytes);
   }
-  return survey.conclude(names, options, found ?? { questions: [], notes: [] });
+  const inspection = conclude();
+  call.observer?.end(inspection);
+  return inspection;
 }
 
 function formatOf(text: string, name: string): FileFormat {

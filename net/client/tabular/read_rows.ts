@@ -11,9 +11,11 @@ import type { FileLayout, FileSource } from "./tabular_types.ts";
  */
 const CSV_PIECE_BYTES = 16 * 1024;
 
-interface RowChunk extends Rows {
+export interface RowChunk extends Rows {
   /** The number of file bytes read so far. */
   readonly bytes: number;
+  /** The length of the text decoded so far. */
+  readonly characters: number;
 }
 
 export interface LeftOut {
@@ -40,6 +42,7 @@ export async function* readRows(
   leftOut: LeftOut = { blank: 0, headers: [] },
 ): AsyncGenerator<RowChunk> {
   let bytes = 0;
+  let characters = 0;
   const text = fileText(
     source,
     layout,
@@ -50,9 +53,10 @@ export async function* readRows(
     const scanner = new JsonScanner(layout.rowDepth, names, layout.key);
     leftOut.keys = scanner.keys;
     for await (const chunk of text) {
+      characters += chunk.length;
       const rows = scanner.push(chunk);
       for (const name of scanner.names.slice(names.length)) names.push(name);
-      if (rows.cells.length > 0) yield { ...rows, bytes };
+      if (rows.cells.length > 0) yield { ...rows, bytes, characters };
     }
     leftOut.notes = scanner.finish();
     return;
@@ -60,10 +64,11 @@ export async function* readRows(
   const scanner = new CsvScanner(layout);
   const filter = new RowFilter(layout, leftOut);
   for await (const chunk of text) {
+    characters += chunk.length;
     const rows = filter.keep(scanner.push(chunk));
-    if (rows.cells.length > 0) yield { ...rows, bytes };
+    if (rows.cells.length > 0) yield { ...rows, bytes, characters };
   }
-  yield { ...filter.keep(scanner.finish()), bytes };
+  yield { ...filter.keep(scanner.finish()), bytes, characters };
 }
 
 const mayBeBlank = (first: Cell | undefined): boolean =>

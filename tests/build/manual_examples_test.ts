@@ -53,6 +53,7 @@ Deno.test(
 
     const notes = "1: Hello from the shell\n2: Hello from curl\n3: Hello from TypeScript\n";
     ok(printed.includes(notes), printed);
+    ok(printed.includes('"rows":[[42]]'), printed);
     equal(printed.match(/Oslo/g)?.length, 2, printed);
     ok(/a note needs a body[^]*a note gets an ID/.test(printed), printed);
     await user.untilAlone();

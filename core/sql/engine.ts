@@ -251,9 +251,9 @@ export interface AddedCollation {
    */
   compare(bytes: Uint8Array, a: number, aLength: number, b: number, bLength: number): number;
   /**
-   * The weights of the 128 ASCII characters, which let an engine skip most calls of `compare`. The first pair of
-   * different bytes with different weights decides the order, and otherwise the shorter string comes first. If a
-   * pair of different bytes before that is not ASCII, `compare` decides.
+   * The weights of the 128 ASCII characters, which let an engine skip most calls of `compare`. Bytes are compared
+   * in order. At a differing pair, `compare` decides if either byte is not ASCII, and otherwise different weights
+   * decide. If no pair decides, the shorter string comes first.
    */
   readonly asciiRanks?: Uint8Array;
 }

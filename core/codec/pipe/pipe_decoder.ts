@@ -95,8 +95,9 @@ class FrameValues {
   }
 
   #array(length: number): unknown[] {
-    const array: unknown[] = [];
-    while (array.length < length) array.push(this.next());
+    // An array that grows would keep spare slots, and a batch has one array of parameters for each statement.
+    const array = new Array<unknown>(length);
+    for (let at = 0; at < length; at++) array[at] = this.next();
     return array;
   }
 

@@ -69,8 +69,13 @@ export function checkRowLayout(module: SqliteModule, statement: number): void {
       checkLayout(module._sqlite3_value_type(address) === type && isEqual());
     const number = (type: number) => (value: number | bigint): void =>
       expect(type, () => Object.is(module._sqlite3_value_double(address), Number(value)));
-    const bytes = (type: number) => ({ length }: Uint8Array): void =>
-      expect(type, () => module._sqlite3_value_bytes(address) === length);
+    const bytes = (type: number) => ({ length, byteOffset }: Uint8Array): void =>
+      expect(
+        type,
+        () =>
+          module._sqlite3_value_bytes(address) === length &&
+          (length === 0 || module._sqlite3_value_blob(address) >>> 0 === byteOffset),
+      );
     checkLayout(module._sqlite3_column_value(statement, column) === address);
     writeValue(module, address, {
       null: () => expect(StorageClass.null, () => true),

@@ -38,7 +38,7 @@ export class RunGuard implements CancelFlag {
   #checks = 0;
   #beganMs: Milliseconds = 0;
   #checkedMs: Milliseconds = 0;
-  /** The longest time between two checks. It is probably a preemption or a garbage collection, so it does not count. */
+  /** The longest time between two clock readings. It is probably a preemption or a garbage collection, so it does not count. */
   #gapMs: Milliseconds = 0;
 
   begin(statements: number): void {
@@ -51,9 +51,9 @@ export class RunGuard implements CancelFlag {
     return this.#checks > this.#statements * CHECKS_MAX;
   }
 
-  /** Reading the clock costs more than the operations between two checks, so most checks are only counted. */
+  /** Reading the clock costs more than the operations between two checks, so a short run mostly only counts them. */
   skipsCheck(): boolean {
-    if (this.#checks % CHECKS_PER_TIMED === 0 || this.#checks >= EXTENSION.checksMax) return false;
+    if (this.#checks % CHECKS_PER_TIMED === 0 || this.isExtended) return false;
     this.#checks++;
     return true;
   }

@@ -25,7 +25,7 @@ import {
   requireTimeout,
   type Right,
 } from "../../common/principal.ts";
-import { planOf } from "../sessions/statement_plan.ts";
+import { accessPlanOf } from "../sessions/statement_plan.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
 type CheckToken = () => void | Promise<void>;
@@ -233,7 +233,7 @@ const OVERRIDES: {
     const statements = request.statements.map(temporaryQualifier(client.principal, database));
     requirePlainCall(client.principal, request);
     requireTimeout(client.principal, request.timeoutMs);
-    const caller = statements.some(({ sql }) => planOf(sql).isCall)
+    const caller = statements.some(({ sql }) => accessPlanOf(sql).isCall)
       ? callerOf(client.principal, database)
       : undefined;
     if (caller === undefined) requirePermission(client.principal, "write", database);
@@ -445,7 +445,7 @@ class Client {
 
   /** Returns the caller to send with a statement. Only a CALL needs one. */
   callerFor({ sql, caller }: Pick<Statement, "sql" | "caller">, database: string): Caller | undefined {
-    if (!planOf(sql).isCall) return undefined;
+    if (!accessPlanOf(sql).isCall) return undefined;
     const own = callerOf(this.principal, database);
     // The cluster that relayed the statement may grant the same account less.
     return caller?.mayRunInternal === false ? { ...own, mayRunInternal: false } : own;
@@ -478,12 +478,12 @@ class Client {
    */
   authorizeRead(statement: Pick<Statement, "sql">, database: string): void {
     if (may(this.principal, "read", database)) return;
-    if (planOf(statement.sql).isCall) this.#authorizeCall(statement, database);
+    if (accessPlanOf(statement.sql).isCall) this.#authorizeCall(statement, database);
     else requirePermission(this.principal, "read", database);
   }
 
   authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
-    const { isCall, writeNeeds } = planOf(statement.sql);
+    const { isCall, writeNeeds } = accessPlanOf(statement.sql);
     if (isCall) return this.#authorizeCall(statement, database);
     requirePermission(this.principal, "write", database);
     if (writeNeeds === "schema") requirePermission(this.principal, "schema", database);
@@ -495,7 +495,7 @@ class Client {
     access: TransactionAccess,
   ): void {
     if (access === "read") return this.authorizeRead(statement, database);
-    const { transactionNeeds } = planOf(statement.sql);
+    const { transactionNeeds } = accessPlanOf(statement.sql);
     if (transactionNeeds === "nothing") return;
     // Check each statement separately. A client without write permission may open a write transaction in
     // order to call procedures.

@@ -1,7 +1,7 @@
 import type { Statement } from "../../../core/sql/values.ts";
 import { may, type Principal } from "../../common/principal.ts";
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
-import { planOf } from "../sessions/statement_plan.ts";
+import { accessPlanOf } from "../sessions/statement_plan.ts";
 
 /** Bounds the memory for the names in one transaction. A client must qualify any further names itself. */
 const SQL_LENGTH_MAX = 4 * 1024 * 1024;
@@ -19,7 +19,7 @@ export function temporaryQualifier(
   let length = 0;
   return (statement) => {
     const { sql } = statement;
-    if (!planOf(sql).changesSchema || may(principal, "schema", database)) return statement;
+    if (!accessPlanOf(sql).changesSchema || may(principal, "schema", database)) return statement;
     const change = schemaStatementOf(sql)!;
     const { verb, type, schema, name, start } = change;
     const other = type === "trigger" ? undefined : change.other?.name;

@@ -78,10 +78,11 @@ export class VersionedPlan<Plan extends object> {
     try {
       decided = describe(decide());
     } catch (error) {
+      // Something that the plan depends on may have expired during the check.
+      if (this.#source.version !== version) return;
       decided = String(error);
     }
-    // Something that the plan depends on may have expired during the check.
-    if (this.#source.version === version) requireSame(describe(plan), decided);
+    requireSame(describe(plan), decided);
   }
 }
 

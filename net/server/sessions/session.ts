@@ -27,7 +27,7 @@ import { SessionCopies } from "./session_copies.ts";
 import { SessionCounters } from "./session_counters.ts";
 import { rejection, sessionClosed, SessionTransaction, transactionLost } from "./session_transaction.ts";
 import { type StatementDescription, toDescription } from "./statement_description.ts";
-import { planOf } from "./statement_plan.ts";
+import { routingPlanOf } from "./statement_plan.ts";
 import type { TransactionPhase } from "./transaction_phase.ts";
 import type { Isolation } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
@@ -657,7 +657,7 @@ export class Session {
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads &&
-        (keyword === "PRAGMA" || (isValidated && (this.#endsInRequest || planOf(text).isRandom))));
+        (keyword === "PRAGMA" || (isValidated && (this.#endsInRequest || routingPlanOf(text).isRandom))));
     const mayRehearse = needsWriter && !this.#endsInRequest &&
       (kind === "savepoint" || REHEARSED.test(keyword));
     const timeoutMs = (mayWrite ? undefined : this.#running.queryTimeoutMs) ?? this.timeout.ms;

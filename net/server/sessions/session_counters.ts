@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { EncodedFields, StatementOutcome } from "../../../core/sql/values.ts";
 import { rejection } from "./session_transaction.ts";
-import { planOf } from "./statement_plan.ts";
+import { routingPlanOf } from "./statement_plan.ts";
 
 type Counters = Pick<StatementOutcome, "lastInsertRowid" | "changes">;
 
@@ -28,19 +28,19 @@ export class SessionCounters {
 
   needWriter(sql: string): boolean {
     if (this.areFresh) return false;
-    const { readsCounters, readsTotal } = planOf(sql);
+    const { readsCounters, readsTotal } = routingPlanOf(sql);
     if (readsTotal && this.total !== 0) return true;
     return readsCounters && (this.values.changes !== 0 || this.values.lastInsertRowid !== 0);
   }
 
   rejectionOf(sql: string): NodeError | undefined {
-    if (this.total === undefined && planOf(sql).readsTotal) {
+    if (this.total === undefined && routingPlanOf(sql).readsTotal) {
       return rejection(
         "total_changes() is unknown after a lost stream, a write with an unknown outcome, or a write on an older " +
           "leader; use changes(), or open a new connection",
       );
     }
-    if (!this.areLost || !planOf(sql).readsCounters) return undefined;
+    if (!this.areLost || !routingPlanOf(sql).readsCounters) return undefined;
     return rejection(
       "last_insert_rowid() and changes() are unknown because the previous stream was lost; use RETURNING instead",
     );

@@ -11,18 +11,23 @@ import {
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
 import { PLANNED_LENGTH_MAX, plannedByText } from "./plans.ts";
 
-export interface StatementPlan {
+/** These decisions read only the first words, so they are cheap even for SQL that is too long to be cached. */
+interface AccessPlan {
   readonly isCall: boolean;
   /** Whether the statement creates, drops or alters a named object. */
   readonly changesSchema: boolean;
   /**
    * The permission that the statement needs as a write, unless it is a CALL. Changes to rows and to temporary tables
    * need `write`. All others need `schema`, because they may change the schema, bypass its constraints or do
-   * maintenance. Only the first words are checked, because SQL with several statements is rejected later.
+   * maintenance. SQL with several statements is rejected later.
    */
   readonly writeNeeds: "write" | "schema";
   /** How the statement is authorized in a transaction that may write. */
   readonly transactionNeeds: "nothing" | "read" | "write";
+}
+
+/** The calls that decide whether a query can run on a reader. */
+interface RoutingPlan {
   /** A query that calls a random function needs the writer, because its result could not be revalidated. */
   readonly isRandom: boolean;
   /** Whether the statement calls `last_insert_rowid()` or `changes()`. */
@@ -35,24 +40,29 @@ const READS_ONLY = /^(?:SELECT|VALUES)$/;
 const CHANGES_NOTHING = /^(?:|SAVEPOINT|RELEASE|ROLLBACK)$/;
 const CHANGES_ROWS =
   /^(?:|SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)$/;
-/** Most statements mention none of the functions below, and long ones should be scanned only once. */
+/** Most statements mention none of the functions below. */
 const MAY_CALL = /random|last_insert_rowid|changes/i;
 const callsRandom = callsOneOf("random", "randomblob");
 const callsCounters = callsOneOf("last_insert_rowid", "changes");
 const callsTotal = callsOneOf("total_changes");
 
-export const planOf: (sql: string) => StatementPlan = plannedByText((sql) => {
+export const accessPlanOf: (sql: string) => AccessPlan = plannedByText((sql) => {
   const keyword = keywordOf(sql);
   const change = schemaStatementOf(sql);
   const changesOnlyTemporary = change?.schema === "temp" && change.type !== "trigger";
   const changesRules = hasDqliteSetting(sql, "ignore_check_constraints") ||
     concurrentSwitch(sql) !== undefined;
-  const mayCall = MAY_CALL.test(sql);
   return {
     isCall: isCall(sql),
     changesSchema: change !== undefined,
     writeNeeds: (CHANGES_ROWS.test(keyword) || changesOnlyTemporary) && !changesRules ? "write" : "schema",
     transactionNeeds: CHANGES_NOTHING.test(keyword) ? "nothing" : READS_ONLY.test(keyword) ? "read" : "write",
+  };
+});
+
+export const routingPlanOf: (sql: string) => RoutingPlan = plannedByText((sql) => {
+  const mayCall = MAY_CALL.test(sql);
+  return {
     isRandom: mayCall && callsRandom(sql),
     readsCounters: mayCall && callsCounters(sql),
     readsTotal: mayCall && callsTotal(sql),

@@ -56,7 +56,7 @@ export class ResultColumns {
     number = writeEof(writer, number, Status.autocommit);
     this.#seen = seen;
     return this.#head = {
-      bytes: writer.take(),
+      bytes: writer.bytes.slice(0, writer.length),
       number,
       types,
       keepsTextRows: !types.some(hasOwnFormat),

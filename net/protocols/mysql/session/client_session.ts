@@ -110,7 +110,7 @@ export class ClientSession implements ServerFacts {
   /** Whether COMMIT RELEASE or ROLLBACK RELEASE has asked to close the connection. */
   isReleased = false;
   readonly temporary: TemporaryTables;
-  /** Counts the reads of facts whose changes `version` does not track. Each read ends the version. */
+  /** Counts the reads of facts whose changes `version` does not track. Each read changes the version. */
   #untrackedReads = 0;
   readonly controlStatements: ControlStatements = new ControlStatements(this);
   readonly pointReads: PointReads = new PointReads(this);
@@ -134,7 +134,7 @@ export class ClientSession implements ServerFacts {
     return this.temporary.knownTables;
   }
 
-  /** Increases whenever a fact that a translation has read may have changed. */
+  /** Increases whenever a fact that a translation has read may have changed. It is NaN if that is not tracked. */
   get version(): number {
     const { transactions, temporary, database } = this;
     // With version 11, a cluster also has all earlier features.

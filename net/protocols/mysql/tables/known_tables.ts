@@ -28,7 +28,7 @@ type Node = Sql & Pick<Databases, "schemaIndex">;
 interface Cache {
   /** The keys consist of the database and the table name. */
   readonly tables: RecentMap<string, Known>;
-  /** Counts the times that a definition was replaced or the cache was cleared. */
+  /** Counts the times that a definition was replaced or evicted, or the cache was cleared. */
   changes: number;
 }
 
@@ -57,7 +57,7 @@ export class KnownTables {
     const key = `${database}/${name}`;
     const loaded = this.#loaded.get(key);
     const versioned = this.#versioned;
-    // The version covers only the cached definitions of one database, so any other lookup ends it.
+    // The version covers only the cached definitions of one database, so any other lookup changes it.
     if (loaded !== undefined || database !== versioned.database) versioned.untilMs = -Infinity;
     if (loaded !== undefined) return loaded;
     const known = this.#valid(key, this.#node.schemaIndex(database));

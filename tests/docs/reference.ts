@@ -53,17 +53,31 @@ async function commandsPage(): Promise<string> {
     "## Connection options",
     "Every command that connects to a node accepts these options. Its own section lists only those that differ.",
     block(shared),
+    "Most commands also accept `--config FILE` and `--help`. A database argument can be given as `--database NAME`.",
   ];
+  const serveOptions = new Set((await help("serve")).match(OPTION)?.map(oneLine));
   for (const { name } of COMMANDS) {
     const text = (await help(name)).replace(CONNECTION_OPTIONS, (_, options: string) => {
       const own = optionsIn(options).filter((option) => !sharedOptions.has(oneLine(option)));
       return `Connection options: see above${own.length === 0 ? "" : ", except"}\n${own.join("")}`;
     });
-    parts.push(`## ${name}`, block(text));
+    const asInServe: string[] = [];
+    const rest = text.replace(OPTION, (option) => {
+      if (COMMON_OPTION.test(oneLine(option))) return "";
+      if (!STARTS_NODES.has(name) || !serveOptions.has(oneLine(option))) return option;
+      asInServe.push(code(option.trim().split(" ")[0]!));
+      return "";
+    }).replace(/^[\w ]*[Oo]ptions:\n\n/gm, "");
+    parts.push(`## ${name}`, block(rest));
+    if (asInServe.length > 0) parts.push(`These options are as in [serve](#serve): ${asInServe.join(", ")}.`);
   }
   return page("Commands", parts);
 }
 
+/** Matches one option with its wrapped description. */
+const OPTION = /^ {2}-.*\n(?: {3,}.*\n)*/gm;
+const COMMON_OPTION = /^ (?:-h, |--config |--database <NAME> same as the database argument)/;
+const STARTS_NODES = new Set(["dev", "cluster", "demo", "service"]);
 const CONNECTION_OPTIONS = /^Connection options:\n((?: .*\n)+)/m;
 const optionsIn = (lines: string): string[] => lines.split(/^(?= {2}-)/m);
 /** Removes the alignment and wrapping, which differ between commands. */

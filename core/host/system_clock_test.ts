@@ -29,3 +29,29 @@ Deno.test("a timer with slack fires once with another timer, but never before it
 Deno.test("a timer with slack fires without another timer", async () => {
   await new Promise<void>((resolve) => void new SystemClock().after(1, resolve, 1));
 });
+
+Deno.test("long timers share a runtime timer, which ends with the clock's last timer", () => {
+  const { setTimeout: set, clearTimeout: clear } = globalThis;
+  const pending = new Set<number>();
+  let count = 0;
+  Object.assign(globalThis, {
+    setTimeout: () => pending.add(++count) && count,
+    clearTimeout: (timer: number) => pending.delete(timer),
+  });
+  try {
+    const clock = new SystemClock();
+    const cancelTick = clock.after(100, () => {});
+    for (let i = 0; i < 100; i++) {
+      const cancel = clock.after(30_000, () => {});
+      cancel();
+      cancel();
+    }
+    assert.equal(count, 2);
+    cancelTick();
+    assert.equal(pending.size, 0);
+    clock.after(30_000, () => {})();
+    assert.equal(pending.size, 0);
+  } finally {
+    Object.assign(globalThis, { setTimeout: set, clearTimeout: clear });
+  }
+});

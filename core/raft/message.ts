@@ -153,6 +153,8 @@ export interface PatchRejection extends MessageBase {
 export interface LinkProbe extends MessageBase {
   readonly kind: "link_probe" | "link_echo";
   readonly id: number;
+  /** Makes a probe overtake the appends. Only the sender's transport uses this field, and it is not encoded. */
+  readonly isUrgent?: boolean;
 }
 
 export type Message =

@@ -19,7 +19,7 @@ import { responseTooLarge } from "../../net/peer/call_server.ts";
 import { CALL_BODY_BYTES_MAX, decodeResponse, encodeFailure } from "../../net/peer/wire/call_codec.ts";
 import { frameBytes } from "../../net/peer/wire/frame.ts";
 import { readFrames } from "../../net/peer/wire/frame_reader.ts";
-import { decodeMessage, encodeMessage, isKnownTo } from "../../net/peer/wire/message_codec.ts";
+import { decodeMessage, encodeMessage, isBulk, isKnownTo } from "../../net/peer/wire/message_codec.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { Throttle } from "./throttle.ts";
@@ -216,7 +216,7 @@ export class MemoryTransport implements Transport {
     const version = Math.max(2, this.#network.versionBetween(this.#id, message.to));
     if (!isKnownTo(message, version) || link.drop(message)) return;
     const bytes = frameBytes(encodeMessage(message, version));
-    const isThrottled = message.kind === "append" || message.kind === "link_probe";
+    const isThrottled = isBulk(message) && message.kind !== "snapshot";
     for (let copies = link.duplicate(message) ? 2 : 1; copies > 0; copies--) {
       this.traffic.sentBytes += bytes.length;
       const deliver = (receiver: MemoryTransport): void => receiver.receive(bytes);

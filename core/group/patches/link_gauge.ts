@@ -2,6 +2,8 @@ import type { Milliseconds } from "../../base/ids.ts";
 
 /** Below this delay, scheduling noise hides the link. */
 const DELAY_MS_MIN = 5;
+/** A probe may trail its baseline by this much, because the follower handles the append between them. */
+const GAP_MS_MIN = 2;
 /** A faster link (about 500 Mbit/s to each follower) carries whole pages as fast as a node can write them. */
 const FAST_BYTES_PER_MS = 64_000;
 /** The allowance for jitter, as a multiple of the idle round-trip time. */
@@ -21,14 +23,25 @@ const RETEST_SPAN = { bytes: 256 * 1024, ms: 100 } as const;
 /** A larger append would block a slow link for long, so it serves as a test only if no smaller one comes. */
 const RETEST_APPEND_BYTES_MAX = 512 * 1024;
 
+interface Probe {
+  readonly baselineId: number;
+  readonly id: number;
+  /** When the echo is due on an idle, fast link. */
+  readonly dueMs: Milliseconds;
+  /** How long after the baseline's echo the probe's echo is due. */
+  readonly gapMs: Milliseconds;
+  baselineEchoMs: Milliseconds | undefined;
+}
+
 /**
  * Decides whether the link to one follower is the bottleneck. A probe travels behind a whole append, and the follower
- * echoes it without waiting for its disk. A busy CPU delays some probes, but a saturated link delays all of them.
+ * echoes it without waiting for its disk. A second probe, the baseline, bypasses the appends. A busy CPU delays
+ * both probes, whereas a saturated link delays the one behind the appends more.
  */
 export class LinkGauge {
   #lateMs: Milliseconds = 0;
   #nextProbeMs: Milliseconds = -Infinity;
-  #probe: { readonly id: number; readonly dueMs: Milliseconds } | undefined;
+  #probe: Probe | undefined;
   #probeCount = 0;
   #retest: { readonly startMs: Milliseconds; bytes: number } | undefined;
 
@@ -36,7 +49,7 @@ export class LinkGauge {
     return this.#lateMs >= LATE_MS_TOTAL;
   }
 
-  /** Decides how to send the next append. `probed` means whole, and followed by a probe. */
+  /** Decides how to send the next append. `probed` means whole, between a baseline and a probe. */
   choose(nowMs: Milliseconds, bytes: number): "whole" | "probed" | "patched" {
     if (!this.isSlow) return nowMs < this.#nextProbeMs ? "whole" : "probed";
     if (nowMs < this.#nextProbeMs + (bytes > RETEST_APPEND_BYTES_MAX ? RETEST_MS.max : 0)) return "patched";
@@ -53,18 +66,30 @@ export class LinkGauge {
     this.#nextProbeMs = nowMs + (this.isSlow ? RETEST_MS.min : 0);
   }
 
-  /** Returns the ID of the new probe. */
-  startProbe(nowMs: Milliseconds, bytes: number, roundTripMs: Milliseconds): number {
-    const dueMs = nowMs + DELAY_MS_MIN + ROUND_TRIPS_MAX * roundTripMs + bytes / FAST_BYTES_PER_MS;
-    this.#probe = { id: ++this.#probeCount, dueMs };
+  startProbe(
+    nowMs: Milliseconds,
+    bytes: number,
+    roundTripMs: Milliseconds,
+  ): Pick<Probe, "baselineId" | "id"> {
+    const transferMs = bytes / FAST_BYTES_PER_MS;
     this.#nextProbeMs = nowMs + PROBE_TIMEOUT_MS;
-    return this.#probe.id;
+    this.#probe = {
+      baselineId: ++this.#probeCount,
+      id: ++this.#probeCount,
+      dueMs: nowMs + DELAY_MS_MIN + ROUND_TRIPS_MAX * roundTripMs + transferMs,
+      gapMs: GAP_MS_MIN + transferMs,
+      baselineEchoMs: undefined,
+    };
+    return this.#probe;
   }
 
   onEcho(nowMs: Milliseconds, id: number): void {
-    if (id !== this.#probe?.id) return;
-    const lateMs = nowMs - this.#probe.dueMs;
+    const probe = this.#probe;
+    if (id === probe?.baselineId) probe.baselineEchoMs ??= nowMs;
+    if (id !== probe?.id) return;
     this.#probe = undefined;
+    // A probe that arrives before its baseline was not delayed by the appends.
+    const lateMs = nowMs - Math.max(probe.dueMs, (probe.baselineEchoMs ?? nowMs) + probe.gapMs);
     this.#lateMs = lateMs > 0 ? this.#lateMs + Math.min(lateMs, LATE_MS_PER_PROBE) : 0;
     const retestMs = Math.min(Math.max(RETEST_FACTOR * lateMs, RETEST_MS.min), RETEST_MS.max);
     this.#nextProbeMs = nowMs + (this.isSlow ? retestMs : PROBE_INTERVAL_MS);

@@ -1,13 +1,17 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { LinkGauge } from "./link_gauge.ts";
 
-/** Returns whether the link counts as slow after each probe. */
-function verdicts(delaysMs: number[], { bytes = 20_000, roundTripMs = 0 } = {}) {
+/** Returns whether the link counts as slow after each probe. `baselineMs` maps a probe's delay to its baseline's. */
+function verdicts(
+  delaysMs: number[],
+  { bytes = 20_000, roundTripMs = 0, baselineMs = (_delayMs: number): number => 0 } = {},
+) {
   const gauge = new LinkGauge();
   let nowMs = 0;
   return delaysMs.map((delayMs) => {
     while (gauge.choose(nowMs, bytes) !== "probed") nowMs += 10;
-    const id = gauge.startProbe(nowMs, bytes, roundTripMs);
+    const { baselineId, id } = gauge.startProbe(nowMs, bytes, roundTripMs);
+    if (baselineMs(delayMs) <= delayMs) gauge.onEcho(nowMs + baselineMs(delayMs), baselineId);
     equal(gauge.choose(nowMs + delayMs, bytes), gauge.isSlow ? "patched" : "whole");
     gauge.onEcho(nowMs += delayMs, id);
     return gauge.isSlow;
@@ -29,7 +33,11 @@ Deno.test("a link stays slow if it is fast enough for one append, but not for th
     gauge.onEcho(nowMs, echoes.get(nowMs) ?? 0);
     const form = gauge.choose(nowMs, bytes);
     freeMs = Math.max(freeMs, nowMs) + (form === "patched" ? 700 : bytes) / bytesPerMs;
-    if (form === "probed") echoes.set(Math.ceil(freeMs), gauge.startProbe(nowMs, bytes, 0));
+    if (form === "probed") {
+      const { baselineId, id } = gauge.startProbe(nowMs, bytes, 0);
+      gauge.onEcho(nowMs, baselineId);
+      echoes.set(Math.ceil(freeMs), id);
+    }
     if (nowMs === 20_000) gauge.onDisconnected(nowMs);
     if (nowMs > 2_000) equal(gauge.isSlow, true, `at ${nowMs} ms`);
   }
@@ -43,4 +51,14 @@ Deno.test("pauses, distance and large entries do not make a link slow", () => {
   equal(verdicts(repeated(5_000, 20, 20, 2)).includes(true), false);
   equal(verdicts(repeated(95), { roundTripMs: 80 }).includes(true), false);
   equal(verdicts(repeated(40), { bytes: 4_000_000 }).includes(true), false);
+});
+
+Deno.test("a busy CPU, which delays the baseline too, does not make a link slow", () => {
+  for (const gapMs of [0, 2, -30]) {
+    equal(verdicts(repeated(40, 300, 15), { baselineMs: (ms) => ms - gapMs }).includes(true), false);
+  }
+});
+
+Deno.test("a slow link is detected although a busy CPU or a shared queue delays the baseline", () => {
+  equal(verdicts(repeated(200), { baselineMs: (ms) => ms - 16 }).at(-1), true);
 });

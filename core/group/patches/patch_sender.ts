@@ -97,9 +97,10 @@ export class PatchSender {
         patches: entries.map((entry) => this.#patchOf(entry, follower, nowMs)),
       });
     }
+    if (form === "whole") return transport.send(message);
+    const { baselineId, id } = follower.link.startProbe(nowMs, bytes, transport.roundTripMs(to));
+    transport.send({ kind: "link_probe", from, to, term, id: baselineId, isUrgent: true });
     transport.send(message);
-    if (form === "whole") return;
-    const id = follower.link.startProbe(nowMs, bytes, transport.roundTripMs(to));
     transport.send({ kind: "link_probe", from, to, term, id });
   }
 

@@ -1,5 +1,6 @@
 /** Tests page patches between whole nodes. The running hash proves that their logs are identical. */
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { isBulk } from "../../../net/peer/wire/message_codec.ts";
 import { metric, NodeCluster, type NodeTuning } from "../../../tests/support/node_cluster.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../base/resources/memory_budget.ts";
 
@@ -159,3 +160,18 @@ for (const pagePatches of ["auto", "off"] as const) {
     await finish(cluster);
   });
 }
+
+Deno.test("--page-patches auto sends whole pages while a busy node delays every message", async () => {
+  const cluster = await start({ pagePatches: "auto" });
+  const link = cluster.network.link(1, 3);
+  const lanes: string[] = [];
+  link.delayMs = 60;
+  link.drop = (message) => {
+    if (message.kind === "link_probe") lanes.push(isBulk(message) ? "bulk" : "urgent");
+    return false;
+  };
+  for (let count = 0; count < 12; count++) ok(await bytesAfter(cluster, UPDATE_ALL) > 4_096);
+  deepEqual(eventsOf(cluster, "patches_started"), []);
+  deepEqual(lanes.slice(0, 2), ["urgent", "bulk"]);
+  await finish(cluster);
+});

@@ -44,8 +44,9 @@ export function messageBytes(message: Message): number {
 }
 
 /** Whether the message keeps its order with log entries. All other messages may overtake them. */
-export function isBulk({ kind }: Message): boolean {
-  return kind === "append" || kind === "snapshot" || kind === "link_probe";
+export function isBulk(message: Message): boolean {
+  const { kind } = message;
+  return kind === "append" || kind === "snapshot" || (kind === "link_probe" && message.isUrgent !== true);
 }
 
 /** Whether a peer of this version can decode the message. If not, the message must be dropped. */

@@ -29,7 +29,7 @@ export function onAppend(state: RaftState, message: AppendMessage): void {
   if (first === "fork" || !chainHolds(state, message, first)) return;
   appendFrom(state, message, first);
   const shared = message.previousIndex + message.entries.length;
-  state.commitTo(Math.min(message.commitIndex, shared));
+  state.commitTo(Math.min(Math.max(message.commitIndex, state.readIndexReceived), shared));
   acknowledge(state, message.from, Math.max(shared, state.commitIndex));
 }
 
@@ -214,8 +214,11 @@ export function onSnapshotInstalled(state: RaftState, metadata: SnapshotMetadata
 export function onReadIndexReply(state: RaftState, message: ReadIndexReply): void {
   if (message.from !== state.leaderId || !state.forwardedReads.responded(message.context)) return;
   // The read index is committed. If the local entry there is from the leader's term, the logs match up to it,
-  // so the read need not wait for the leader to announce the commit.
-  if (!message.rejected && state.log.termAt(message.index) === message.term) state.commitTo(message.index);
+  // so the read need not wait for the leader to announce the commit. Otherwise, the entry commits when it arrives.
+  if (!message.rejected) {
+    state.readIndexReceived = Math.max(state.readIndexReceived, message.index);
+    if (state.log.termAt(message.index) === message.term) state.commitTo(message.index);
+  }
   state.respondToRead(message.context, message.index, message.rejected);
 }
 

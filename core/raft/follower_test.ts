@@ -39,3 +39,20 @@ Deno.test("onReadIndexReply() commits the read index only if the local entry is 
     strictEqual(follower.raft.commitIndex, commitIndex, `an entry from term ${term}`);
   }
 });
+
+Deno.test("a read index commits entries that arrive after it, but only those that match the leader's log", () => {
+  const log = logOf(membershipOf([1, 2, 3]), [1, 5, 5, 5]);
+  const follower = new RaftFixture({ terms: [1, 4], term: 5 });
+  const append = (previousIndex: number, count: number): number => {
+    const entries = log.list.slice(previousIndex, previousIndex + count);
+    follower.receive(appendFrom(log, FROM_LEADER.from, 1, 5, previousIndex, entries, 1));
+    return follower.raft.commitIndex;
+  };
+  strictEqual(append(1, 0), 1);
+  follower.raft.readIndex(7);
+  follower.sync();
+  follower.receive({ kind: "read_index_reply", ...FROM_LEADER, context: 7, index: 4, rejected: false });
+  strictEqual(append(2, 0), 2);
+  strictEqual(append(2, 1), 3);
+  strictEqual(append(3, 2), 4);
+});

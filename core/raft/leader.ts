@@ -66,6 +66,7 @@ export class Leader {
   #heartbeatElapsed = 0;
   #quorumElapsed = 0;
   #heartbeatDue = true;
+  #commitNoticeDue = false;
   /**
    * The read round whose first responses choose the followers that later rounds ask. Until it is confirmed,
    * rounds ask all followers. Afterward, this is Infinity.
@@ -213,6 +214,10 @@ export class Leader {
     this.#askEveryone();
   }
 
+  announceCommit(): void {
+    this.#commitNoticeDue = true;
+  }
+
   get hasCommitNotice(): boolean {
     for (const follower of this.#progress.values()) {
       if (needsCommitNotice(this.#state, follower)) return true;
@@ -244,7 +249,7 @@ export class Leader {
     if (follower === undefined) return;
     follower.recordContact(this.#state.tickCount);
     follower.probeOut = false;
-    if (follower.state === "replicate" && follower.inFlight.count > 0) follower.askDue = true;
+    follower.suspectLoss(this.#state.tickCount);
     if (message.readRound > this.#reads.newest) return;
     const promisedFromMs = this.#lease.countsFromMs(message.readRound, message.leaseMs);
     if (promisedFromMs > follower.promisedFromMs) {
@@ -331,7 +336,8 @@ export class Leader {
     const hasNewRound = state.commitIndex >= this.#termStart && this.#serveReads();
     const leaseMs = this.#heartbeatDue || hasNewRound ? this.#lease.ask() : 0;
     for (const follower of this.#progress.values()) {
-      if (this.#heartbeatDue || (hasNewRound && follower.isQuick)) {
+      const getsNotice = this.#commitNoticeDue && needsCommitNotice(state, follower);
+      if (this.#heartbeatDue || getsNotice || (hasNewRound && follower.isQuick)) {
         sendHeartbeat(state, follower, this.#reads.newest, leaseMs);
       }
       if (follower.state === "spare") continue;
@@ -342,6 +348,7 @@ export class Leader {
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
     this.#heartbeatDue = false;
+    this.#commitNoticeDue = false;
     if (this.#standsDown !== undefined) this.#standDown(this.#standsDown);
   }
 

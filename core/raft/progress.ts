@@ -25,11 +25,9 @@ export class Progress {
   probeOut = false;
   /** In the `probe` state, whether an append was already sent for the current `next`. */
   hasProbed = false;
-  /**
-   * In the `replicate` state, whether to send an empty append. This is set when a heartbeat response arrives
-   * while appends are still unacknowledged.
-   */
+  /** In the `replicate` state, whether to send an empty append. See `suspectLoss`. */
   askDue = false;
+  #askedTick = -1;
   /** In the `snapshot` state, the index of the announced snapshot. */
   snapshotIndex: LogIndex = 0;
   snapshotAnnouncedTick = 0;
@@ -59,6 +57,16 @@ export class Progress {
     this.recentActive = true;
     this.responseCount++;
     this.lastContactTick = tick;
+  }
+
+  /**
+   * Call when a heartbeat response arrives. Appends that are still unacknowledged may have been lost. This is
+   * checked at most once per tick, because the responses to read rounds routinely overtake acknowledgments.
+   */
+  suspectLoss(tick: number): void {
+    if (this.state !== "replicate" || this.inFlight.count === 0 || tick === this.#askedTick) return;
+    this.askDue = true;
+    this.#askedTick = tick;
   }
 
   becomeProbe(next: LogIndex): void {

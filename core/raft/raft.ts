@@ -116,12 +116,14 @@ export class Raft {
     else if (!state.promise.isBinding) startCampaign(state, "pre_vote");
   }
 
-  /**
-   * Makes a leader send heartbeats with the next output, for example to a reconnected peer or to announce a
-   * commit.
-   */
+  /** Makes a leader send heartbeats with the next output, for example to a reconnected peer. */
   greet(): void {
     this.#state.leading?.greet();
+  }
+
+  /** Makes a leader send heartbeats with the next output, but only to the followers that need a commit notice. */
+  announceCommit(): void {
+    this.#state.leading?.announceCommit();
   }
 
   step(message: Message): void {

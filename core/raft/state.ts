@@ -50,6 +50,8 @@ export class RaftState {
   /** The current leader, or 0 if unknown. */
   leaderId: NodeId = 0;
   commitIndex: LogIndex;
+  /** The highest read index received from a leader. It is committed, but this node's log may not reach it yet. */
+  readIndexReceived: LogIndex = 0;
   /** Leader state. It is recreated for each election win, so that nothing carries over from an earlier term. */
   leading: Leader | undefined;
   candidacy: Candidacy | undefined;

@@ -292,7 +292,7 @@ export class ScenarioPlayer {
 
   #reportNews(): boolean {
     const leader = [...this.#nodes.values()].find(({ alive, raft }) => alive && raft.hasCommitNotice);
-    leader?.raft.greet();
+    leader?.raft.announceCommit();
     leader?.run();
     return leader !== undefined;
   }

@@ -48,6 +48,9 @@ export const FORWARDING_FAILURES: ReadonlySet<ErrorCode> = new Set([
   "commit_unknown",
 ]);
 
+/** A request for the commit index is abandoned after this long, because a notice would not have been slower. */
+const COMMIT_REQUEST_MS_MAX = 100;
+
 const HAS_MODULES = `SELECT 1 FROM sqlite_schema WHERE name = '${MODULE_TABLE.name}'`;
 
 /** A placeholder for a database that does not exist yet. No log entry refers to its id. */
@@ -210,7 +213,7 @@ export class ReadPath {
       case "linearizable":
         return this.#published(await this.#deps.gate.confirm(deadlineMs), deadlineMs, isMovable);
       case "index":
-        return this.#published(index ?? 0, deadlineMs, isMovable);
+        return this.#requested(index ?? 0, deadlineMs, isMovable);
       case "stale":
         return maxAgeMs === undefined ? undefined : this.age.limit(maxAgeMs, deadlineMs);
       case "as_of":
@@ -346,11 +349,21 @@ export class ReadPath {
   async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store, log, clock } = this.#deps;
     requireOwnPoint(store, name, asOf);
-    if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
+    if ("index" in asOf) await this.#requested(asOf.index, deadlineMs);
     const index = "index" in asOf ? asOf.index : await indexAt(name, asOf.wallMs, store, log, clock);
     requireOwnState(store, name, asOf, store.findAt(name, index)?.namedAt(index));
     if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
     return index;
+  }
+
+  /** Waits for an index that a client named. A follower requests the commit index, because notices may be delayed. */
+  #requested(index: LogIndex, deadlineMs: Milliseconds, isMovable = false): Promise<unknown> | undefined {
+    const { store, gate, clock, driver: { leader }, nodeId } = this.#deps;
+    if (index > store.publishedIndex && leader !== 0 && leader !== nodeId) {
+      // The response commits the entries. If there is none, the read waits for the next notice or heartbeat.
+      gate.confirm(clock.nowMs() + COMMIT_REQUEST_MS_MAX).catch(() => {});
+    }
+    return this.#published(index, deadlineMs, isMovable);
   }
 
   /** Waits for the index to be published. Returns undefined if it already is. */

@@ -6,41 +6,58 @@ import type { Clock } from "../../base/ports.ts";
  * and a sequential client sends its next write within this time.
  */
 const WAIT_MS = 2;
+/**
+ * The delay while the next write is already in progress, because its entry will probably carry the commit index.
+ * A read on a follower does not wait for this, because it requests the commit index itself.
+ */
+const BUSY_WAIT_MS = 20;
+
+interface CommitNoticesDeps {
+  readonly clock: Clock;
+  readonly expectsEntry: () => boolean;
+  readonly send: () => void;
+}
 
 /**
  * Sends the commit index to followers when there are no new entries to carry it. These notices are delayed,
  * because each costs an event loop turn on both the leader and the follower.
  */
 export class CommitNotices {
-  readonly #clock: Clock;
-  readonly #report: () => void;
-  /** When the pending notice became due, or undefined if there is none. */
-  #sinceMs: Milliseconds | undefined;
-  #cancelTimer: (() => void) | undefined;
+  readonly #deps: CommitNoticesDeps;
+  /** When to send the pending notice, or undefined if there is none. */
+  #dueMs: Milliseconds | undefined;
+  /** The timer outlives its notice, so that a series of commits does not set one each. */
+  #timer: { readonly dueMs: Milliseconds; readonly cancel: () => void } | undefined;
 
-  constructor(clock: Clock, report: () => void) {
-    this.#clock = clock;
-    this.#report = report;
+  constructor(deps: CommitNoticesDeps) {
+    this.#deps = deps;
   }
 
   /** Call whenever a notice becomes necessary or unnecessary. */
   set(hasNotice: boolean): void {
-    this.#sinceMs = hasNotice ? this.#clock.nowMs() : undefined;
-    if (hasNotice && this.#cancelTimer === undefined) this.#wait(WAIT_MS);
+    const { clock, expectsEntry } = this.#deps;
+    this.#dueMs = undefined;
+    if (!hasNotice) return;
+    const nowMs = clock.nowMs();
+    this.#dueMs = nowMs + (expectsEntry() ? BUSY_WAIT_MS : WAIT_MS);
+    if (this.#dueMs < (this.#timer?.dueMs ?? Infinity)) this.#wait(nowMs, this.#dueMs);
   }
 
   stop(): void {
-    this.#cancelTimer?.();
-    this.#sinceMs = undefined;
+    this.#timer?.cancel();
+    this.#dueMs = undefined;
   }
 
-  #wait(ms: Milliseconds): void {
-    this.#cancelTimer = this.#clock.after(ms, () => {
-      this.#cancelTimer = undefined;
-      if (this.#sinceMs === undefined) return;
-      const leftMs = this.#sinceMs + WAIT_MS - this.#clock.nowMs();
-      if (leftMs > 0) this.#wait(leftMs);
-      else this.#report();
-    });
+  #wait(nowMs: Milliseconds, dueMs: Milliseconds): void {
+    this.#timer?.cancel();
+    this.#timer = { dueMs, cancel: this.#deps.clock.after(dueMs - nowMs, () => this.#onTimer()) };
+  }
+
+  #onTimer(): void {
+    this.#timer = undefined;
+    if (this.#dueMs === undefined) return;
+    const nowMs = this.#deps.clock.nowMs();
+    if (nowMs < this.#dueMs) this.#wait(nowMs, this.#dueMs);
+    else this.#deps.send();
   }
 }

@@ -31,6 +31,8 @@ import { PartSender } from "./part_sender.ts";
  */
 const OPEN_MAX = 16_384;
 const LONG_WRITE_MS = 1_000;
+/** A lock holder that is older than this is slow or idle, so commit notices do not wait for its entry. */
+const RECENT_WRITE_MS = 50;
 
 /** An LRU cache of database writers. Iteration skips idle writers, because it happens on every commit. */
 export class DatabaseWriters implements Iterable<DatabaseWriter> {
@@ -122,6 +124,11 @@ export class DatabaseWriter implements HeldWriter {
   /** See `WriteLockHolder`. */
   get needsLeader(): boolean {
     return this.#lockHolder?.needsLeader === true || this.isSendingParts;
+  }
+
+  /** Whether the write lock is held, and was taken so recently that a commit is likely to follow soon. */
+  get hasRecentWrite(): boolean {
+    return this.#lockHolder !== undefined && this.deps.clock.nowMs() - this.#lockedMs < RECENT_WRITE_MS;
   }
 
   /** Whether a running statement or commit would lose substantial work in a leader change. */

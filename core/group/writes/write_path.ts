@@ -103,9 +103,13 @@ export class WritePath {
     this.#deps = deps;
     const { clock, driver } = deps;
     this.gate = new TransactionGate(driver.raft);
-    this.#notices = new CommitNotices(clock, () => {
-      driver.raft.greet();
-      driver.schedule();
+    this.#notices = new CommitNotices({
+      clock,
+      expectsEntry: () => Iterator.from(this.#writers).some((writer) => writer.hasRecentWrite),
+      send: () => {
+        driver.raft.announceCommit();
+        driver.schedule();
+      },
     });
     const commits = this.commits = new CommitQueue(deps);
     const { uncommittedBytesMax } = bufferLimits(deps.memory);

@@ -218,7 +218,8 @@ export class GroupFleet {
       end_repair: async ({ repair }) => {
         await part.end(repair);
         // The store may have lost the leaders' notes too.
-        [this.#rollCall, this.#refreshProblem, this.#refreshMs] = [undefined, undefined, 0];
+        this.#rollCall = this.#rollCall?.restarted();
+        [this.#refreshProblem, this.#refreshMs] = [undefined, 0];
       },
     } satisfies Partial<StepHandlers>;
   }

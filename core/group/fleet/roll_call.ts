@@ -34,12 +34,20 @@ export class RollCall {
   /** Why the last read or write failed. */
   #failure: unknown;
 
-  /** @param waitMs how long a call must remain the last note */
-  constructor(deps: FleetDeps, waitMs: Milliseconds) {
+  /**
+   * @param waitMs how long a call must remain the last note
+   * @param leader identifies this leader's notes
+   */
+  constructor(deps: FleetDeps, waitMs: Milliseconds, leader: string = deps.random.bytes(8).toHex()) {
     this.#deps = deps;
     this.#waitMs = waitMs;
     this.#term = deps.driver.term;
-    this.#leader = deps.random.bytes(8).toHex();
+    this.#leader = leader;
+  }
+
+  /** Returns an instance that calls again. It keeps the ID, because this one may still be writing a note. */
+  restarted(): RollCall {
+    return new RollCall(this.#deps, this.#waitMs, this.#leader);
   }
 
   tick(): void {

@@ -130,3 +130,21 @@ Deno.test("RollCall calls again a full wait after the other leader's latest note
   node.clock.advance(1);
   strictEqual(await alone()(), "timeout");
 });
+
+Deno.test("a restarted RollCall does not take a late note of its predecessor for a copy's", async () => {
+  const { node, script, rollCall, tick, notes } = start();
+  const release = script.hold("get");
+  await tick(0);
+  const next = rollCall.restarted();
+  const tickNext = async (delayMs: number) => {
+    node.clock.advance(delayMs);
+    next.tick();
+    await idle();
+  };
+  await tickNext(0);
+  release();
+  await idle();
+  await tickNext(WAIT_MS);
+  const alone = watch(next.requireAlone("move", node.clock.nowMs()));
+  deepStrictEqual([await alone(), await notes()], ["done", ["call a:1"]]);
+});

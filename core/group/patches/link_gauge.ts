@@ -4,6 +4,8 @@ import type { Milliseconds } from "../../base/ids.ts";
 const DELAY_MS_MIN = 5;
 /** A probe may trail its baseline by this much, because the follower handles the append between them. */
 const GAP_MS_MIN = 2;
+/** In a router's shared queue, a probe trails its baseline by only one append, although many are waiting. */
+const GAP_WEIGHT = 10;
 /** A faster link (about 500 Mbit/s to each follower) carries whole pages as fast as a node can write them. */
 const FAST_BYTES_PER_MS = 64_000;
 /** The allowance for jitter, as a multiple of the idle round-trip time. */
@@ -88,9 +90,12 @@ export class LinkGauge {
     if (id === probe?.baselineId) probe.baselineEchoMs ??= nowMs;
     if (id !== probe?.id) return;
     this.#probe = undefined;
-    // A probe that arrives before its baseline was not delayed by the appends.
-    const lateMs = nowMs - Math.max(probe.dueMs, (probe.baselineEchoMs ?? nowMs) + probe.gapMs);
-    this.#lateMs = lateMs > 0 ? this.#lateMs + Math.min(lateMs, LATE_MS_PER_PROBE) : 0;
+    const overdueMs = nowMs - probe.dueMs;
+    const lateMs = Math.min(overdueMs, GAP_WEIGHT * (nowMs - (probe.baselineEchoMs ?? nowMs) - probe.gapMs));
+    // A congested link can lose the baseline's packet, so its absence does not show that the link has recovered.
+    const isInconclusive = this.isSlow && overdueMs > 0 && probe.baselineEchoMs === undefined;
+    if (lateMs > 0) this.#lateMs += Math.min(lateMs, LATE_MS_PER_PROBE);
+    else if (!isInconclusive) this.#lateMs = 0;
     const retestMs = Math.min(Math.max(RETEST_FACTOR * lateMs, RETEST_MS.min), RETEST_MS.max);
     this.#nextProbeMs = nowMs + (this.isSlow ? retestMs : PROBE_INTERVAL_MS);
   }

@@ -60,5 +60,10 @@ Deno.test("a busy CPU, which delays the baseline too, does not make a link slow"
 });
 
 Deno.test("a slow link is detected although a busy CPU or a shared queue delays the baseline", () => {
-  equal(verdicts(repeated(200), { baselineMs: (ms) => ms - 16 }).at(-1), true);
+  equal(verdicts(repeated(500), { baselineMs: (ms) => ms - 7 }).indexOf(true), 6);
+});
+
+Deno.test("a slow link stays slow if a baseline arrives after its late probe", () => {
+  const baselineMs = (ms: number) => ms === 150 ? 400 : 0;
+  deepEqual(verdicts([500, 500, 500, 150, 1], { baselineMs }), [false, false, true, true, false]);
 });

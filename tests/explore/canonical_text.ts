@@ -62,7 +62,13 @@ export function nodeText(node: unknown, renaming: Renaming): string {
   );
   // Serialize the node's state separately, because `textOf` skips every field named `state`. That rule avoids
   // following the leader's back-reference to the state.
-  return textOf(node, frame) + textOf(state, frame);
+  return textOf(node, frame) + textOf(withoutPassedReadIndex(state), frame);
+}
+
+/** A read index has no further effect once the commit index has reached it. */
+function withoutPassedReadIndex(state: Fields): Fields {
+  const isPassed = Number(state["readIndexReceived"]) <= Number(state["commitIndex"]);
+  return isPassed ? { ...state, readIndexReceived: 0 } : state;
 }
 
 export function messageText(message: unknown, renaming: Renaming): string {

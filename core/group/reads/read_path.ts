@@ -48,7 +48,7 @@ export const FORWARDING_FAILURES: ReadonlySet<ErrorCode> = new Set([
   "commit_unknown",
 ]);
 
-/** A request for the commit index is abandoned after this long, because a notice would not have been slower. */
+/** A request for the commit index is abandoned after this long, because a notice has normally arrived by then. */
 const COMMIT_REQUEST_MS_MAX = 100;
 
 const HAS_MODULES = `SELECT 1 FROM sqlite_schema WHERE name = '${MODULE_TABLE.name}'`;

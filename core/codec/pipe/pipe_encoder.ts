@@ -31,7 +31,7 @@ export class PipeEncoder {
       this.#value(message);
       return this.#chunks();
     } catch (error) {
-      // The decoder will never receive this message's new texts.
+      // The decoder will never receive this message's new strings.
       this.#known.clear();
       throw error;
     } finally {

@@ -2,14 +2,14 @@
  * The format of messages between a node and its child processes. Both sides run the same program on the same
  * machine, so the format has no version and uses the machine's byte order.
  *
- * A frame is `[length of the rest][word count][text length][words][texts][parts]`, with 32-bit numbers.
+ * A frame is `[length of the rest][word count][text length][words][text][parts]`, with 32-bit numbers.
  *
  * - The words describe the message's values in depth-first order. Each has a `Tag` in its low bits, and a number.
- * - The texts are a JSON array of strings, or nothing. JSON keeps lone surrogates, and one native call decodes
+ * - The text is a JSON array of strings, or is empty. JSON keeps lone surrogates, and one native call decodes
  *   all strings.
  * - The parts are the contents of the typed arrays.
  *
- * Both sides of a pipe keep a table of recent strings and property names, so a typical message has no texts.
+ * Both sides of a pipe keep a table of recent strings and property names, so a typical message has no text.
  * Frames must therefore be decoded in the order in which they were encoded.
  */
 
@@ -25,9 +25,9 @@ export const Tag = {
   integer: 2,
   /** The next two words are the value. */
   float: 3,
-  /** The next text is the value's digits. */
+  /** The next string is the value's digits. */
   bigint: 4,
-  /** The next text is the value. */
+  /** The next string is the value. */
   text: 5,
   /** Like `text`, but the value is also stored in the table. The number is its index. */
   newText: 6,

@@ -1,5 +1,5 @@
 import type { ArchiveOptions } from "../archive/archive_options.ts";
-import { ChangedPages } from "../archive/write/changed_pages.ts";
+import { UnarchivedPages } from "../archive/write/unarchived_pages.ts";
 import { bufferLimits } from "../base/resources/buffer_limits.ts";
 import type { MemoryShares } from "../base/resources/memory_budget.ts";
 import { NodeError } from "../base/errors.ts";
@@ -29,7 +29,7 @@ export interface GroupFiles {
   readonly hardState: HardStateFile;
   readonly store: PageStore;
   /** The pages that have not been archived yet. Omitted if there is no archive. */
-  readonly changed?: ChangedPages | undefined;
+  readonly changed?: UnarchivedPages | undefined;
 }
 
 interface GroupFilesOptions {
@@ -120,7 +120,7 @@ async function readLog(
   const publishedIndex = newestPublished(checkpoints, catalog);
   const { base } = hardState;
   const beginning = base === undefined ? EMPTY_MEMBERSHIP : decodeMembership(base.membership);
-  const changed = archive === undefined ? undefined : new ChangedPages();
+  const changed = archive === undefined ? undefined : new UnarchivedPages();
   let store = new PageStore(checkpoints, catalog, groupId, changed);
   let membership = beginning;
   const { log, recovery, restarted } = await Log.open(disk, {

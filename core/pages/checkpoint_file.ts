@@ -85,7 +85,7 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
     await file.sync();
     await sums.writer.finish();
   } catch (error) {
-    if (isDiskFull(error)) giveBack(file, copy, sums);
+    if (isDiskFull(error)) releaseSpace(file, copy, sums);
     throw error;
   } finally {
     sums.close();
@@ -98,7 +98,11 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
  * Releases the disk space that an incomplete copy used. The space is needed for the Raft log and for writes
  * that shrink a database.
  */
-function giveBack(file: DiskFile | undefined, { record, pageSize }: CheckpointCopy, sums: SumsCopy): void {
+function releaseSpace(
+  file: DiskFile | undefined,
+  { record, pageSize }: CheckpointCopy,
+  sums: SumsCopy,
+): void {
   const size = (record?.pageCount ?? 0) * pageSize;
   if (file !== undefined && file.size() > size) file.truncate(size);
   sums.writer.discard();
@@ -151,7 +155,7 @@ class PageCopy {
     const { pageSize, pageCount, versionOf } = this.#copy;
     for (let pageNumber = 1; pageNumber <= pageCount;) {
       const version = versionOf(pageNumber);
-      if (version === undefined) this.#leave(pageNumber++);
+      if (version === undefined) this.#keepOrZero(pageNumber++);
       else pageNumber += this.#copyExtent(pageNumber, version);
       if (this.#unsyncedBytes < LIMITS.unsyncedBytesMax) continue;
       this.#unsyncedBytes = 0;
@@ -182,7 +186,7 @@ class PageCopy {
   }
 
   /** Handles a page that has no version in the log. An existing page is kept, and a new one is filled with zeros. */
-  #leave(pageNumber: PageNumber): void {
+  #keepOrZero(pageNumber: PageNumber): void {
     if (pageNumber <= this.#keepPageCount) return this.#sums.writer.add(this.#keptSum(pageNumber));
     this.#write(pageNumber, this.#zeros);
     this.#sums.writer.add(this.#zeroSum);

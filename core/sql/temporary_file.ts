@@ -49,7 +49,7 @@ export class TemporarySpace {
     return true;
   }
 
-  giveBack(bytes: number): void {
+  release(bytes: number): void {
     this.#bytes -= bytes;
   }
 }
@@ -139,7 +139,7 @@ export class TemporaryFile implements EngineFile {
   truncate(size: number): void {
     this.#size = Math.min(size, this.#size);
     for (const chunk of this.#chunks.splice(Math.ceil(this.#size / CHUNK_BYTES))) {
-      if (chunk !== undefined) this.#space.giveBack(CHUNK_BYTES);
+      if (chunk !== undefined) this.#space.release(CHUNK_BYTES);
     }
     if (this.#spilled === undefined || this.#chunks.includes(undefined)) return;
     this.#space.spill!.close(this.#spilled);

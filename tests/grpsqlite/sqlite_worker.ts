@@ -9,7 +9,7 @@ import { GrpcError } from "../../net/protocols/grpsqlite/grpc_status.ts";
 import { CALLS_V1, SERVICE_V1 } from "../../net/protocols/grpsqlite/messages_v1.ts";
 import { CALLS_V2, SERVICE_V2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
 import { type CallTable, decodeMessage, encodeMessage } from "../../net/protocols/grpsqlite/protobuf.ts";
-import type { Ask } from "./vfs_base.ts";
+import type { SendCall } from "./vfs_base.ts";
 import { VfsV1 } from "./vfs_v1.ts";
 import { VfsV2 } from "./vfs_v2.ts";
 
@@ -49,7 +49,7 @@ let api: ReturnType<typeof sqlite.Factory>;
 let vfs: VfsV1 | VfsV2;
 let database = 0;
 
-function asker<T extends CallTable>(shared: SharedArrayBuffer, service: string, table: T): Ask<T> {
+function asker<T extends CallTable>(shared: SharedArrayBuffer, service: string, table: T): SendCall<T> {
   const head = new Int32Array(shared, 0, 3);
   return (name, request) => {
     Atomics.store(head, 0, 0);

@@ -7,7 +7,7 @@ import type { CallTable, MessageOf } from "../../net/protocols/grpsqlite/protobu
  * Makes a call and blocks until the response arrives.
  * @throws GrpcError
  */
-export type Ask<T extends CallTable> = <C extends keyof T & string>(
+export type SendCall<T extends CallTable> = <C extends keyof T & string>(
   name: C,
   request: Partial<MessageOf<T[C]["request"]>>,
 ) => MessageOf<T[C]["response"]>;

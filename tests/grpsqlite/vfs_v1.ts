@@ -1,12 +1,12 @@
 import { GrpcError, GrpcStatus } from "../../net/protocols/grpsqlite/grpc_status.ts";
 import type { CALLS_V1, FileV1, ResponseV1 } from "../../net/protocols/grpsqlite/messages_v1.ts";
 import {
-  type Ask,
   Code,
   FileControl,
   type Module,
   OPEN_MAIN,
   OPEN_READ_ONLY,
+  type SendCall,
   VfsBase,
   type VfsParts,
 } from "./vfs_base.ts";
@@ -20,7 +20,7 @@ const CHARACTERISTICS = 0x1 | 0x1000 | 0x200 | 0x400 | 0x4000;
  * it sends the checksum of the cached copy.
  */
 export class VfsV1 extends VfsBase {
-  readonly #ask: Ask<typeof CALLS_V1>;
+  readonly #ask: SendCall<typeof CALLS_V1>;
   readonly #module: Module;
   readonly #capabilities: ResponseV1<"GetCapabilities">;
   /** The names under which files were opened, keyed by SQLite's file pointer. */
@@ -33,7 +33,7 @@ export class VfsV1 extends VfsBase {
   #firstPage: Uint8Array | undefined;
   #batch: { offset: number; data: Uint8Array; checksum: bigint }[] | undefined;
 
-  constructor(parts: VfsParts, ask: Ask<typeof CALLS_V1>, token: string) {
+  constructor(parts: VfsParts, ask: SendCall<typeof CALLS_V1>, token: string) {
     super(parts);
     this.#module = parts.module;
     this.#ask = ask;

@@ -1,11 +1,11 @@
 import { GrpcError, GrpcStatus } from "../../net/protocols/grpsqlite/grpc_status.ts";
 import type { CALLS_V2, ResponseV2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
 import {
-  type Ask,
   Code,
   FileControl,
   OPEN_MAIN,
   OPEN_READ_ONLY,
+  type SendCall,
   VfsBase,
   type VfsParts,
 } from "./vfs_base.ts";
@@ -34,13 +34,13 @@ interface Main {
  * one Commit. All files except the database stay in memory.
  */
 export class VfsV2 extends VfsBase {
-  readonly #ask: Ask<typeof CALLS_V2>;
+  readonly #ask: SendCall<typeof CALLS_V2>;
   readonly #token: string;
   /** Keyed by SQLite's file pointer. */
   readonly #databases = new Map<number, Main>();
   readonly #others = new Map<number, Uint8Array>();
 
-  constructor(parts: VfsParts, ask: Ask<typeof CALLS_V2>, token: string) {
+  constructor(parts: VfsParts, ask: SendCall<typeof CALLS_V2>, token: string) {
     super(parts);
     this.#ask = ask;
     this.#token = token;

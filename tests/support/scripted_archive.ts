@@ -13,7 +13,7 @@ import { LtxWriter } from "../../core/archive/ltx/writer.ts";
 import { fileName, ownerName, parseFileName, progressName } from "../../core/archive/names.ts";
 import { clusterHashOf } from "../../core/archive/owners.ts";
 import { decodeProgress, noProgress, type Progress } from "../../core/archive/progress.ts";
-import { ChangedPages } from "../../core/archive/write/changed_pages.ts";
+import { UnarchivedPages } from "../../core/archive/write/unarchived_pages.ts";
 import type { View } from "../../core/pages/database.ts";
 import { fileShapeOf } from "../../core/pages/file_shape.ts";
 import { CallScript, ScriptedStore } from "./call_script.ts";
@@ -145,7 +145,7 @@ export class ScriptedArchive extends EntryStore {
   /** Whether a node runs in any other site. */
   isSiteInUse: boolean | undefined;
 
-  constructor(readonly changed = new ChangedPages()) {
+  constructor(readonly changed = new UnarchivedPages()) {
     super(changed);
   }
 

@@ -81,7 +81,7 @@ interface Watched {
   readonly renewals: number;
 }
 
-export class Admission {
+export class ArchiveAdmission {
   readonly #deps: AdmissionDeps;
   /** The note of a writer that may still be running. */
   #watched: Watched | undefined;

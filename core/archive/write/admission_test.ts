@@ -10,7 +10,7 @@ import {
 } from "../../../tests/support/scripted_archive.ts";
 import { progressName } from "../names.ts";
 import { noProgress } from "../progress.ts";
-import { Admission, ArchiveInUse } from "./admission.ts";
+import { ArchiveAdmission, ArchiveInUse } from "./admission.ts";
 
 const UNKNOWN = { nodeId: 2, site: siteOf("unknown") };
 const mark = (index: number, hash = 1_000 + index) => ({ index, epoch: 0, hash });
@@ -20,7 +20,7 @@ function start(ownerId = CLUSTER_ID) {
   const node = new ScriptedArchive();
   for (const name of "abcde") node.create(name);
   node.objects.setOwner(1, ownerId);
-  const admission = new Admission(node.deps);
+  const admission = new ArchiveAdmission(node.deps);
   const admit = () =>
     admission.admit().then(({ wasAbandoned }) => wasAbandoned ? "abandoned" : "admitted", (error) => {
       if (!(error instanceof ArchiveInUse)) throw error;
@@ -35,7 +35,7 @@ function start(ownerId = CLUSTER_ID) {
   return { node, script: node.script, objects: node.objects, admission, admit, note };
 }
 
-Deno.test("Admission resumes from the part of the progress that this history shares", async () => {
+Deno.test("ArchiveAdmission resumes from the part of the progress that this history shares", async () => {
   for (
     const [change, notedIndex, index] of [
       [{ reach: mark(5), complete: mark(4) }, undefined, 4],
@@ -66,13 +66,13 @@ Deno.test("Admission resumes from the part of the progress that this history sha
   }
 });
 
-Deno.test("Admission catches up with its cluster before it judges a mark", async () => {
+Deno.test("ArchiveAdmission catches up with its cluster before it judges a mark", async () => {
   const { node, script, admission } = start();
   script.before("catchUp 6", () => node.create("late"));
   strictEqual(await admission.judge(mark(6)), "own");
 });
 
-Deno.test("Admission ignores the progress of another cluster or of an earlier owner note", async () => {
+Deno.test("ArchiveAdmission ignores the progress of another cluster or of an earlier owner note", async () => {
   const former = start(FORMER_ID);
   former.objects.setProgress(1, { clusterId: FORMER_ID, index: 99 });
   const { owner, progress } = await former.admission.admit();
@@ -88,7 +88,7 @@ Deno.test("Admission ignores the progress of another cluster or of an earlier ow
   strictEqual(await admit(), "conflict");
 });
 
-Deno.test("Admission keeps a conflict until there is a new owner note, even in an emptied archive", async () => {
+Deno.test("ArchiveAdmission keeps a conflict until there is a new owner note, even in an emptied archive", async () => {
   const { objects, admit } = start();
   objects.setOwner(2, LATER_ID);
   strictEqual(await admit(), "conflict");
@@ -102,7 +102,7 @@ Deno.test("Admission keeps a conflict until there is a new owner note, even in a
   strictEqual(other.node.memory.conflict, undefined);
 });
 
-Deno.test("Admission lists the notes again if the last one was just replaced", async () => {
+Deno.test("ArchiveAdmission lists the notes again if the last one was just replaced", async () => {
   const { script, objects, admission, admit } = start();
   const replace = (number: number) =>
     script.before("get _walraft/progress/", () => {
@@ -118,7 +118,7 @@ Deno.test("Admission lists the notes again if the last one was just replaced", a
   strictEqual(await admit(), "waiting");
 });
 
-Deno.test("Admission decides by the last writer's site and the age of its note", async () => {
+Deno.test("ArchiveAdmission decides by the last writer's site and the age of its note", async () => {
   const expiredMs = 15 * RENEWAL_MS;
   for (
     const [ownerId, change, isInUse, ageMs, outcome] of [
@@ -144,10 +144,10 @@ Deno.test("Admission decides by the last writer's site and the age of its note",
   const { node, objects, admit } = start();
   objects.setOwner(2, CLUSTER_ID, { reach: mark(3), writer: UNKNOWN, timeMs: node.clock.wallMs() });
   strictEqual(await admit(), "waiting");
-  strictEqual((await new Admission({ ...node.deps, sites: undefined }).admit()).wasAbandoned, false);
+  strictEqual((await new ArchiveAdmission({ ...node.deps, sites: undefined }).admit()).wasAbandoned, false);
 });
 
-Deno.test("Admission waits three periods from an unknown writer's last renewal", async () => {
+Deno.test("ArchiveAdmission waits three periods from an unknown writer's last renewal", async () => {
   const { node, admit, note } = start();
   for (const number of [1, 2]) {
     note(number);
@@ -161,7 +161,7 @@ Deno.test("Admission waits three periods from an unknown writer's last renewal",
   strictEqual(await admit(), "admitted");
 });
 
-Deno.test("Admission reports a writer that renews twice or releases during the wait, until it is a peer", async () => {
+Deno.test("ArchiveAdmission reports a writer that renews twice or releases during the wait, until it is a peer", async () => {
   for (const changes of [[{}, {}, {}], [{}, { isReleased: true }]]) {
     const { node, objects, admit, note } = start();
     for (const [at, change] of changes.entries()) {

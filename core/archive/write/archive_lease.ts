@@ -9,11 +9,11 @@ import type { LtxHeader } from "../ltx/header.ts";
 import { progressName } from "../names.ts";
 import { clusterHashOf, type Owner, readOwner } from "../owners.ts";
 import { encodeProgress, listProgressNotes, type Progress, type ProgressNote } from "../progress.ts";
-import { type Admission, type AdmissionDeps, type Admitted, foreignChanges } from "./admission.ts";
+import { type AdmissionDeps, type Admitted, type ArchiveAdmission, foreignChanges } from "./admission.ts";
 import { findNewest } from "./newest_file.ts";
 
 interface ArchiveLeaseDeps extends AdmissionDeps {
-  readonly admission: Admission;
+  readonly admission: ArchiveAdmission;
 }
 
 /** The part of a progress note that the lease holder supplies. */

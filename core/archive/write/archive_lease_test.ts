@@ -9,7 +9,7 @@ import {
   STAMP,
 } from "../../../tests/support/scripted_archive.ts";
 import { progressName } from "../names.ts";
-import { Admission } from "./admission.ts";
+import { ArchiveAdmission } from "./admission.ts";
 import { ArchiveLease } from "./archive_lease.ts";
 
 const FAILED = { code: "archive_failed" };
@@ -21,7 +21,7 @@ function start() {
   const node = new ScriptedArchive();
   node.termStarts.push(4);
   for (const name of "abcde") node.create(name);
-  const take = () => ArchiveLease.take({ ...node.deps, admission: new Admission(node.deps) });
+  const take = () => ArchiveLease.take({ ...node.deps, admission: new ArchiveAdmission(node.deps) });
   return { node, script: node.script, objects: node.objects, history: node.memory.history, take };
 }
 

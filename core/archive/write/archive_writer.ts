@@ -16,7 +16,7 @@ import { foreignFiles, type IsForeign } from "../history/foreign_files.ts";
 import { clusterHashOf } from "../owners.ts";
 import type { Loss } from "../progress.ts";
 import { Backlog } from "./backlog.ts";
-import type { ChangedPages } from "./changed_pages.ts";
+import type { UnarchivedPages } from "./unarchived_pages.ts";
 import type { ArchiveLease, Work } from "./archive_lease.ts";
 import { DatabaseArchive } from "./database_archive.ts";
 import { LastStates } from "./last_states.ts";
@@ -29,7 +29,7 @@ export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store"
   readonly clusterId: string;
   readonly memory: ArchiveMemory;
   readonly pages: PageStore;
-  readonly changed: ChangedPages;
+  readonly changed: UnarchivedPages;
   readonly pool: ArchiveExecutors;
   readonly disk: Disk;
   readonly newPath: () => string;

@@ -3,7 +3,7 @@ import type { ArchiveStatus } from "../../service/cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
-import { Admission, type AdmissionDeps, ArchiveInUse } from "./admission.ts";
+import { type AdmissionDeps, ArchiveAdmission, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
 import { Backoff } from "./backoff.ts";
 import { ArchiveLease } from "./archive_lease.ts";
@@ -28,7 +28,7 @@ const LOCKED_OUT_PERIODS = 1 / 4;
  */
 export class Archiver {
   readonly #deps: Omit<ArchiveWriterDeps, "lease"> & AdmissionDeps;
-  readonly #admission: Admission;
+  readonly #admission: ArchiveAdmission;
   /** The store, wrapped to count requests. */
   readonly requests: RequestBudget;
   #writer: ArchiveWriter | undefined;
@@ -53,7 +53,7 @@ export class Archiver {
     const periods = archive.periods ?? PERIODS;
     const uploadsMax = archive.uploadsMax ?? LIMITS.archiveUploadsMax;
     this.#deps = { ...deps, ...archive, uploadsMax, periods, leaseRenewalMs: periods.leaseRenewalMs, store };
-    this.#admission = new Admission(this.#deps);
+    this.#admission = new ArchiveAdmission(this.#deps);
     const wallMs = deps.clock.wallMs();
     this.completeMs = deps.clock.nowMs() - Math.max(0, wallMs - (deps.memory.behindSinceMs ?? wallMs));
     deps.changed.onGone = (database) => this.#writer?.onGone(database);

@@ -3,11 +3,11 @@ import type { Clock } from "../../base/ports.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { Backoff } from "./backoff.ts";
-import type { ChangedPages } from "./changed_pages.ts";
+import type { UnarchivedPages } from "./unarchived_pages.ts";
 
 interface BacklogDeps {
   readonly pages: Pick<PageStore, "publishedIndex" | "visible" | "times">;
-  readonly changed: Pick<ChangedPages, "drops">;
+  readonly changed: Pick<UnarchivedPages, "drops">;
   readonly clock: Clock;
   readonly everyMs: Milliseconds;
   readonly requestsPerSecond: number;

@@ -13,7 +13,7 @@ import { assertNextFiles, assertNextState } from "../invariants.ts";
 import { type LtxHeader, type Stamp, stateIdOf } from "../ltx/header.ts";
 import { type ArchiveFile, fileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo, ObjectStore } from "../object_store.ts";
-import type { ChangedPages, Drop } from "./changed_pages.ts";
+import type { Drop, UnarchivedPages } from "./unarchived_pages.ts";
 import type { ArchiveLease, Standing } from "./archive_lease.ts";
 import { type FileChunks, makeFile } from "./file_chunks.ts";
 import { MergeWindows, wholeSet } from "./merge_windows.ts";
@@ -26,7 +26,7 @@ interface DatabaseArchiveDeps {
   readonly history: Pick<OwnHistory, "markAt">;
   readonly pages: Pick<PageStore, "publishedIndex" | "times" | "find">;
   readonly pool: Pick<ArchiveExecutors, "pages">;
-  readonly changed: ChangedPages;
+  readonly changed: UnarchivedPages;
   readonly clock: Clock;
   readonly clusterHash: number;
   readonly windowsMs: readonly Milliseconds[];

@@ -36,7 +36,7 @@ interface WriterPoolDeps {
 type Results = WriteResults | TransactionResults;
 
 /** The location of a database's writer session, and its position in the feed. */
-interface Session {
+interface WriterLocation {
   readonly slot: ExecutorSlot;
   readonly cursor: FeedCursor;
   /**
@@ -73,9 +73,9 @@ export class WriterPool {
   readonly #deps: WriterPoolDeps;
   readonly #slots: ExecutorSlots;
   readonly #costs: QueryCosts;
-  readonly #sessions = new Map<Database, Session>();
+  readonly #sessions = new Map<Database, WriterLocation>();
   /** The sessions that were opened while their database was staged. */
-  readonly #staged = new Map<Database, Session>();
+  readonly #staged = new Map<Database, WriterLocation>();
   /** The waiting jobs, at most one per database. */
   readonly #waiting = new Map<Database, WriterJob>();
   /** The executors that received fast batches during the current `dispatch`, and how many. */
@@ -329,7 +329,7 @@ export class WriterPool {
     if (job.isStopped && slot.runs(jobId)) slot.cancelJob(jobId);
   }
 
-  #newSession(slot: ExecutorSlot, { database, schemaCookie }: WriterJob): Session {
+  #newSession(slot: ExecutorSlot, { database, schemaCookie }: WriterJob): WriterLocation {
     const { local } = this.#deps;
     const isLocal = slot === local?.slot;
     if (isLocal) {
@@ -359,7 +359,7 @@ export class WriterPool {
   onClosed(slot: ExecutorSlot, jobId: number): void {
     const job = this.#ended(slot, jobId);
     if (job === undefined || !this.#isCurrent(slot, job)) return;
-    this.#leave(job.database, slot);
+    this.#forgetSession(job.database, slot);
     this.#waiting.set(job.database, job);
     if (slot === this.#deps.local?.slot) this.#startAll([job]);
   }
@@ -369,7 +369,7 @@ export class WriterPool {
     for (const database of slot.writers) {
       if (!evicted.some(({ groupId, id }) => id === database.id && groupId === database.groupId)) continue;
       // Work that was already sent may have opened a newer session. If not, it comes back as `writer_closed`.
-      if (!isWriting(slot, database)) this.#leave(database, slot);
+      if (!isWriting(slot, database)) this.#forgetSession(database, slot);
     }
   }
 
@@ -402,7 +402,7 @@ export class WriterPool {
     this.#report(database, results);
     this.#killCounts.delete(database);
     if (job.schemaCookie === undefined) local?.transactions.resetStreak(database);
-    if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
+    if (diedAt !== undefined || isSessionLost) this.#forgetSession(database, slot);
     if (results.parts !== undefined) this.#holdParts(slot, job);
     if (slot === local?.slot) {
       this.inlineCount += requests.length - unfinished.length;
@@ -435,13 +435,13 @@ export class WriterPool {
       this.#killCounts.delete(job.database);
     }
     if (results.parts !== undefined) this.#holdParts(slot, job);
-    if (results.died) this.#leave(job.database, slot);
+    if (results.died) this.#forgetSession(job.database, slot);
     job.settle(results);
   }
 
   /** Sends a step that could not finish on the main thread to an executor. */
   #handOver(local: LocalExecutor, job: WriterJob): void {
-    this.#leave(job.database, local.slot);
+    this.#forgetSession(job.database, local.slot);
     local.sendAway(job.database);
     job.isHandedOver = true;
     job.schemaCookie = undefined;
@@ -469,12 +469,12 @@ export class WriterPool {
     for (const job of slot.jobs) {
       if (job.kind === "writer" && job.database === database) slot.cancelJob(job.jobId);
     }
-    this.#leave(database, slot);
+    this.#forgetSession(database, slot);
     const { groupId, id: databaseId } = database;
     slot.post({ kind: "close", groupId, databaseId, session: "writer" });
   }
 
-  #leave(database: Database, slot: ExecutorSlot): void {
+  #forgetSession(database: Database, slot: ExecutorSlot): void {
     if (this.#sessions.get(database)?.slot !== slot) return;
     this.#sessions.delete(database);
     slot.writers.delete(database);

@@ -24,7 +24,7 @@ const SMALL_SESSION_BYTES = 160 * 1024;
 const FEW_SESSIONS = 32;
 
 /** How to open a session. */
-export interface Admission {
+export interface SessionPlacement {
   readonly pool: InstancePool;
   readonly schemas: ParsedSchemas | undefined;
   /** Whether the session is closed as soon as another is used. */
@@ -92,7 +92,7 @@ export class OpenSessions {
    * only if its database returns soon. Most others would be saved and then closed without another use.
    * @param key identifies the database and the kind of session
    */
-  admit(key: string): Admission {
+  admit(key: string): SessionPlacement {
     this.#closeTransient();
     const [pool, schemas, keys] = [this.#pool, this.#schemas, this.#recentKeys];
     const { isFull } = this;
@@ -108,7 +108,7 @@ export class OpenSessions {
   }
 
   /** Adds a session that was just opened. This may close any other session. */
-  add(session: OpenSession, { isTransient }: Admission): void {
+  add(session: OpenSession, { isTransient }: SessionPlacement): void {
     if (isTransient) this.#transient.add(session);
     this.use(session);
   }

@@ -28,7 +28,7 @@ interface BranchMakerDeps
 }
 
 /** A branch that has been proposed but is not yet visible under its name. */
-interface Making {
+interface PendingBranch {
   readonly key: string;
   readonly term: number;
   readonly answer: Promise<RestoreAsOfResponse>;
@@ -54,7 +54,7 @@ const ASK_MS_MAX = 250;
 export class BranchMaker {
   readonly #deps: BranchMakerDeps;
   /** Keyed by branch name. */
-  readonly #making = new Map<string, Making>();
+  readonly #pending = new Map<string, PendingBranch>();
   readonly #templates: CleanTemplates;
   #isStopped = false;
 
@@ -85,20 +85,20 @@ export class BranchMaker {
       if (existing.branchedWith?.key !== key) throw nameTaken(request);
       return this.#respond(existing);
     }
-    const making = this.#making.get(name);
-    if (making?.term === term) {
-      if (making.key !== key) throw nameTaken(request);
-      return await making.answer;
+    const pending = this.#pending.get(name);
+    if (pending?.term === term) {
+      if (pending.key !== key) throw nameTaken(request);
+      return await pending.answer;
     }
     if (isTemplate) featureGate.requireSupportOnAllNodes(failureOf(request));
     if (!featureGate.areReadByAll) return null;
     this.#requireFreeSpace(request);
     const answer = this.#run(request, key, term, deadlineMs);
-    this.#making.set(name, { key, term, answer });
+    this.#pending.set(name, { key, term, answer });
     try {
       return await answer;
     } finally {
-      if (this.#making.get(name)?.answer === answer) this.#making.delete(name);
+      if (this.#pending.get(name)?.answer === answer) this.#pending.delete(name);
     }
   }
 
@@ -250,7 +250,7 @@ export class BranchMaker {
   }
 
   #requireFreeSpace(request: BranchRequest): void {
-    const { size } = this.#making;
+    const { size } = this.#pending;
     if (size < LIMITS.branchesAtOnceMax) return;
     throw new NodeError(
       "queue_full",

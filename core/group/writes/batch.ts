@@ -112,11 +112,11 @@ export class Batch implements WriteLockHolder {
    */
   #onFailed(error: NodeError | ExecutorLost): void {
     const isOneTooLarge = this.#hasSpilled || error instanceof SpillQuotaError;
-    if (isOneTooLarge && this.#writes.length > 1) this.#leave(this.#writes, true);
+    if (isOneTooLarge && this.#writes.length > 1) this.#releaseLock(this.#writes, true);
     else if (error instanceof NodeError) this.#fail(error);
     else if (error.isCulprit && this.#writes.length === 1) {
       this.#fail(engineLost("Write stopped: the executor"));
-    } else this.#leave(this.#writes, error.isCulprit);
+    } else this.#releaseLock(this.#writes, error.isCulprit);
   }
 
   /** Fails the request that crashed the SQLite instance and retries the others in a new session (promise 7). */
@@ -132,7 +132,7 @@ export class Batch implements WriteLockHolder {
           : engineLost("Write stopped: the SQLite instance"),
       );
     });
-    this.#leave(this.#writes.filter((_, i) => !isGuilty(i)));
+    this.#releaseLock(this.#writes.filter((_, i) => !isGuilty(i)));
   }
 
   get #sparePages(): number {
@@ -148,7 +148,7 @@ export class Batch implements WriteLockHolder {
       at = this.#writer.propose(this, results.bodies, this.#sparePages);
     } catch (error) {
       // Retry one by one so that small writes and writes that free space can succeed.
-      if (isDiskFull(error) && writes.length > 1) return this.#leave(writes, true);
+      if (isDiskFull(error) && writes.length > 1) return this.#releaseLock(writes, true);
       return this.#fail(error as NodeError);
     }
     const outcomes = unpackResponses(results.responses);
@@ -167,7 +167,7 @@ export class Batch implements WriteLockHolder {
         log.confirmed(at, deadlineMs).then((index) => settle({ index }), settle);
       }
     }
-    this.#leave(writes.filter((_, i) => unfinished.has(i)));
+    this.#releaseLock(writes.filter((_, i) => unfinished.has(i)));
   }
 
   /**
@@ -228,7 +228,7 @@ export class Batch implements WriteLockHolder {
    * Releases the write lock.
    * @param again writes that changed nothing and should be retried. Cancelled writes are left out.
    */
-  #leave(again: readonly PendingWrite[], oneByOne = false): void {
+  #releaseLock(again: readonly PendingWrite[], oneByOne = false): void {
     for (const write of again) {
       if (this.#cancelled.has(write)) write.reject(cancelledByOthers("Write stopped"));
     }
@@ -248,7 +248,7 @@ export class Batch implements WriteLockHolder {
     this.#isLost = true;
     this.#writer.deps.pool.closeWriter(this.#writer.database);
     for (const write of this.#writes.filter(isLate)) write.reject(noExecutor());
-    this.#leave(this.#writes.filter((write) => !isLate(write)));
+    this.#releaseLock(this.#writes.filter((write) => !isLate(write)));
   }
 
   /**

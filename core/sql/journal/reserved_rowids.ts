@@ -219,7 +219,7 @@ export class ReservedRowids {
   }
 
   #mayReplace(sql: string): boolean {
-    this.#schemaReplaces ??= this.#session.examineAgain(
+    this.#schemaReplaces ??= this.#session.examineCached(
       "SELECT sql FROM sqlite_schema WHERE sql LIKE '%REPLACE%'",
       [],
       (row) => REPLACE.test(new TextDecoder().decode(row.columnText(0))),

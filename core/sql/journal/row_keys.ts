@@ -78,12 +78,12 @@ export class RowKeys {
   };
 
   #describe(table: string): KeyedTable {
-    const [isClustered] = this.#session.examineAgain(
+    const [isClustered] = this.#session.examineCached(
       "SELECT wr FROM pragma_table_list(?)",
       [table],
       (row) => row.columnInteger(0) === 1,
     );
-    const keys = this.#session.examineAgain(UNIQUE_KEYS, [table], (row) => ({
+    const keys = this.#session.examineCached(UNIQUE_KEYS, [table], (row) => ({
       name: UTF8.decode(row.columnText(0)),
       parts: JSON.parse(UTF8.decode(row.columnText(1))),
     }));

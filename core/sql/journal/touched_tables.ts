@@ -213,7 +213,7 @@ export class TouchedTables {
 
   #loadSchema(): Schema {
     if (this.#schema !== undefined) return this.#schema;
-    const rows = this.#session.examineAgain(
+    const rows = this.#session.examineCached(
       "SELECT iif(type = 'view', -1, rootpage), tbl_name FROM sqlite_schema WHERE type <> 'trigger'",
       [],
       (row) => [Number(row.columnInteger(0)), UTF8.decode(row.columnText(1))] as const,

@@ -43,7 +43,7 @@ export class SchemaPrograms {
   constructor(session: SqlSession) {
     this.#session = session;
     this.#programs = new Map(
-      session.examineAgain(
+      session.examineCached(
         "SELECT name, sql, type = 'trigger' FROM sqlite_schema WHERE type IN ('trigger', 'view')",
         [],
         (row) => {
@@ -103,6 +103,6 @@ export class SchemaPrograms {
   }
 
   #keyOf(table: string): string | undefined {
-    return this.#session.examineAgain(ROWID_ALIAS, [table], (row) => UTF8.decode(row.columnText(0)))[0];
+    return this.#session.examineCached(ROWID_ALIAS, [table], (row) => UTF8.decode(row.columnText(0)))[0];
   }
 }

@@ -20,7 +20,7 @@ import {
   type UserStatement,
 } from "./built_in/built_in.ts";
 import { requireAccess } from "./built_in/module_facts.ts";
-import { WriteFence } from "./built_in/write_fence.ts";
+import { JobFence } from "./built_in/job_fence.ts";
 import { CallCounts, type JobCount } from "./call_counts.ts";
 import { isUnexpected } from "../statistics/error_summary.ts";
 import { LoadedModules } from "./loaded_modules.ts";
@@ -79,7 +79,7 @@ export class Procedures {
   #deployed: SharedModule[] = [];
   /** Job metric increments from the open transaction. */
   readonly #uncommitted: (readonly [what: JobCount, amount: number])[] = [];
-  #fence = new WriteFence();
+  #fence = new JobFence();
 
   constructor(
     session: SqlSession,
@@ -136,7 +136,7 @@ export class Procedures {
 
   beginTransaction(): void {
     if (this.#uncommitted.length > 0) this.#uncommitted.length = 0;
-    this.#fence = new WriteFence();
+    this.#fence = new JobFence();
   }
 
   /**

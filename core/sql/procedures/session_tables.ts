@@ -57,7 +57,7 @@ export class SessionTables implements SystemTables {
 
   all(sql: string, ...values: readonly SqlParameter[]): OwnRow[] {
     try {
-      return this.#session.examineAgain(sql, values, toRow);
+      return this.#session.examineCached(sql, values, toRow);
     } catch (error) {
       if (isTableMissing(error)) return [];
       throw error;
@@ -69,7 +69,7 @@ export class SessionTables implements SystemTables {
     const { connection } = this.#session;
     const before = connection.totalChanges();
     try {
-      this.#session.examineAgain(sql, values, () => undefined);
+      this.#session.examineCached(sql, values, () => undefined);
     } catch (error) {
       if (!isTableMissing(error) || !/^(UPDATE|DELETE) /.test(sql)) throw error;
     }

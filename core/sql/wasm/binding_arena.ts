@@ -46,7 +46,7 @@ export class BindingArena {
   }
 
   /** Releases the unused end of the most recent reservation. */
-  giveBack(bytes: number): void {
+  releaseUnused(bytes: number): void {
     this.#used -= bytes;
   }
 

@@ -73,7 +73,7 @@ export class WasmStatement implements EngineStatement {
     }
     this.#holdArena();
     const bytes = writeText(module.HEAPU8, pointer, value, space);
-    this.#arena.giveBack(space - bytes - 1);
+    this.#arena.releaseUnused(space - bytes - 1);
     this.#check(module._sqlite3_bind_text(this.#pointer, index + 1, pointer, bytes, STATIC));
   }
 

@@ -47,7 +47,7 @@ function loggerOption({ logger }: orm.DrizzleConfig<Schema>): { logger?: orm.Log
 }
 
 /** Drizzle wraps the client's errors in its own, which would hide their digest from Next.js. */
-class Session extends SQLiteRemoteSession<Schema, Tables> {
+class DigestSession extends SQLiteRemoteSession<Schema, Tables> {
   override prepareQuery: SQLiteRemoteSession<Schema, Tables>["prepareQuery"] = (...args) => {
     const prepared = SQLiteRemoteSession.prototype.prepareQuery.apply(this, args);
     for (const method of ["run", "all", "get", "values"] as const) {
@@ -77,7 +77,7 @@ function relationalSchema(fullSchema: Schema): orm.RelationalSchemaConfig<Tables
 }
 
 /** The raw queries of Drizzle 0's proxy session return arrays, so this class converts them to objects. */
-class SessionV0 extends Session {
+class SessionV0 extends DigestSession {
   constructor(
     target: Target,
     dialect: core.SQLiteAsyncDialect,
@@ -148,12 +148,12 @@ export function setupV1(
   // Drizzle's own driver applies the `codecs` and `jit` options to the dialect.
   const dialect: unknown = Reflect.get(proxyDrizzle({} as never, { ...config, codecs } as never), "dialect");
   const options = { ...loggerOption(config), paramsInErrors };
-  const newSession = (target: Target): Session => {
+  const newSession = (target: Target): DigestSession => {
     const executor = (method: string) => (sql: string, params: SqlValue[], rowMode: ProxyQuery["rowMode"]) =>
       runOne(target, { sql, params, method, rowMode }, shapeV1);
     const batch = (queries: readonly ProxyQuery[]) => runBatch(target, queries, shapeV1);
     const executors = { run: executor("run"), all: executor("all"), get: executor("get"), batch };
-    return Reflect.construct(Session, [executors, dialect, relations, options]);
+    return Reflect.construct(DigestSession, [executors, dialect, relations, options]);
   };
   return { dialect, schema: relations, newSession };
 }

@@ -9,7 +9,7 @@ import { LIBRARY_VERSION } from "./library_version.ts";
 import type { ProcedureError } from "./procedure_error.ts";
 import type { Module, ModuleOptions } from "./procedure_types.ts";
 import { isInternal, onlyReads } from "./procedures.ts";
-import { type Ask, sessionDatabase } from "./session_database.ts";
+import { type RunStatement, sessionDatabase } from "./session_database.ts";
 
 /**
  * Takes a procedure name, its JSON input and its JSON caller. Returns `=` followed by the JSON result, or `!` followed by the
@@ -24,13 +24,18 @@ export type ModuleCall = (name: string, input: string, caller?: string) => strin
 export type MoreFacts = (options: ModuleOptions) => object;
 
 /** @param needsContract2 whether the module's code contains `currentUser` or `ProcedureError` */
-export function answering(module: Module, ask: Ask, more?: MoreFacts, needsContract2 = false): ModuleCall {
+export function answering(
+  module: Module,
+  runStatement: RunStatement,
+  more?: MoreFacts,
+  needsContract2 = false,
+): ModuleCall {
   const { procedures, options } = module ?? {};
   if (typeof procedures !== "object" || typeof options !== "object") {
     throw new TypeError("The file does not export a module; add export default procedures({ … })");
   }
   let currentCaller: string | undefined;
-  const db = { ...sessionDatabase(ask), [CALLER]: () => currentCaller };
+  const db = { ...sessionDatabase(runStatement), [CALLER]: () => currentCaller };
   return (name, input, caller) => {
     currentCaller = caller;
     try {

@@ -5,7 +5,7 @@ import type { SqlParameter, SqlParameters } from "../values/row_types.ts";
 import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 
 /** Runs a statement on the node. `values` is a JSON array or object, and the response is JSON. */
-export type Ask = (sql: string, values: string) => string;
+export type RunStatement = (sql: string, values: string) => string;
 
 interface Response {
   readonly error?: { readonly code: string; readonly message: string };
@@ -15,7 +15,7 @@ interface Response {
 }
 
 /** Creates a procedure's `db` object, which runs statements through the query function that the node provides. */
-export function sessionDatabase(ask: Ask): ProcedureDatabase {
+export function sessionDatabase(runStatement: RunStatement): ProcedureDatabase {
   const run = (text: ProcedureSql<object>, params?: SqlParameters): Response => {
     const { sql, params: values = [] } = typeof text === "string" ? { sql: text, params } : text;
     if (sql.includes("\0")) {
@@ -23,7 +23,7 @@ export function sessionDatabase(ask: Ask): ProcedureDatabase {
         "Cannot run the statement: its text contains a NUL character; pass such strings as parameters",
       );
     }
-    const response = JSON.parse(ask(sql, JSON.stringify(toParameters(values)))) as Response;
+    const response = JSON.parse(runStatement(sql, JSON.stringify(toParameters(values)))) as Response;
     if (response.error === undefined) return response;
     throw Object.assign(new Error(response.error.message), response.error);
   };

@@ -411,7 +411,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
 
   #unitOf(
     entries: readonly Entry<Statement>[],
-    way: Unit<Statement>["way"],
+    delivery: Unit<Statement>["delivery"],
     options: SendOptions,
   ): Unit<Statement> {
     const { database, lastWrite } = this.connection;
@@ -419,7 +419,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       database,
       lastWrite,
       entries,
-      way,
+      delivery,
       checksOrphans: this.#checksOrphans,
       defersForeignKeys: this.#rules.unit === "batch",
       carriesTotal: this.#rules.unit === "batch",

@@ -50,7 +50,7 @@ export interface Unit<Statement> {
   readonly database: Database;
   readonly entries: readonly Entry<Statement>[];
   readonly lastWrite: LastWrite;
-  readonly way: "alone" | "batch" | "stream";
+  readonly delivery: "alone" | "batch" | "stream";
   readonly checksOrphans: boolean;
   /** Whether child rows may precede their parents, as they do in dumps. */
   readonly defersForeignKeys: boolean;
@@ -73,7 +73,7 @@ export class ScriptSender<Statement extends ScriptStatement> {
   /** Runs and commits a complete transaction. */
   async commit(unit: Unit<Statement>): Promise<void> {
     const { send = (attempt) => attempt({}) } = this.#hooks;
-    const isAlone = unit.way === "alone";
+    const isAlone = unit.delivery === "alone";
     const response = await this.#exchange(unit, (requests, options) => {
       const attempt: Attempt = (checks, rewrite) =>
         sendWhole(unit, requests, { ...options, ...checks }, rewrite);
@@ -85,9 +85,9 @@ export class ScriptSender<Statement extends ScriptStatement> {
   /** Runs a transaction that the script rolls back, for the sake of its results, errors and counters. */
   async rollBack(unit: Unit<Statement>): Promise<void> {
     await this.#exchange(unit, async (requests, options) => {
-      const attempt = (way: "batch" | "stream"): Promise<ScriptResponse> =>
-        sendWhole({ ...unit, way, checksOrphans: false }, requests, { ...options, dryRun: true });
-      if (unit.way === "stream") return await attempt("stream");
+      const attempt = (delivery: "batch" | "stream"): Promise<ScriptResponse> =>
+        sendWhole({ ...unit, delivery, checksOrphans: false }, requests, { ...options, dryRun: true });
+      if (unit.delivery === "stream") return await attempt("stream");
       try {
         return await attempt("batch");
       } catch (error) {
@@ -135,7 +135,7 @@ export class ScriptSender<Statement extends ScriptStatement> {
     // A script may restore the default timeout at its end, so the longest setting applies.
     const timeoutMs = requests.reduce((longest, each) => Math.max(longest, each.timeoutMs ?? 0), 0);
     const options = { ...unit.options, ...(timeoutMs > 0 && { timeoutMs }) };
-    const readsTotal = unit.carriesTotal && unit.way === "batch" && first !== undefined &&
+    const readsTotal = unit.carriesTotal && unit.delivery === "batch" && first !== undefined &&
       entries.length < LIMITS.statementsPerBatchMax;
     const extra = readsTotal ? [{ sql: READ_TOTAL, foreignKeys: requests.at(-1)!.foreignKeys }] : [];
     const rewritten =
@@ -170,16 +170,16 @@ export class ScriptSender<Statement extends ScriptStatement> {
 }
 
 async function sendWhole(
-  { database, way, checksOrphans, view }: Unit<unknown>,
+  { database, delivery, checksOrphans, view }: Unit<unknown>,
   requests: readonly Request[],
   options: SendOptions,
   rewrite: (sql: string) => string = (sql) => sql,
 ): Promise<ScriptResponse> {
   const first = requests[0]!;
-  if (way === "alone") {
+  if (delivery === "alone") {
     return await sendAlone(database, { ...first, sql: rewrite(first.sql) }, { ...options, ...view });
   }
-  if (way === "batch") return await sendBatch(database, requests, checksOrphans, options);
+  if (delivery === "batch") return await sendBatch(database, requests, checksOrphans, options);
   const stream = new ServerTransaction(database, checksOrphans);
   try {
     await stream.beginFor(requests, options);

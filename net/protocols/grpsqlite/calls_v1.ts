@@ -4,7 +4,7 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { TemporaryFile, TemporarySpace } from "../../../core/sql/temporary_file.ts";
 import type { Access } from "../../server/access/access.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";
-import { Client, type ClientDeps, databaseOf } from "./client.ts";
+import { type ClientDeps, databaseOf, MountClient } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
@@ -30,7 +30,7 @@ interface PointInTime {
  * A client process. The v1 VFS tracks only one lease, one read timestamp and one cached copy of page 1,
  * regardless of how many files are open.
  */
-class Process extends Client {
+class Process extends MountClient {
   /**
    * The log index of the last read from each database. A file size request carries no index, so the server
    * uses the index stored here. A newly opened database has no entry until its first read.

@@ -4,7 +4,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { Access } from "../../server/access/access.ts";
 import { showCounter } from "./change_counter.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";
-import { Client, type ClientDeps, databaseOf } from "./client.ts";
+import { type ClientDeps, databaseOf, MountClient } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
@@ -23,10 +23,10 @@ const READ_AHEAD_BYTES_MAX = 1024 * 1024;
  * FAILED_PRECONDITION always means that the lease was lost.
  */
 export class CallsV2 implements Calls<typeof CALLS_V2> {
-  readonly clients: ClientTable<Client>;
+  readonly clients: ClientTable<MountClient>;
 
   constructor(deps: ClientDeps, access: Access) {
-    this.clients = new ClientTable(Client, deps, access);
+    this.clients = new ClientTable(MountClient, deps, access);
   }
 
   async Open({ clientToken, database: path, readonly }: RequestV2<"Open">, caller: Caller) {
@@ -97,7 +97,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
    * restores pages during a rollback. Any other write is based on stale data. If a commit times out but later
    * succeeds, the client's data becomes stale.
    */
-  async #requireUnchanged(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
+  async #requireUnchanged(client: MountClient, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {
       for (let at = 0; at < all.length; at += READ_BYTES_MAX) {
         const part = all.subarray(at, at + READ_BYTES_MAX);
@@ -112,7 +112,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   async #read(
-    client: Client,
+    client: MountClient,
     { database, lease }: LeaseV2,
     at: LogIndex | undefined,
     offset: number,

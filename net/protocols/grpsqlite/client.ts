@@ -17,7 +17,7 @@ export interface ClientDeps {
 const MOUNTS_MAX = 8;
 
 /** The mounts and read views that one client has open on this node. */
-export class Client {
+export class MountClient {
   usedMs: Milliseconds;
   readonly #from: string;
   readonly #principal: Principal;

@@ -39,7 +39,7 @@ type ExplainCall = (module: string, database: string) => string | undefined;
  * - `token`: any valid token
  * - `state`: the monitor role, or read permission on the named database
  * - `name`: the same as `state`, but permission to call the database's procedures is also enough
- * - `statement`: the access depends on the SQL statement, and `Client` checks it
+ * - `statement`: the access depends on the SQL statement, and `GrantedCaller` checks it
  * - a `Right`: that permission on the named database
  * - a `RoleNeed`: that role
  */
@@ -137,7 +137,7 @@ const PROPERTIES: Readonly<Record<PropertyName, true>> = { nodeId: true, cluster
  */
 const OVERRIDES: {
   readonly [K in keyof NodeService]?: NodeService[K] extends (...given: infer G) => infer A
-    ? (client: Client, ...given: G) => A
+    ? (client: GrantedCaller, ...given: G) => A
     : never;
 } = {
   changeIndex: (client, name) => client.knows(name) ? client.node.changeIndex(name) : 0,
@@ -312,8 +312,11 @@ const OVERRIDES: {
 
 function requireMayKeepAs(principal: Principal, keepAs: string): void {
   if (may(principal, "schema", keepAs)) return;
-  const way = "choose a name that it may create, or restore with replace, which keeps no copy";
-  throw forbidden(`keep the current state as database ${keepAs}`, `schema permission on that name; ${way}`);
+  const remedy = "choose a name that it may create, or restore with replace, which keeps no copy";
+  throw forbidden(
+    `keep the current state as database ${keepAs}`,
+    `schema permission on that name; ${remedy}`,
+  );
 }
 
 /** Returns the node, restricted to one client's permissions. Every call from every protocol is authorized here. */
@@ -323,7 +326,7 @@ export function grantedNode(
   checkToken: CheckToken,
   explain?: ExplainCall,
 ): NodeService {
-  return new GrantedNode(new Client(node, principal, checkToken, explain)) as unknown as NodeService;
+  return new GrantedNode(new GrantedCaller(node, principal, checkToken, explain)) as unknown as NodeService;
 }
 
 /**
@@ -331,9 +334,9 @@ export function grantedNode(
  * the prototype. Instances must be cheap to create, because most serve only one short query.
  */
 class GrantedNode {
-  readonly #client: Client;
+  readonly #client: GrantedCaller;
 
-  constructor(client: Client) {
+  constructor(client: GrantedCaller) {
     this.#client = client;
   }
 
@@ -357,7 +360,7 @@ class GrantedNode {
   }
 }
 
-class Client {
+class GrantedCaller {
   readonly node: NodeService;
   readonly principal: Principal;
   readonly checkToken: CheckToken;
@@ -399,8 +402,10 @@ class Client {
   }
 
   #run(name: keyof NodeService, given: readonly unknown[]): unknown {
-    const way = OVERRIDES[name] as ((client: Client, ...given: readonly unknown[]) => unknown) | undefined;
-    if (way !== undefined) return way(this, ...given);
+    const override = OVERRIDES[name] as
+      | ((client: GrantedCaller, ...given: readonly unknown[]) => unknown)
+      | undefined;
+    if (override !== undefined) return override(this, ...given);
     return (this.node[name] as (...given: readonly unknown[]) => unknown)(...given);
   }
 

@@ -41,7 +41,7 @@ interface Signed<Request> {
 }
 
 /** What a serving process needs to know about a token in order to run inline queries for it. */
-export interface Admission extends Pick<Principal, "id" | "role" | "grants" | "expiresMs"> {
+export interface TokenAdmission extends Pick<Principal, "id" | "role" | "grants" | "expiresMs"> {
   /** The admission is void once the notice's `settings` counter differs from this. Undefined if it must not be reused. */
   readonly settings: number | undefined;
 }
@@ -64,7 +64,7 @@ export function commitTimeOf({ commitAgeMs }: Aged<object>, nowMs: Milliseconds)
 
 /** The methods of the main process. */
 export interface MainCalls extends RelayServer {
-  admit(given: { readonly token: string | undefined }): Promise<Admission>;
+  admit(given: { readonly token: string | undefined }): Promise<TokenAdmission>;
   /** Runs a query. If it may run inline, the response includes the approval. */
   query(
     given: Signed<QueryRequest>,

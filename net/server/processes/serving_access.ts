@@ -9,11 +9,11 @@ import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from ".
 import { ADMIN, may, type Principal } from "../../common/principal.ts";
 import { Access } from "../access/access.ts";
 import {
-  type Admission,
   commitTimeOf,
   type MainCalls,
   type ServingCalls,
   type ServingSettings,
+  type TokenAdmission,
 } from "./calls.ts";
 
 interface ServingAccessDeps extends Pick<ServingSettings, "clusterId" | "isOpen"> {
@@ -24,7 +24,7 @@ interface ServingAccessDeps extends Pick<ServingSettings, "clusterId" | "isOpen"
   readonly random: Random;
 }
 
-interface Admitted extends Admission {
+interface Admitted extends TokenAdmission {
   readonly token: string | undefined;
   readonly untilMs: Milliseconds;
 }

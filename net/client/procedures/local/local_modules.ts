@@ -52,7 +52,7 @@ export class LocalModules {
     this.#clock = clock;
     this.#sqlite = sqlite;
     for (const [name, module] of Object.entries(modules)) {
-      const call = answering(module, (sql, values) => this.#ask(sql, values), moreFacts);
+      const call = answering(module, (sql, values) => this.#runStatement(sql, values), moreFacts);
       const facts = this.#resultOf(`Module ${name}`, call("", ""));
       const described = parseStoredFacts(facts);
       this.#modules.set(name, { call, reads: described.reads, internal: internalOf(described) });
@@ -166,7 +166,7 @@ export class LocalModules {
     });
   }
 
-  #ask(sql: string, values: string): string {
+  #runStatement(sql: string, values: string): string {
     if (this.#running?.work.isRunning !== true) {
       throw new Error("Cannot use db after its procedure has ended; add a job for work that must run later");
     }

@@ -246,8 +246,11 @@ export class S3Store implements ObjectStore {
   }
 
   #send(verb: "read" | "write", name: string, request: Omit<S3Request, "key">): Promise<S3Response> {
-    const way = verb === "read" ? "from" : "to";
-    return this.#requests.send(`${verb} ${name} ${way} ${this.name}`, { ...request, key: this.#root + name });
+    const preposition = verb === "read" ? "from" : "to";
+    return this.#requests.send(`${verb} ${name} ${preposition} ${this.name}`, {
+      ...request,
+      key: this.#root + name,
+    });
   }
 }
 

@@ -11,13 +11,13 @@ import {
   type PagesBody,
 } from "../../pages/entry_body.ts";
 import { PageStore, type StoredCheckpoint } from "../../pages/page_store.ts";
-import { ChangedPages } from "./changed_pages.ts";
+import { UnarchivedPages } from "./unarchived_pages.ts";
 
 const PAGE_SIZE = 512;
 
 /** A simulated log that feeds a page store. By default, each entry is published immediately. */
 class Bench {
-  readonly changed = new ChangedPages();
+  readonly changed = new UnarchivedPages();
   readonly store: PageStore;
   readonly entries: Uint8Array[] = [];
   #index = 0;
@@ -51,7 +51,7 @@ class Bench {
   }
 }
 
-Deno.test("ChangedPages keeps tracking pages that change during an upload", () => {
+Deno.test("UnarchivedPages keeps tracking pages that change during an upload", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1, 2]);
@@ -68,7 +68,7 @@ Deno.test("ChangedPages keeps tracking pages that change during an upload", () =
   strictEqual(bench.changed.count, 0);
 });
 
-Deno.test("ChangedPages loses nothing after a failed upload", () => {
+Deno.test("UnarchivedPages loses nothing after a failed upload", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1]);
@@ -79,7 +79,7 @@ Deno.test("ChangedPages loses nothing after a failed upload", () => {
   deepStrictEqual(bench.since(id, first), [2, 3]);
 });
 
-Deno.test("ChangedPages on a follower with delayed reports forgets only pages that are certainly archived", () => {
+Deno.test("UnarchivedPages on a follower with delayed reports forgets only pages that are certainly archived", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const reported: number[] = [bench.pages(id, [1])];
@@ -95,7 +95,7 @@ Deno.test("ChangedPages on a follower with delayed reports forgets only pages th
   strictEqual(bench.since(id, reported[0]!), undefined, "forgotten changes are reported as unknown");
 });
 
-Deno.test("ChangedPages reports untracked changes as unknown", () => {
+Deno.test("UnarchivedPages reports untracked changes as unknown", () => {
   const bench = new Bench();
   const id = bench.create("a");
   bench.changed.archived(id, bench.pages(id, [1]));
@@ -106,7 +106,7 @@ Deno.test("ChangedPages reports untracked changes as unknown", () => {
   deepStrictEqual(bench.since(id, before), [3]);
 });
 
-Deno.test("ChangedPages tracks the smallest page count since the archived index", () => {
+Deno.test("UnarchivedPages tracks the smallest page count since the archived index", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1], 50);
@@ -118,7 +118,7 @@ Deno.test("ChangedPages tracks the smallest page count since the archived index"
   strictEqual(bench.changed.since(id, first)?.leastCount, 20);
 });
 
-Deno.test("ChangedPages is rebuilt from the log at startup, including checkpointed pages", () => {
+Deno.test("UnarchivedPages is rebuilt from the log at startup, including checkpointed pages", () => {
   const before = new Bench();
   const id = before.create("a");
   const first = before.pages(id, [1, 2]);
@@ -145,7 +145,7 @@ Deno.test("ChangedPages is rebuilt from the log at startup, including checkpoint
   deepStrictEqual(replay(first + 2, last - 1).since(id, last - 1), [6]);
 });
 
-Deno.test("ChangedPages records a drop unless another database takes the name", () => {
+Deno.test("UnarchivedPages records a drop unless another database takes the name", () => {
   const bench = new Bench();
   const old = bench.create("a");
   bench.changed.archived(old, bench.pages(old, [1]));
@@ -161,7 +161,7 @@ Deno.test("ChangedPages records a drop unless another database takes the name", 
   deepStrictEqual([bench.changed.drops.size, bench.changed.dropsFrom], [0, dropped]);
 });
 
-Deno.test("ChangedPages records the exact entry that frees a name when several are published together", () => {
+Deno.test("UnarchivedPages records the exact entry that frees a name when several are published together", () => {
   const bench = new Bench();
   const [a, b, c] = [bench.create("a"), bench.create("b"), bench.create("c")];
   const rollBack = (databaseId: number, name: string, keepAs: string): number =>
@@ -177,7 +177,7 @@ Deno.test("ChangedPages records the exact entry that frees a name when several a
   deepStrictEqual(freed, [["b", freedB], ["x", freedX], ["a", freedA]]);
 });
 
-Deno.test("ChangedPages does not use the last write's time for a later rename", () => {
+Deno.test("UnarchivedPages does not use the last write's time for a later rename", () => {
   const before = new Bench();
   const id = before.create("a");
   const written = before.pages(id, [1]);
@@ -190,7 +190,7 @@ Deno.test("ChangedPages does not use the last write's time for a later rename", 
   deepStrictEqual([written, renamed].map((index) => started.changed.timeOf(id, index)), [1, undefined]);
 });
 
-Deno.test("ChangedPages forgets exactly what an upload or a progress note covers", () => {
+Deno.test("UnarchivedPages forgets exactly what an upload or a progress note covers", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1]);
@@ -202,7 +202,7 @@ Deno.test("ChangedPages forgets exactly what an upload or a progress note covers
   deepStrictEqual([bench.since(id, second), bench.changed.count], [undefined, 0]);
 });
 
-Deno.test("ChangedPages tracks a transaction that fills a chunk of the feed", () => {
+Deno.test("UnarchivedPages tracks a transaction that fills a chunk of the feed", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1], 5_000);
@@ -218,8 +218,8 @@ Deno.test("ChangedPages tracks a transaction that fills a chunk of the feed", ()
   deepStrictEqual([changed.timeOf(id, last), changed.timeOf(id, last + 1)], [7, undefined]);
 });
 
-Deno.test("ChangedPages learns the smallest size from the log, and reports the drops that it forgets", () => {
-  const changed = new ChangedPages();
+Deno.test("UnarchivedPages learns the smallest size from the log, and reports the drops that it forgets", () => {
+  const changed = new UnarchivedPages();
   const frames = [{ pageNumber: 1, bytes: new Uint8Array(PAGE_SIZE) }];
   for (const [at, pageCount] of [3, 9].entries()) {
     const options = { databaseId: 1, pageSize: PAGE_SIZE, pageCount, entryBytesMax: 9_999, wallMs: 1 };

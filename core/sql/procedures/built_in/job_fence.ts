@@ -5,7 +5,7 @@ import type { NodeError } from "../../../base/errors.ts";
  * still mark the job as finished, because that call may be a harmless retry. However, the transaction fails
  * if it makes any other write, before or after that call. Each instance covers one transaction.
  */
-export class WriteFence {
+export class JobFence {
   #hasWritten = false;
   #error: NodeError | undefined;
 

@@ -17,7 +17,7 @@ interface Changes {
   leastCount: number;
 }
 
-interface Noted {
+interface TrackedDatabase {
   /** Changes after this index are tracked. */
   from: LogIndex;
   /** The changes up to `border`. Later changes are in `newer`. */
@@ -43,8 +43,8 @@ const nothing = (): Changes => ({ pages: new PageSet(), leastCount: Infinity });
  * pages, so any new leader can continue archiving, and log compaction never waits for the archive. Changes
  * made during an upload go into a separate set, which is kept when the upload finishes.
  */
-export class ChangedPages implements PageChanges {
-  readonly #databases = new Map<DatabaseId, Noted>();
+export class UnarchivedPages implements PageChanges {
+  readonly #databases = new Map<DatabaseId, TrackedDatabase>();
   /** The latest drop of each name. */
   readonly drops = new Map<string, Drop>();
   /** Drops up to this index have been forgotten or were never seen. */
@@ -60,32 +60,32 @@ export class ChangedPages implements PageChanges {
 
   read(id: DatabaseId, index: LogIndex, body: PagesBody): void {
     const { first, pageNumbers, pageCount, last, wallMs } = body;
-    let noted = this.#databases.get(id);
+    let tracked = this.#databases.get(id);
     // Ignore a transaction whose first entries were compacted away, because its page list would be
     // incomplete.
-    if (noted === undefined && !first) return;
-    noted ??= this.#begin(id, index - 1);
-    for (const pageNumber of pageNumbers) noted.newer.pages.add(pageNumber);
-    if (last) noted.newer.leastCount = Math.min(noted.newer.leastCount, pageCount);
-    noted.last = index;
-    noted.timeMs = Math.max(noted.timeMs, wallMs);
+    if (tracked === undefined && !first) return;
+    tracked ??= this.#begin(id, index - 1);
+    for (const pageNumber of pageNumbers) tracked.newer.pages.add(pageNumber);
+    if (last) tracked.newer.leastCount = Math.min(tracked.newer.leastCount, pageCount);
+    tracked.last = index;
+    tracked.timeMs = Math.max(tracked.timeMs, wallMs);
   }
 
   published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: FeedChunk): void {
-    const noted = this.#databases.get(id) ?? this.#begin(id, before);
-    const { newer } = noted;
-    noted.timeMs = timeMs;
+    const tracked = this.#databases.get(id) ?? this.#begin(id, before);
+    const { newer } = tracked;
+    tracked.timeMs = timeMs;
     if (!(versions instanceof Float64Array)) {
       forEachExtent(versions, (first, last) => newer.pages.addRange(first, last));
       newer.leastCount = Math.min(newer.leastCount, versions.pageCount);
-      noted.last = versions.index;
+      tracked.last = versions.index;
       return;
     }
     for (let at = 0; at < versions.length; at += FIELDS) {
       newer.pages.add(versions[at + Field.pageNumber] as number);
       newer.leastCount = Math.min(newer.leastCount, versions[at + Field.pageCount] as number);
     }
-    noted.last = versions[versions.length - FIELDS + Field.index] as number;
+    tracked.last = versions[versions.length - FIELDS + Field.index] as number;
   }
 
   dropped(database: Database): void {
@@ -104,10 +104,10 @@ export class ChangedPages implements PageChanges {
     this.dropsFrom = index;
   }
 
-  #begin(id: DatabaseId, from: LogIndex): Noted {
-    const noted = { from, older: nothing(), border: from, newer: nothing(), last: from, timeMs: 0 };
-    this.#databases.set(id, noted);
-    return noted;
+  #begin(id: DatabaseId, from: LogIndex): TrackedDatabase {
+    const tracked = { from, older: nothing(), border: from, newer: nothing(), last: from, timeMs: 0 };
+    this.#databases.set(id, tracked);
+    return tracked;
   }
 
   /**
@@ -115,13 +115,13 @@ export class ChangedPages implements PageChanges {
    * made after this call are tracked separately until `archived` is called.
    */
   since(id: DatabaseId, index: LogIndex): Changes | undefined {
-    const noted = this.#databases.get(id);
-    if (noted === undefined || index < noted.from) return undefined;
-    const { older, newer } = noted;
+    const tracked = this.#databases.get(id);
+    if (tracked === undefined || index < tracked.from) return undefined;
+    const { older, newer } = tracked;
     older.pages.addAll(newer.pages);
     older.leastCount = Math.min(older.leastCount, newer.leastCount);
-    noted.newer = nothing();
-    noted.border = noted.last;
+    tracked.newer = nothing();
+    tracked.border = tracked.last;
     return older;
   }
 
@@ -130,19 +130,19 @@ export class ChangedPages implements PageChanges {
    * time is unknown or no write produced that state.
    */
   timeOf(id: DatabaseId, index: LogIndex): Milliseconds | undefined {
-    const noted = this.#databases.get(id);
-    return noted !== undefined && noted.last >= index && noted.timeMs > 0 ? noted.timeMs : undefined;
+    const tracked = this.#databases.get(id);
+    return tracked !== undefined && tracked.last >= index && tracked.timeMs > 0 ? tracked.timeMs : undefined;
   }
 
   /** Records that the database is archived up to the index. */
   archived(id: DatabaseId, index: LogIndex): void {
-    const noted = this.#databases.get(id);
-    if (noted === undefined || index < noted.border) return;
-    if (index >= noted.last) return void this.#databases.delete(id);
-    noted.from = noted.border;
-    noted.older = noted.newer;
-    noted.newer = nothing();
-    noted.border = noted.last;
+    const tracked = this.#databases.get(id);
+    if (tracked === undefined || index < tracked.border) return;
+    if (index >= tracked.last) return void this.#databases.delete(id);
+    tracked.from = tracked.border;
+    tracked.older = tracked.newer;
+    tracked.newer = nothing();
+    tracked.border = tracked.last;
   }
 
   /** Records that all databases are archived up to the index. */

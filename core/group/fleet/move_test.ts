@@ -304,6 +304,20 @@ Deno.test("another cluster's index is no bookmark and no position", async () => 
   );
 });
 
+Deno.test("another cluster's index does not let a conditional upload replace later writes", async () => {
+  await using fleet = await withShop({ a: 1, b: 1 });
+  const backup = fleet.service("a").backup("shop", 10_000);
+  const file = await fleet.finish(backup.then(({ chunks }) => Array.fromAsync(chunks)));
+  for (const [from, to, count] of [["a", "b", 3], ["b", "a", 5]] as const) {
+    const { index } = await fleet.finish(insert(fleet, from));
+    await fleet.move("shop", from, to);
+    await fleet.finish(insert(fleet, to));
+    const upload = fleet.service(to).restore("shop", ReadableStream.from(file), 10_000, index);
+    await rejects(fleet.finish(upload), { code: "database_exists" });
+    deepStrictEqual(await fleet.rows(to, "shop", COUNT), [[count]]);
+  }
+});
+
 Deno.test("a node that joins later gets the placements from a snapshot, and a spare asks the leader", async () => {
   await using fleet = await withShop({ a: 1, b: 1 });
   await fleet.move("shop", "a", "b");

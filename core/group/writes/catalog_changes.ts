@@ -357,6 +357,15 @@ export class CatalogChanges {
     if (problem !== undefined) throw problem;
     const database = this.#deps.store.findAtTip(name);
     if (database === undefined) return;
+    // Another cluster's index can be higher than every change in this Raft log.
+    const { index: lastIndex } = this.#log.tip();
+    if (since > lastIndex) {
+      throw new NodeError(
+        "database_exists",
+        `Cannot replace database ${name}: it may have been moved or restored since index ${since}, ` +
+          `because this cluster's Raft log ends at ${lastIndex}; nothing was replaced`,
+      );
+    }
     const changedAt = Math.max(database.tip, database.visibleFrom ?? database.id);
     if (changedAt <= since) return;
     throw new NodeError(

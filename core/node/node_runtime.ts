@@ -168,6 +168,7 @@ export class NodeRuntime implements TransportHandler {
   /** A node is ready if it knows the leader, can serve, and has published all but the most recent commits. */
   get isReady(): boolean {
     const { known, health, fleet } = this.group;
+    if (fleet?.isReplaced) return false;
     const canServe = known.isSpare || (health.canServe && fleet?.isChecked !== false);
     return !this.#hasResigned && !this.#isStopped && this.#isInContact && canServe;
   }

@@ -92,6 +92,15 @@ export class GroupFleet {
     return this.#check.isPassed || this.#skipsCheck;
   }
 
+  /** Whether another cluster has taken this one's place, so that it will never serve or redirect a client again. */
+  get isReplaced(): boolean {
+    const { clusterId, store } = this.#deps;
+    const membership = store.placements.membership();
+    if (membership === undefined || membership.change === "replacing") return false;
+    const listedId = ownEntry(membership).clusterId;
+    return listedId !== clusterId && !isSuccessor(clusterId, listedId);
+  }
+
   /** Why the leader can neither create nor move databases. */
   get storeProblem(): string | undefined {
     return this.#refreshProblem ?? this.#audit.problem;
@@ -128,9 +137,7 @@ export class GroupFleet {
       return `cluster ${name} has not finished joining its fleet; run walraft fleet join again`;
     }
     if (listedId === clusterId) return undefined;
-    if (!isSuccessor(clusterId, listedId)) {
-      return `another cluster has replaced this one as ${name}; stop its nodes`;
-    }
+    if (this.isReplaced) return `another cluster has replaced this one as ${name}; stop its nodes`;
     // A rehearsal of a recovery has no store, and skips the check.
     if (!this.#check.isPassed) return undefined;
     return `this cluster was recovered; stop the former nodes, and then run walraft fleet replace ${name}`;

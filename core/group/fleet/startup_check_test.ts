@@ -1,4 +1,4 @@
-import { deepStrictEqual, rejects } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { readRemains, recoverData } from "../../node/start/recover_data.ts";
 import { before, FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 import { MemoryObjectStore } from "../../../tests/support/memory_object_store.ts";
@@ -303,6 +303,8 @@ Deno.test("a new cluster replaces a lost one, which serves nothing if it returns
   await rejects(fleet.rows("b", "stayed", COUNT), { message: new RegExp(fleet.urlsOf("new").join()) });
   await bootAll(a);
   await rejects(fleet.rows("a", "stayed", COUNT), /another cluster has replaced this one/);
+  await fleet.advance(2_000);
+  strictEqual(a.node(1).isReady(), false);
   await rejects(
     fleet.finish(fleet.steps("a")("replace", { cluster: "a", urls: ["http://a"] })),
     /was itself replaced/,

@@ -8,7 +8,14 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import type { GroupOptions } from "../group_options.ts";
-import { blockRestart, explainFork, type ForkReport, isLoss, writeForkReport } from "./fork_report.ts";
+import {
+  blockRestart,
+  explainFork,
+  type ForkReport,
+  isLoss,
+  MAJORITY_LOST_ENTRIES,
+  writeForkReport,
+} from "./fork_report.ts";
 import { contradicts, forkVerdict, isSame, type LogMark } from "./fork_verdict.ts";
 
 interface ForkJudgeDeps extends Pick<GroupOptions, "disk" | "clock" | "events" | "nodeId" | "onFatal"> {
@@ -38,12 +45,15 @@ export class ForkJudge {
    * leader's.
    */
   #unchecked: { readonly index: LogIndex; readonly mark: LogMark } | undefined;
+  /** The commit index found on disk at startup. */
+  readonly #committedAtStart: LogIndex;
   #judging = false;
   #isStopping = false;
   #notBeforeMs = -Infinity;
 
   constructor(deps: ForkJudgeDeps) {
     this.#deps = deps;
+    this.#committedAtStart = deps.store.publishedIndex;
     const index = deps.log.lastIndex();
     const mark = this.mark(index);
     if (index > 0 && mark !== null) this.#unchecked = { index, mark };
@@ -72,6 +82,18 @@ export class ForkJudge {
     if (theirs === null) return;
     if (isSame(theirs, ours)) this.#unchecked = undefined;
     else if (contradicts(ours, theirs)) await this.#judge(index, "compared_after_start", leader);
+  }
+
+  /**
+   * Returns whether reads may use a read index that the leader has confirmed, and stops this node otherwise.
+   * A read index covers every earlier commit, unless a majority has lost entries, as after a start from older
+   * disk snapshots. No poll can show that, because the other nodes have no entry to compare.
+   */
+  acceptsReadIndex(readIndex: LogIndex): boolean {
+    const index = this.#committedAtStart;
+    if (readIndex >= index) return true;
+    void this.#stop({ index, reason: MAJORITY_LOST_ENTRIES, ours: this.mark(index), theirs: {} });
+    return false;
   }
 
   /** Handles a fork that the Raft core detected. The core ignored the message that revealed the fork. */

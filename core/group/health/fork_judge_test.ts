@@ -325,3 +325,21 @@ Deno.test("a node whose log lost acknowledged entries exits and does not restart
   await rejects(cluster.restart(3), /Cannot start: .*the disk lost it.*empty data directory/);
   ok(!cluster.events.some(({ name }) => name === "fork_judged"));
 });
+
+Deno.test("a node whose committed entries the others have lost stops before a linearizable read", async () => {
+  const cluster = await writtenCluster();
+  const images = [1, 2].map((id) => cluster.member(id).disk.clone(1));
+  for (let i = 0; i < 10; i++) await cluster.execute("INSERT INTO t VALUES ('lost')");
+  await cluster.advance(500);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const [at, disk] of images.entries()) {
+    await cluster.boot(Object.assign(cluster.members[at]!, { disk }).id);
+  }
+  await cluster.finish(cluster.write(1, "INSERT INTO t VALUES ('new')"));
+  await cluster.boot(3);
+  await rejects(cluster.rows(3, "SELECT count(*) FROM t"));
+  match(cluster.member(3).fatal[0]!.message, /is missing from the leader's log/);
+  deepStrictEqual(await cluster.rows(2, "SELECT count(*) FROM t"), [[11]]);
+  cluster.crash(3);
+  await rejects(cluster.boot(3), /Cannot start: .*older disk snapshots/);
+});

@@ -11,12 +11,14 @@ import type { LogMark, LogMarks } from "./fork_verdict.ts";
 
 export const FORK_REPORT_PATH = "fork.json";
 const FORMAT_VERSION = 1;
+/** The reason in a report if the leader lacks entries that this node knows to be committed. */
+export const MAJORITY_LOST_ENTRIES = "majority_lost_entries";
 
 export interface ForkReport {
   readonly wallMs: Milliseconds;
   readonly nodeId: NodeId;
   readonly index: LogIndex;
-  /** How the fork was detected: a reason from core/raft/output.ts, or the node that reported it. */
+  /** How the fork was detected: a reason from this file or core/raft/output.ts, or the node that reported it. */
   readonly reason: string;
   readonly ours: LogMark | null;
   /** The other nodes' responses, by node id. */
@@ -100,6 +102,10 @@ export function explainFork(report: ForkReport): string {
     return `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it, or was restored ` +
       "from a snapshot. Rejoin the node with an empty data directory. If no other node has the data anymore, " +
       `delete ${FORK_REPORT_PATH} to accept the loss`;
+  }
+  if (reason === MAJORITY_LOST_ENTRIES) {
+    return `committed entry ${index} of node ${nodeId} is missing from the leader's log. The other nodes lost ` +
+      `data or started from older disk snapshots, so this directory has writes that they lack. ${WHAT_TO_DO}`;
   }
   const held = Object.entries(theirs).map(([id, mark]) => `node ${id} holds ${describe(mark)}`).join(", ");
   return `the log of node ${nodeId} differs from the majority's: at entry ${index} it holds ${

@@ -4,7 +4,7 @@
  */
 import { quoteName, quoteText } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
-import { ENTRY, SHADOW } from "./virtual_tables.ts";
+import { ENTRY, SHADOW, shadowsOf } from "./virtual_tables.ts";
 
 const CREATES_VIRTUAL = /^CREATE VIRTUAL TABLE\s+/;
 const CREATES_TABLE = /^CREATE TABLE (?=['"])/;
@@ -48,7 +48,10 @@ export class PythonDump {
     const shadow = inserted ?? (isWatching ? nameAt(sql, CREATES_TABLE.exec(sql)?.[0].length) : undefined);
     const [, owner = ""] = SHADOW.exec(shadow ?? "") ?? [];
     const table = this.#created.get(owner);
-    if (shadow === undefined || table === undefined || !isShadowOf(table.sql, shadow)) return undefined;
+    if (
+      shadow === undefined || table === undefined ||
+      !shadowsOf({ name: owner, sql: table.sql }).includes(shadow)
+    ) return undefined;
     if (inserted === undefined) {
       table.shadows.set(shadow, sql);
       return [];
@@ -64,15 +67,4 @@ export class PythonDump {
       sql,
     ];
   }
-}
-
-/**
- * Whether `name` is a shadow table of the virtual table that `create` defines. The name alone is not enough.
- * For example, if `docs` is a full-text table, `docs_node` is an ordinary table. If `docs` uses external
- * content, `docs_content` is an ordinary table too.
- */
-function isShadowOf(create: string, name: string): boolean {
-  if (/\bUSING\s+rtree/i.test(create)) return /_(?:node|parent|rowid)$/.test(name);
-  return /_(?:data|idx|docsize|config)$/.test(name) ||
-    (name.endsWith("_content") && !/\bcontent\s*=/i.test(create));
 }

@@ -9,6 +9,9 @@ const SCHEMA = `
 CREATE VIRTUAL TABLE box USING rtree(id, low, high); INSERT INTO box VALUES (4, 1, 2);
 CREATE VIRTUAL TABLE "my docs" USING fts5(body); INSERT INTO "my docs"(rowid, body) VALUES (7, 'big world');
 CREATE TABLE "my docs_custom"(a); INSERT INTO "my docs_custom" VALUES (1);
+CREATE TABLE "my docs_parent"(a); INSERT INTO "my docs_parent" VALUES (1);
+CREATE TABLE box_data(a); INSERT INTO box_data VALUES (1);
+INSERT INTO "my docs"("my docs", rank) VALUES ('rank', 'bm25(5.0)');
 CREATE TABLE text(id INTEGER PRIMARY KEY, body); INSERT INTO text VALUES (9, 'hello');
 CREATE VIRTUAL TABLE search USING fts5(body, content=text, content_rowid=id);
 INSERT INTO search(search) VALUES ('rebuild');`;
@@ -17,6 +20,8 @@ INSERT INTO search(search) VALUES ('rebuild');`;
 function dump(writesSchema: boolean): string {
   using db = new DatabaseSync(":memory:");
   db.exec(SCHEMA);
+  // SQLite cannot load this table from the older format either.
+  if (writesSchema) db.exec("CREATE VIRTUAL TABLE words USING fts5vocab('my docs', row)");
   const lines = ["BEGIN TRANSACTION", ...writesSchema ? ["PRAGMA writable_schema=ON"] : []];
   for (
     const table of db.prepare("SELECT name, sql FROM sqlite_schema WHERE type = 'table' ORDER BY name").all()
@@ -49,9 +54,10 @@ Deno.test("load reads virtual tables from the dumps of old and new Python versio
           `SELECT (SELECT group_concat(id) FROM box WHERE low < 1.5) AS box,
             (SELECT group_concat(rowid) FROM "my docs"('world')) AS docs,
             (SELECT group_concat(rowid) FROM search('hello')) AS search,
-            (SELECT count(*) FROM "my docs_custom") AS custom`,
+            (SELECT v FROM "my docs_config" WHERE k = 'rank') AS rank,
+            (SELECT count(*) FROM "my docs_custom", "my docs_parent", box_data) AS custom`,
         );
-        assert.deepEqual(found, [{ box: "4", docs: "7", search: "9", custom: 1 }], name);
+        assert.deepEqual(found, [{ box: "4", docs: "7", search: "9", rank: "bm25(5.0)", custom: 1 }], name);
       }
     }
   } finally {

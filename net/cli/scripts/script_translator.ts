@@ -10,7 +10,7 @@ import { createdTable, isInternalTable, isVacuum } from "./skipped_statements.ts
 import { divideStatement } from "./divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
 import { nameAt, textAt } from "./sql_names.ts";
-import { VirtualTables } from "./virtual_tables.ts";
+import { shadowsOf, VirtualTables } from "./virtual_tables.ts";
 
 /** Storage and connection PRAGMAs. The cluster controls these settings, so they are skipped. */
 const FILE_SETTINGS: ReadonlySet<string> = new Set([
@@ -46,11 +46,6 @@ const NUMBERS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*\(rowid,\s*name,\s*seq\)\s*VALUES\s*\(\d+,\s*`,
   "i",
 );
-/** The suffixes of the shadow tables in which each virtual table module stores its data. */
-const SHADOWS: Readonly<Record<string, readonly string[]>> = {
-  fts5: ["data", "idx", "content", "docsize", "config"],
-  rtree: ["node", "parent", "rowid"],
-};
 const CREATES_VIRTUAL = /^CREATE\s+VIRTUAL\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?/i;
 const CREATES_IF_MISSING = /^CREATE\s+TABLE\s+IF\s+NOT\s+EXISTS\s+/i;
 
@@ -134,9 +129,8 @@ export class ScriptTranslator implements Disposable {
    */
   #isShadow(text: string): boolean {
     const virtual = nameAt(text, CREATES_VIRTUAL.exec(text)?.[0].length);
-    const [, module = ""] = /\bUSING\s+(fts5|rtree)\b/i.exec(virtual === undefined ? "" : text) ?? [];
-    for (const suffix of SHADOWS[module.toLowerCase()] ?? []) {
-      this.#shadows.add(foldCase(`${virtual}_${suffix}`));
+    if (virtual !== undefined) {
+      for (const shadow of shadowsOf({ name: virtual, sql: text })) this.#shadows.add(foldCase(shadow));
     }
     return CREATES_IF_MISSING.test(text) && this.#shadows.has(createdTable(text) ?? "");
   }

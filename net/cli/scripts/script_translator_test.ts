@@ -29,6 +29,14 @@ Deno.test("ScriptTranslator skips the shadow tables in .schema output", () => {
   );
 });
 
+Deno.test("ScriptTranslator keeps a content table that has the name of a shadow table", () => {
+  const script = [
+    "CREATE VIRTUAL TABLE a USING fts5(t, content=a_content)",
+    "CREATE TABLE IF NOT EXISTS a_content (t)",
+  ];
+  deepStrictEqual(sent(script.join(";")), script);
+});
+
 Deno.test("ScriptTranslator drops the sqlite_sequence rowids from .dump --preserve-rowids", () => {
   deepStrictEqual(
     sent("DELETE FROM sqlite_sequence; INSERT INTO sqlite_sequence(rowid,name,seq) VALUES(1,'a',9);"),

@@ -8,13 +8,31 @@ import { nameAt, textAt } from "./sql_names.ts";
  * TABLE.
  */
 export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
-/** Matches the names of FTS5 and R-Tree shadow tables. */
-export const SHADOW = /^(.+)_(?:data|idx|content|docsize|config|node|parent|rowid)$/s;
+/** Matches a name that may belong to a shadow table, and captures the name of its virtual table. */
+export const SHADOW = /^(.+)_[a-z]+$/s;
+const USES_FTS5 = /\bUSING\s+["'`[]?fts5\b/i;
+const USES_RTREE = /\bUSING\s+["'`[]?rtree/i;
 const TARGET = /^(?:INSERT\s+INTO|CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?)\s+/i;
 
 interface VirtualTable {
   readonly name: string;
   readonly sql: string;
+}
+
+/**
+ * Returns the shadow tables of the virtual table that `sql` defines. A name alone does not identify one. For example,
+ * if `docs` is a full-text table with external content, `docs_node` and `docs_content` are ordinary tables.
+ */
+export function shadowsOf({ name, sql }: VirtualTable): readonly string[] {
+  const suffixes = USES_RTREE.test(sql) ? ["node", "parent", "rowid"] : [];
+  if (USES_FTS5.test(sql)) {
+    suffixes.push("data", "idx", "config");
+    if (!/\bcolumnsize\s*=\s*\W?0/i.test(sql)) suffixes.push("docsize");
+    if (!/\bcontent\s*=/i.test(sql) || /\bcontentless_unindexed\s*=\s*\W?1/i.test(sql)) {
+      suffixes.push("content");
+    }
+  }
+  return suffixes.map((suffix) => `${name}_${suffix}`);
 }
 
 /**
@@ -59,9 +77,9 @@ export class VirtualTables implements Disposable {
       this.#db.exec(sql);
       return [{ sql: create }];
     }
-    const target = nameAt(sql, TARGET.exec(sql)?.[0].length);
-    const [, owner] = SHADOW.exec(target ?? "") ?? [];
-    if (owner === undefined || !this.#tables.has(owner)) return undefined;
+    const target = nameAt(sql, TARGET.exec(sql)?.[0].length) ?? "";
+    const owner = this.#tables.get(SHADOW.exec(target)?.[1] ?? "");
+    if (owner === undefined || !shadowsOf(owner).includes(target)) return undefined;
     this.#db.exec(sql);
     return [];
   }
@@ -74,8 +92,11 @@ export class VirtualTables implements Disposable {
     // schema table.
     this.#db = this.#open();
     for (const { name, sql } of this.#tables.values()) {
-      const isSearch = /\bUSING\s+fts5\b/i.test(sql);
+      // A table such as fts5vocab computes its rows.
+      if (shadowsOf({ name, sql }).length === 0) continue;
+      const isSearch = USES_FTS5.test(sql);
       const table = quoteName(name);
+      if (isSearch) yield* this.#options(name);
       // An external-content table is rebuilt from its content table.
       if (isSearch && /\bcontent\s*=/i.test(sql)) {
         yield { sql: `INSERT INTO ${table}(${table}) VALUES ('rebuild')` };
@@ -90,6 +111,19 @@ export class VirtualTables implements Disposable {
       for (const row of select.iterate()) yield { sql: insert, params: Object.values(row).map(toParameter) };
     }
     this.#tables.clear();
+  }
+
+  /** Yields the statements that restore the persistent options of an FTS5 table, such as its ranking function. */
+  *#options(name: string): Generator<SqlStatement> {
+    const table = quoteName(name);
+    const select = this.#db.prepare(`SELECT k, v FROM ${quoteName(`${name}_config`)} WHERE k <> 'version'`);
+    select.setReadBigInts(true);
+    for (const row of select.iterate()) {
+      yield {
+        sql: `INSERT INTO ${table}(${table}, rank) VALUES (?, ?)`,
+        params: Object.values(row).map(toParameter),
+      };
+    }
   }
 
   [Symbol.dispose](): void {

@@ -4,7 +4,7 @@ import { WireNode } from "../dqlite/wire_node.ts";
 import { runCommand } from "../support/run_command.ts";
 import { ScriptNode } from "./script_node.ts";
 
-Deno.test("load warns about each table and view that needs an unknown function", async () => {
+Deno.test("load warns about each table and view that needs an unknown function or has a reserved name", async () => {
   await using node = new ScriptNode(await WireNode.start());
   const path = `${node.directory}/a.db`;
   const file = new DatabaseSync(path);
@@ -12,11 +12,12 @@ Deno.test("load warns about each table and view that needs an unknown function",
   file.exec(`CREATE TABLE checked (a CHECK (a REGEXP 'x')); CREATE TABLE filled (a DEFAULT (uuid()));
     CREATE TABLE watched (a, b); CREATE TRIGGER g AFTER UPDATE OF b ON watched BEGIN SELECT notify(); END;
     CREATE TABLE plain (a CHECK (length(a) > 1) COLLATE NOCASE); CREATE VIEW fine AS SELECT * FROM plain;
-    CREATE VIEW matched AS SELECT a REGEXP 'x' FROM plain`);
+    CREATE VIEW matched AS SELECT a REGEXP 'x' FROM plain; CREATE TABLE walraft_notes (a)`);
   file.close();
   const { code, err } = await runCommand("load", node.url, "main", path);
   strictEqual(code, 0);
   deepStrictEqual(err.match(/\w+(?= will fail)/g), ["checked", "filled", "watched", "matched"], err);
+  deepStrictEqual(err.match(/\w+(?= is reserved)/g), ["walraft_notes"], err);
   // A connection that has used REGEXP cannot reload this schema, but the database must stay writable.
   await rejects(node.db.batch(["SELECT 'a' REGEXP 'a'", "ALTER TABLE plain ADD b"]), /unsafe use/);
   await node.db.execute("INSERT INTO plain (a) VALUES ('ab')").catch(() => {});

@@ -1,4 +1,4 @@
-/** Finds the tables and views of a loaded database that depend on another program's functions or collations. */
+/** Finds the tables and views of a loaded database that have reserved names, or need another program's functions or collations. */
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
@@ -11,12 +11,20 @@ const WITH_EXPRESSIONS = `SELECT DISTINCT tbl_name AS name FROM sqlite_schema WH
   type IN ('view', 'trigger') OR sql LIKE '%CHECK%(%' OR sql LIKE '%DEFAULT%(%(%' OR sql LIKE '%(%AS%(%'
     OR sql LIKE '%COLLATE%')
   LIMIT ${OBJECTS_MAX + 1}`;
+/** An older backup may have walraft's own table `walraft_idempotency`. */
+const RESERVED = `SELECT name FROM sqlite_schema
+  WHERE name LIKE 'walraft\\_%' ESCAPE '\\' AND tbl_name <> 'walraft_idempotency' LIMIT ${OBJECTS_MAX}`;
 const UNAVAILABLE = /(?:(?:unknown|no such) (?:function|collation sequence):|unsafe use of) [^\s;]+/;
 
 /** Prints a warning for each such object. It never throws, because the load has already succeeded. */
 export async function warnOfUnusableObjects(db: Database, { output, signal }: CommandContext): Promise<void> {
   const warn = (text: string): void => output.stderr(`Warning: ${text}\n`);
   try {
+    for (const { name } of (await db.query<{ name: string }>(RESERVED, [], { signal })).rows) {
+      warn(
+        `the name ${name} is reserved, so SQL exports will omit that object; rename it and load the file again`,
+      );
+    }
     const { rows } = await db.query<{ name: string }>(WITH_EXPRESSIONS, [], { signal });
     for (const { name } of rows.slice(0, OBJECTS_MAX)) {
       const problem = await problemOf(db, name, signal);

@@ -156,6 +156,101 @@ const COLLATIONS: readonly Case[] = [
   ["SHOW TABLES", "a;b;c"],
 ];
 
+const RENAMES: readonly Case[] = [
+  "CREATE TABLE sale (a INT, b INT, at DATETIME ON UPDATE CURRENT_TIMESTAMP)",
+  "CREATE TABLE journal (n INT)",
+  trigger("twice BEFORE UPDATE ON sale: BEGIN SET NEW.b = NEW.a; SET NEW.b = NEW.b * 2; END"),
+  trigger("one AFTER INSERT ON sale: INSERT INTO journal VALUES (NEW.a)"),
+  trigger("two AFTER INSERT ON sale: INSERT INTO journal VALUES (-NEW.a)"),
+  "CREATE VIEW entries AS SELECT n FROM journal",
+  "CREATE TABLE fresh LIKE journal",
+  "RENAME TABLE journal TO journal_1, fresh TO journal",
+  "INSERT INTO sale (a) VALUES (1)",
+  ["SELECT n FROM journal_1", ""],
+  ["SELECT n FROM entries", "1;-1"],
+  "ALTER TABLE journal RENAME TO journal_2",
+  ["SELECT n FROM entries", 1146],
+  "RENAME TABLE sale TO sold",
+  "CREATE TABLE journal (n INT, m INT DEFAULT 7)",
+  "INSERT INTO journal (n) VALUES (5)",
+  ["SELECT n FROM entries", "5"],
+  "ALTER TABLE journal CHANGE n m INT, CHANGE m n INT",
+  ["SELECT n FROM entries", "7"],
+  "DROP TABLE journal",
+  "RENAME TABLE journal_1 TO journal",
+  "ALTER TABLE sold RENAME COLUMN a TO former",
+  "ALTER TABLE sold ADD a INT",
+  "INSERT INTO sold (former, a) VALUES (2, 3)",
+  ["SELECT n FROM entries", "3;-3"],
+  "UPDATE sold SET a = 4 WHERE former = 2",
+  ["SELECT b, at IS NULL FROM sold ORDER BY former", ",1;8,0"],
+];
+
+const STARS: readonly Case[] = [
+  "CREATE TABLE star (a INT, b INT, at TIMESTAMP NULL)",
+  "INSERT INTO star VALUES (1, 2, '2026-01-02 03:00:00')",
+  "CREATE VIEW stars AS SELECT *, HOUR(at) AS h FROM star",
+  "CREATE VIEW pairs (x, y, at) AS SELECT s.* FROM (SELECT * FROM star) s UNION SELECT 3, 4, NULL",
+  "ALTER TABLE star MODIFY b INT FIRST, ADD secret INT DEFAULT 9",
+  ["SELECT * FROM stars", "1,2,2026-01-02 03:00:00,3"],
+  ["SELECT x, y FROM pairs ORDER BY x", "1,2;3,4"],
+  "SET time_zone = '+02:00'",
+  ["SELECT * FROM stars", "1,2,2026-01-02 05:00:00,5"],
+  "SET time_zone = DEFAULT",
+  "ALTER TABLE star DROP b",
+  ["SELECT * FROM stars", 1054],
+  "ALTER TABLE star ADD b INT DEFAULT 2",
+];
+
+const NEW_TYPES: readonly Case[] = [
+  `CREATE TABLE rate (a DECIMAL(6,2), third INT, twice DECIMAL(10,4) AS (a * 2) STORED, CHECK (a * 2 <> 0.02))`,
+  trigger("divide BEFORE INSERT ON rate: SET NEW.third = NEW.a / 3"),
+  trigger("early AFTER INSERT ON rate: INSERT INTO later VALUES (NEW.a / 4, '2026-1-2')"),
+  trigger("late AFTER INSERT ON rate: UPDATE later SET n = -n"),
+  "CREATE TABLE later (n INT, day DATE)",
+  "CREATE VIEW outer_rates AS SELECT d + 1 AS e FROM rates",
+  "CREATE VIEW rates (d) AS SELECT a * 2 FROM rate",
+  "INSERT INTO rate (a) VALUES (10)",
+  ["SELECT * FROM later", "-3,2026-01-02"],
+  ["SELECT * FROM outer_rates", "21.00"],
+  "ALTER TABLE rate MODIFY a DECIMAL(8,4), MODIFY third DECIMAL(6,2)",
+  "ALTER TABLE later MODIFY n DECIMAL(6,3)",
+  "INSERT INTO rate (a) VALUES (1.2345), (0.0101)",
+  ["SELECT third, twice FROM rate ORDER BY a", "0.00,0.0202;0.41,2.4690;3.00,20.0000"],
+  ["SELECT e FROM outer_rates ORDER BY e", "1.0202;3.4690;21.0000"],
+  ["SELECT n FROM later ORDER BY n", "-3.000;-0.003;0.309"],
+];
+
+const EXISTING_ROWS: readonly Case[] = [
+  "CREATE TABLE digits (big VARCHAR(30), day VARCHAR(9), y VARCHAR(4), bits CHAR(1), amount VARCHAR(30))",
+  "INSERT INTO digits VALUES ('9007199254740993.0', '000102', '0000', '1', '12345678901234567.12')",
+  ["ALTER TABLE digits MODIFY amount DECIMAL(30,2)", 1264],
+  "ALTER TABLE digits CHANGE big n BIGINT, MODIFY day DATE, MODIFY y YEAR, MODIFY bits BIT(8)",
+  ["SELECT n, day, y, bits + 0 FROM digits", "9007199254740993,2000-01-02,0000,1"],
+  "INSERT INTO digits () VALUES ()",
+  "ALTER TABLE digits ADD b BINARY(2) NOT NULL, ADD c BLOB NOT NULL",
+  ["SELECT HEX(b), c = x'' FROM digits", "0000,1;0000,1"],
+  "ALTER TABLE digits ADD id INT AUTO_INCREMENT PRIMARY KEY, AUTO_INCREMENT = 2",
+  "ALTER TABLE digits AUTO_INCREMENT = 1",
+  "DELETE FROM digits WHERE id = 3",
+  "INSERT INTO digits (b, c) VALUES ('', '')",
+  ["SELECT id FROM digits ORDER BY id", "2;4"],
+];
+
+const CONSTRAINT_NAMES: readonly Case[] = [
+  "CREATE TABLE k (id INT PRIMARY KEY, a INT CHECK (a > 0), CHECK (b > 0), b INT CHECK (b < 9))",
+  "CREATE TABLE k2 LIKE k",
+  "ALTER TABLE k2 DROP CHECK k2_chk_2",
+  "INSERT INTO k2 VALUES (1, 1, 0)",
+  "ALTER TABLE k DROP CHECK k_chk_1",
+  "INSERT INTO k VALUES (1, 0, 1)",
+  "ALTER TABLE k ADD CHECK (id < 5)",
+  "ALTER TABLE k DROP CHECK k_chk_4, DROP CHECK k_chk_3",
+  "INSERT INTO k VALUES (5, 0, 9)",
+  ["INSERT INTO k VALUES (6, 0, 0)", 3819],
+  ["ALTER TABLE k ALTER CHECK k_chk_2 NOT ENFORCED", 1235],
+];
+
 /** Recreates an object from its SHOW CREATE output, and checks that the output stays the same. */
 async function reload(client: PacketClient, kind: string, name: string): Promise<string> {
   const shown = async (): Promise<string> =>
@@ -195,6 +290,15 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
       await client.run("DROP VIEW v", "ALTER TABLE g RENAME COLUMN s TO t");
       match(await reload(client, "TABLE", "g"), /CONCAT\(`t`, /);
     });
+    await step("views and triggers refer to names across renames", () => check(client, RENAMES));
+    await step("a view keeps the columns of *", async () => {
+      await check(client, STARS);
+      await reload(client, "VIEW", "stars");
+      await check(client, [["SELECT * FROM stars", "1,2,2026-01-02 03:00:00,3"]]);
+    });
+    await step("stored SQL follows new column types", () => check(client, NEW_TYPES));
+    await step("ALTER TABLE converts and fills existing rows exactly", () => check(client, EXISTING_ROWS));
+    await step("unnamed constraints get MySQL's numbers", () => check(client, CONSTRAINT_NAMES));
     await step("MODIFY", () => check(client, CONVERSIONS));
     await step("information_schema column names", async () => {
       const response = await client.query(

@@ -45,7 +45,7 @@ function sourceOf(part: Part): string {
 }
 
 /** Returns the parts of a trigger as MySQL reports them. */
-function triggerOf(sql: string, name: string, table: string): Readonly<Record<string, string>> {
+export function triggerOf(sql: string, name: string, table: string): Readonly<Record<string, string>> {
   const note = noteOf(sql);
   const head = definitionTokens(sql).find(({ word }) => /^(?:AFTER|INSERT|UPDATE|DELETE)$/.test(word));
   const timing = head?.word === "AFTER" && !note?.assigns?.length ? "AFTER" : "BEFORE";

@@ -4,7 +4,7 @@ import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SpooledResult, SqlParameter } from "../../../../core/sql/values.ts";
 import type { RunOptions, Session } from "../../../server/sessions/session.ts";
 import type { Accounts } from "../accounts.ts";
-import { alterTables } from "../tables/alter_tables.ts";
+import { afterCreation, alterTables } from "../tables/alter_tables.ts";
 import {
   BEGIN,
   type ClientStatement,
@@ -401,13 +401,7 @@ export class ClientSession implements ServerFacts {
     const { text, database = this.database, alterations, unless, emptied, command } = statement;
     const isChecked = this.transactions.variables.get("foreign_key_checks") !== 0;
     if (alterations.length > 0) {
-      await alterTables(
-        this.transactions.sessionFor(statement.database),
-        statement,
-        database,
-        signal,
-        isChecked,
-      );
+      await alterTables(this.transactions.sessionFor(statement.database), statement, database, signal, this);
       return DONE;
     }
     if (text === "") return DONE;
@@ -417,7 +411,17 @@ export class ClientSession implements ServerFacts {
       await requireUnreferenced(node, database, emptied, command === "TRUNCATE");
     }
     const more = await this.#following(statement);
-    return await this.#runInSqlite({ ...statement, more }, values, format, signal);
+    const result = await this.#runInSqlite({ ...statement, more }, values, format, signal);
+    if (statement.created !== undefined) {
+      await afterCreation(
+        this.transactions.sessionFor(statement.database),
+        statement.created,
+        database,
+        signal,
+        this,
+      );
+    }
+    return result;
   }
 
   #requireAllowed(statement: ClientStatement): void {

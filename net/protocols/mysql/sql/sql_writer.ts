@@ -132,6 +132,7 @@ export class SqlWriter implements Context {
   readonly alterations: TableAlteration[] = [];
   action: Action | undefined;
   unless: string | undefined;
+  created: string | undefined;
   fillsTable = false;
   isTemporary = false;
   /** The `keyOf` name of a new temporary table. In its query, that name still refers to the permanent table. */
@@ -155,6 +156,8 @@ export class SqlWriter implements Context {
   /** The number of references to tables, views and WITH queries that have been translated. */
   tableCount = 0;
   zoneTrial: Set<string> | undefined;
+  /** Set while a view is defined. Maps the first token of each `*` entry to the list of its columns. */
+  starColumns: Map<Token, string> | undefined;
   readonly parameterTyping: ParameterTyping = new ParameterTyping();
 
   /** @param parameterTypes the types of the client's parameters, which are unknown until a prepared statement runs */

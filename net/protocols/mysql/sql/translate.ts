@@ -59,6 +59,8 @@ export interface Translated extends SqliteStatement {
   readonly action: Action;
   /** The statement is skipped if a table with this name exists. */
   readonly unless: string | undefined;
+  /** The permanent table or view that the statement creates. */
+  readonly created: string | undefined;
   /** Whether this is CREATE TABLE … SELECT. Any statement in `more` either inserts the rows or counts them. */
   readonly fillsTable: boolean;
   /** Whether the statement is a schema change to temporary tables only, which causes no implicit commit. */
@@ -174,6 +176,7 @@ export function translate(
       createsTemporary(first?.text ?? ""),
     action: writer.action,
     unless: writer.unless,
+    created: writer.isSqliteDialect ? undefined : writer.created,
     fillsTable: writer.fillsTable,
     // In the SQLite dialect, a referenced table can be dropped or truncated if no row refers to it.
     emptied: writer.isSqliteDialect ? [] : writer.emptied,

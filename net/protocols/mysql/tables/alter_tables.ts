@@ -5,11 +5,16 @@ import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_s
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { Session } from "../../../server/sessions/session.ts";
-import { statementsOf } from "../../../../core/sql_text/statements.ts";
+import type { Sql } from "../../../../core/service/sql.ts";
 import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
-import { type ClientStatement, RELEASE, SAVEPOINT, UNDO } from "../sql/client_statement.ts";
-import { type PlannedStatement, planOf, type TableState } from "../sql/definition/alter_plan.ts";
+import { type ClientStatement, only, RELEASE, SAVEPOINT, UNDO } from "../sql/client_statement.ts";
+import {
+  columnNameOf,
+  type PlannedStatement,
+  planOf,
+  type TableState,
+} from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
 import { definitionTokens } from "../sql/definition/definition_tokens.ts";
 import { eventOf, GUARD } from "../../../../core/sql_text/mysql_triggers.ts";
@@ -20,6 +25,9 @@ import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
 import { duplicateSearches, requireUniqueKeys } from "./added_keys.ts";
 import { onTemporary, type Run, type Value } from "./alter_temporary.ts";
+import { DEPENDENTS, withoutDependents } from "./dependents.ts";
+import { Retranslation } from "./retranslation.ts";
+import type { ServerFacts } from "../sql/translate.ts";
 
 const STATE = `SELECT s.type, s.name, s.sql, i."unique",
     (SELECT json_group_array(name) FROM pragma_index_info(s.name)) AS columns
@@ -35,8 +43,8 @@ const UNKNOWN_TO_OLDER: Readonly<Record<string, RegExp>> = {
 /**
  * Applies all alterations in one transaction.
  * @param session must not have an open transaction, unless the table is temporary
- * @param needsTables whether a table referenced by a new foreign key must already exist; a dump may create
- * that table later
+ * @param client the state of the connection. If `foreign_key_checks` is off, a new foreign key may refer to a missing
+ * table, which a dump may create later.
  * @throws NodeError, MysqlFailure
  */
 export async function alterTables(
@@ -44,46 +52,113 @@ export async function alterTables(
   { alterations, isTemporary }: Pick<ClientStatement, "alterations" | "isTemporary">,
   database: string,
   signal: CancelSignal,
-  needsTables = true,
+  client: ServerFacts,
+): Promise<void> {
+  const needsTables = client.variable("foreign_key_checks") !== 0;
+  await atomically(session, database, signal, client, async (run, retranslation) => {
+    const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS, DEPENDENTS]) : run;
+    const names: string[] = [];
+    for (const alteration of alterations) {
+      const name = await alterTable(runOnTable, alteration, database, needsTables);
+      if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
+      const columns = alteration.changes.flatMap((change) =>
+        change.kind === "change column" ? [columnNameOf(change.column)] : []
+      );
+      await retranslation.ofExpressions(name, columns);
+      names.push(name);
+    }
+    await retranslation.ofDependents(names);
+  }).catch((error) => {
+    throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
+  });
+}
+
+const USERS = `SELECT 1 FROM sqlite_schema WHERE type IN ('view', 'trigger') AND tbl_name <> ?1 COLLATE NOCASE
+  AND instr(lower(sql), lower(?1)) LIMIT 1`;
+
+/** Updates the views and triggers that were created before a table or view that they use, as happens in a dump. */
+export async function afterCreation(
+  session: Session,
+  name: string,
+  database: string,
+  signal: CancelSignal,
+  client: ServerFacts,
+): Promise<void> {
+  const users = await session.run(only(USERS), [name], signal, AS_ROWS);
+  if (toRows(users!.bytes).length === 0) return;
+  await atomically(
+    session,
+    database,
+    signal,
+    client,
+    (_, retranslation) => retranslation.ofDependents([name]),
+  );
+}
+
+async function atomically(
+  session: Session,
+  database: string,
+  signal: CancelSignal,
+  client: ServerFacts,
+  work: (run: Run, retranslation: Retranslation) => Promise<void>,
 ): Promise<void> {
   const run: Run = async (sql, parameters = []) => {
-    const fields = await session.run(statementsOf(sql).next().value!, parameters, signal, AS_ROWS);
+    const fields = await session.run(only(sql), parameters, signal, AS_ROWS);
     return fields === undefined ? [] : toRows<Value[]>(fields.bytes);
   };
-  const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS]) : run;
+  const query: Sql["query"] = async ({ sql, parameters = [] }) => ({
+    fields: (await session.run(only(sql), parameters, signal, AS_ROWS))!,
+    index: 0,
+    ageMs: 0,
+  });
   const isInside = session.transaction.isBegun;
   await run(isInside ? SAVEPOINT.text : "BEGIN IMMEDIATE");
   try {
-    for (const alteration of alterations) await alterTable(runOnTable, alteration, database, needsTables);
+    await work(run, new Retranslation(run, { query }, client, database));
     await run(isInside ? RELEASE.text : "COMMIT");
   } catch (error) {
     if (isInside && !session.isAutocommit) await run(UNDO.text).then(() => run(RELEASE.text));
     else if (!isInside && session.transaction.isBegun) await run("ROLLBACK");
-    throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
+    throw error;
   }
 }
 
+/** @returns the table's new name, or undefined if there is no table to alter */
 async function alterTable(
   run: Run,
   { table: named, changes, foldsKeys }: TableAlteration,
   database: string,
   needsTables: boolean,
-): Promise<void> {
+): Promise<string | undefined> {
   const table = named ?? await tableOfKey(run, changes[0]!);
-  if (table === undefined) return;
+  if (table === undefined) return undefined;
   const state = await stateOf(run, table, database);
   const renamed = withColumnNames(state, changes);
-  for (const sql of renamed.statements) await run(sql);
+  if (renamed.statements.length > 0) {
+    await withoutDependents(run, async () => {
+      for (const sql of renamed.statements) await run(sql);
+    });
+  }
   const present = renamed.statements.length === 0 ? state : await stateOf(run, table, database);
   for (const change of changes) {
     if (change.kind === "add constraint" && needsTables) await requireReferencedTable(run, change.text);
   }
   const searches = foldsKeys ? await duplicateSearches(run, present) : undefined;
-  for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
   const name = changes.findLast((change) => change.kind === "rename table")?.to ?? table;
-  for (const change of changes) if (change.kind === "convert values") await convertValues(run, name, change);
+  const conversions = changes.filter((change) => change.kind === "convert values");
+  for (const statement of planOf(present, renamed.changes)) {
+    const work = (): Promise<void> => runPlanned(run, statement, table);
+    const redefines = statement.sql === REDEFINE_TABLE;
+    for (const each of conversions) if (redefines && each.isEarly) await convertValues(run, table, each);
+    if (statement.renamesTable) await withoutDependents(run, work, { from: table, to: name });
+    else if (redefines && changes.some(({ kind }) => kind === "drop column")) {
+      await withoutDependents(run, work);
+    } else await work();
+  }
+  for (const each of conversions) if (!each.isEarly) await convertValues(run, name, each);
   if (searches !== undefined) await requireUniqueKeys(run, await stateOf(run, name, database), searches);
   if (state.triggers.length > 0) await restoreGuards(run, name);
+  return name;
 }
 
 /**

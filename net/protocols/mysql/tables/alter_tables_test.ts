@@ -44,7 +44,7 @@ class Shop {
       const statement = script.next()!;
       const { text: sql, more, alterations } = statement;
       if (alterations.length > 0) {
-        await alterTables(this.#session(isOlder), statement, "main", new AbortController().signal);
+        await alterTables(this.#session(isOlder), statement, "main", new AbortController().signal, FACTS);
       } else this.database.batch([sql, ...more.map((each) => each.text)]);
     }
   }

@@ -38,7 +38,7 @@ const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.
 
 /** @param before an earlier result, which is returned again if the table's definition is unchanged */
 export async function factsOf(
-  node: Sql,
+  node: Pick<Sql, "query">,
   database: string,
   table: string,
   before?: TableFacts,
@@ -158,7 +158,7 @@ const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno
 const PREFIX_PART = /^substr\((`(?:[^`]|``)+`), 1, (\d+)\)/;
 
 async function keysOf(
-  node: Sql,
+  node: Pick<Sql, "query">,
   database: string,
   columns: readonly Column[],
   schema: TableFacts["schema"],
@@ -205,7 +205,7 @@ const FOREIGN_KEYS = `SELECT id, "table", json_group_array("from" ORDER BY seq),
   FROM pragma_foreign_key_list(?1) f GROUP BY id ORDER BY id DESC`;
 
 async function foreignKeysOf(
-  node: Sql,
+  node: Pick<Sql, "query">,
   database: string,
   columns: readonly Column[],
 ): Promise<readonly ForeignKey[]> {
@@ -344,7 +344,7 @@ export async function requireUnreferenced(
 }
 
 export async function rowsOf(
-  node: Sql,
+  node: Pick<Sql, "query">,
   database: string,
   sql: string,
   parameters: readonly SqlParameter[],

@@ -30,6 +30,7 @@ interface IndexState {
 export interface PlannedStatement {
   readonly sql: string;
   readonly parameters: readonly string[];
+  readonly renamesTable?: boolean;
 }
 
 /** MySQL applies drops first, then column changes, then new keys, regardless of their order in the statement. */
@@ -319,7 +320,10 @@ class Plan {
     const { name } = this.#state;
     if (name === to) return;
     this.#settlePrefixes();
-    this.#last.push(plain(`ALTER TABLE ${quotedName(name)} RENAME TO ${quotedName(to)}`));
+    this.#last.push({
+      ...plain(`ALTER TABLE ${quotedName(name)} RENAME TO ${quotedName(to)}`),
+      renamesTable: true,
+    });
     const keepers = this.#draft.columns.filter((column) =>
       this.#keepers.some((keeper) => isSame(keeper, column.name))
     );
@@ -338,22 +342,22 @@ class Plan {
 
   /**
    * Sets the next AUTO_INCREMENT value, if the table has an AUTO_INCREMENT column. SQLite stores the last
-   * assigned value, so this writes `next - 1`. A value that is too low is harmless, because SQLite never
-   * reuses an existing id.
+   * assigned value, so this writes `next - 1`, or the highest id if that is greater.
    */
   #countFrom(next: bigint): void {
     const { name } = this.#state;
     if (!this.#draft.counts()) return;
     this.#last.push(
       plain(`DELETE FROM main.sqlite_sequence WHERE name = ${quoted(name)} COLLATE NOCASE`),
-      plain(`INSERT INTO main.sqlite_sequence (name, seq) VALUES (${quoted(name)}, ${next - 1n})`),
+      plain(`INSERT INTO main.sqlite_sequence (name, seq)
+        SELECT ${quoted(name)}, max(${next - 1n}, coalesce(max(_rowid_), 0)) FROM ${quotedName(name)}`),
     );
   }
 }
 
 const plain = (sql: string): PlannedStatement => ({ sql, parameters: [] });
 
-function columnNameOf({ text }: NewColumn): string {
+export function columnNameOf({ text }: NewColumn): string {
   return tableText(`CREATE TABLE t (${text})`).columns[0]?.name ?? "";
 }
 

@@ -1,4 +1,4 @@
-/** Plans column renames. SQLite automatically propagates them to indexes, views, triggers and other tables. */
+/** Plans column renames. SQLite propagates them to indexes, checks and the foreign keys of other tables. */
 import { MysqlFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import type { TableState } from "./alter_plan.ts";

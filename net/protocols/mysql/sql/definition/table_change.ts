@@ -6,9 +6,14 @@ export type TableChange =
   | { readonly kind: "change column"; readonly name: string; readonly column: NewColumn }
   /**
    * Replaces the values of a redefined column with the expression `value`. The expression fails if an
-   * existing value does not fit the new type.
+   * existing value does not fit the new type. If `isEarly` is set, it runs before the column is redefined.
    */
-  | { readonly kind: "convert values"; readonly column: string; readonly value: string }
+  | {
+    readonly kind: "convert values";
+    readonly column: string;
+    readonly value: string;
+    readonly isEarly?: boolean;
+  }
   | { readonly kind: "drop column"; readonly name: string; readonly isConditional: boolean }
   | { readonly kind: "add key"; readonly key: NewKey; readonly isConditional: boolean }
   /** `text` is the constraint as written in CREATE TABLE. */

@@ -209,10 +209,20 @@ export class TableDraft {
       const number = added.kind === "FOREIGN" ? 1826 : 3822;
       throw new MysqlFailure(number, "HY000", `Duplicate constraint name '${added.name}'`);
     }
-    const { columns } = this;
-    const named = withNames(this.table, { columns, constraints: [...this.constraints, added], options: "" });
-    this.constraints = [...named.constraints];
+    this.constraints = [...this.constraints, this.#withName(added)];
     return this.constraints.at(-1)!;
+  }
+
+  /** Names a new check or foreign key. As in MySQL, its number follows the highest one in use. */
+  #withName<T extends Part>(part: T): T {
+    const kind = part.kind === "CHECK" ? "chk" : part.kind === "FOREIGN" ? "ibfk" : undefined;
+    if (kind === undefined || part.name !== undefined) return part;
+    const pattern = new RegExp(`_${kind}_(\\d{1,9})$`, "i");
+    const last = this.#named.reduce(
+      (max, { name = "" }) => Math.max(max, Number(pattern.exec(name)?.[1] ?? 0)),
+      0,
+    );
+    return { ...part, name: `${this.table}_${kind}_${last + 1}` };
   }
 
   /** Makes a primary key column NOT NULL. */

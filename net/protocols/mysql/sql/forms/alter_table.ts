@@ -3,6 +3,8 @@
  * later, because they depend on the table's current definition.
  */
 import { syntaxFailure } from "../../failure.ts";
+import { implicitDefault } from "../../values/assignment.ts";
+import { isTemporal, typeOfDeclared } from "../../values/types.ts";
 import type { NewColumn, NewKey, TableChange } from "../definition/table_change.ts";
 import { type AlterAction, alterTableOf } from "../grammar/alter_actions.ts";
 import { type ColumnDefinition, partOf } from "../grammar/column_definition.ts";
@@ -34,10 +36,18 @@ export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
     name,
     actions.flatMap((action) => "column" in action ? [action.column] : []),
   );
+  const facts = writer.tableFacts(name);
+  const changes = actions.flatMap((action) => changeOf(writer, action, table, facts.source));
+  const firstId = changes.findLast((change) => change.kind === "count from")?.next ?? 1n;
+  const values = actions.flatMap((action) =>
+    action.kind === "add column" && !action.isConditional
+      ? initialValues(writer, action.column, table, firstId)
+      : []
+  );
   writer.alterations.push({
     table: nameText(name.table),
-    foldsKeys: hasRowChecks(writer, writer.tableFacts(name)),
-    changes: actions.flatMap((action) => changeOf(writer, action, table, writer.tableFacts(name).source)),
+    foldsKeys: hasRowChecks(writer, facts),
+    changes: [...changes, ...values],
   });
 }
 
@@ -126,16 +136,48 @@ function conversionOf(
   if (!table.isMarked || old === undefined || old.declared === column.declared) return [];
   if (partOf(definition, "GENERATED") !== undefined) return [];
   const stored = { sql: inBackticks(name), type: old.type };
-  // The conversion runs after the table is redefined, when SQLite has already turned numbers in a text column
+  // Numbers are converted after the table is redefined, when SQLite has already turned those in a text column
   // into strings.
   const value = old.type.kind === "decimal" || old.type.kind === "double"
     ? cast(stored, "NUMERIC", old.type)
     : stored;
   [writer.isDefinition, writer.failsOnWarnings] = [false, true];
   const values = new ColumnValues(writer, column, "update");
-  const { sql } = values.stored(values.source(asRead(writer, value, old)));
+  // Unlike an assignment, ALTER TABLE reads a string for a BIT column as a number, not as bytes.
+  const number = { ...column, declared: "bigint", type: typeOfDeclared("bigint", "sensitive") };
+  const given = values.source(asRead(writer, value, old));
+  const isBits = given.type.kind === "text" && /^bit\b/.test(column.declared);
+  const { sql } = values.stored(isBits ? new ColumnValues(writer, number, "update").stored(given) : given);
   [writer.isDefinition, writer.failsOnWarnings] = [true, false];
-  return sql === stored.sql ? [] : [{ kind: "convert values", column: column.name, value: text(sql) }];
+  // Strings are converted first, because SQLite would turn them into numbers and so lose digits and leading zeros.
+  const isEarly = old.type.kind === "text" && old.type.members === undefined && !old.isGenerated &&
+    (column.type.kind === "integer" || column.type.kind === "decimal" || isTemporal(column.type));
+  return sql === stored.sql
+    ? []
+    : [{ kind: "convert values", column: column.name, value: text(sql), isEarly }];
+}
+
+/**
+ * Corrects the values that the existing rows get for a new column. Copying the table can only fill in text or a
+ * number, and always numbers the rows from 1.
+ */
+function initialValues(
+  writer: SqlWriter,
+  definition: ColumnDefinition,
+  table: TableTraits,
+  firstId: bigint,
+): readonly TableChange[] {
+  const [, { name, column }] = newSourceColumn(writer, definition, table);
+  const own = text(inBackticks(name));
+  const change = (value: string): TableChange => ({ kind: "convert values", column: column.name, value });
+  if (partOf(definition, "AUTO_INCREMENT") !== undefined || definition.type?.name === "SERIAL") {
+    // Negative ids keep the key unique in between.
+    return firstId > 1n ? [change(`-${own}`), change(`${firstId - 1n} - ${own}`)] : [];
+  }
+  const fill = implicitDefault(column.declared, column.type);
+  const isFilled = table.isMarked && !column.isNullable && partOf(definition, "DEFAULT") === undefined &&
+    partOf(definition, "GENERATED") === undefined;
+  return isFilled && fill instanceof Uint8Array ? [change(`zeroblob(${fill.length})`)] : [];
 }
 
 function newColumn(writer: SqlWriter, column: ColumnDefinition, table: TableTraits): NewColumn {

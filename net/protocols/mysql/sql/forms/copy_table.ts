@@ -15,6 +15,8 @@ const TIMESTAMP_TRIGGER = new RegExp(
   `\\sSET\\s+(${QUOTED}) = (CURRENT_TIMESTAMP|replace\\(strftime[^;]*) WHERE rowid = new\\.rowid`,
 );
 const FOREIGN_KEY = new RegExp(`^(?:CONSTRAINT\\s+${QUOTED}\\s+)?FOREIGN\\s+KEY\\b`, "i");
+/** Matches a generated check name, which starts with the table's name. */
+const CHECK_NAME = /CONSTRAINT [`"][^`"]*(_chk_\d+)[`"] CHECK/g;
 
 /** @param table the translation of `to` */
 export function copyTable(
@@ -30,7 +32,11 @@ export function copyTable(
   for (const { type, name, sql } of schema) {
     const text = toBinary(sql);
     if (type === "table") {
-      writer.add(`CREATE TABLE ${condition}${table} ${withoutForeignKeys(text.replace(TABLE, ""))}`);
+      const body = withoutForeignKeys(text.replace(TABLE, "")).replace(
+        CHECK_NAME,
+        (_, suffix) => `CONSTRAINT ${inBackticks(plainName(to.table.text) + suffix)} CHECK`,
+      );
+      writer.add(`CREATE TABLE ${condition}${table} ${body}`);
     } else if (type === "index") {
       const [head, unique = ""] = INDEX.exec(text) ?? [""];
       // A SQLite index named `t.k` represents key `k` of table `t`.

@@ -48,6 +48,7 @@ export function createTable(
     if (isConditional) return void (writer.action = { kind: "nothing" });
   }
   if (isTemporary) requireTemporaryKeys(keys);
+  else writer.created = nameText(table);
   const target = isTemporary || isDiscarded
     ? writer.tableIn(isTemporary ? "temp" : "main", database, table)
     : writer.table(database, table).trim();
@@ -70,7 +71,10 @@ export function createTable(
   writer.scope.sources.push({ name: traits.name.toLowerCase(), columns: source });
   const own = columns.map((column) => columnText(writer, column, traits));
   // A dump that was taken through an older node lists the markers as ordinary constraints.
-  const named = withReferenceNames(table, keys.filter(({ name }) => !isHidden(name && plainName(name.text))));
+  const named = withReferenceNames(
+    table,
+    withCheckNames(definition).filter(({ name }) => !isHidden(name && plainName(name.text))),
+  );
   const markers = traits.isMarked ? markersOf(traits.collation).map(partText) : [];
   const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames), ...markers];
   writer.add(`${head} (${tableNote(definition)}${parts.join(",\n")})${rawText(definition.ownOptions)}`);
@@ -122,6 +126,21 @@ function withReferenceNames(table: Token, keys: readonly KeyDefinition[]): reado
     const start = `${plainName(table.text)}_ibfk`;
     const name = freeName(start, names, `${start}_1`);
     names.push(name);
+    return { ...key, name: { ...table, kind: "name", text: inBackticks(name) } };
+  });
+}
+
+/** MySQL numbers unnamed checks in their written order. `withNames` gives the remaining numbers to column checks. */
+function withCheckNames({ name: { table }, columns, keys }: TableDefinition): readonly KeyDefinition[] {
+  const inColumns = columns.flatMap(({ parts }) =>
+    parts.filter(({ kind }, at) => kind === "CHECK" && parts[at - 1]?.kind !== "CONSTRAINT")
+  );
+  if (inColumns.length === 0) return keys;
+  const unnamed = keys.filter(({ kind, name }) => kind === "CHECK" && name === undefined);
+  return keys.map((key) => {
+    if (!unnamed.includes(key)) return key;
+    const earlier = inColumns.filter(({ tokens }) => tokens[0]!.start < key.rest[0]!.start);
+    const name = `${plainName(table.text)}_chk_${earlier.length + unnamed.indexOf(key) + 1}`;
     return { ...key, name: { ...table, kind: "name", text: inBackticks(name) } };
   });
 }

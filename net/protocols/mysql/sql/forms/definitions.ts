@@ -23,6 +23,12 @@ export function sourceOf(writer: SqlWriter, tokens: Tokens): string | undefined 
     let text = "";
     for (let at = 0; at < list.length; at += 1) {
       const { gap } = list[at]!;
+      const columns = writer.starColumns?.get(list[at]!);
+      if (columns !== undefined) {
+        text += (gap || " ") + columns;
+        while (list[at]!.word !== "*") at += 1;
+        continue;
+      }
       const isQualifier = list[at + 1]?.word === "." && databases.includes(plainName(list[at]!.text)) &&
         (list[at + 3]?.word === "." || /^(?:FROM|JOIN|INTO|UPDATE)$/.test(list[at - 1]?.word ?? ""));
       if (isQualifier) at += 2;

@@ -54,7 +54,8 @@ export function resultsOf(writer: SqlWriter, tokens: Tokens, use: QueryUse): Res
   }
   const entries = listOf(tokens).map((part) => {
     if (!isStar(part)) return single(writer, part, use);
-    const entry = asReadEntry(writer, star(writer, part));
+    const given = star(writer, part);
+    const entry = asReadEntry(writer, use === "table" ? inView(writer, part, given) : given);
     for (const { value } of entry.results ?? []) writer.counted(value);
     return entry;
   });
@@ -126,6 +127,14 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
     results,
     isStar: true,
   };
+}
+
+/** Lists the columns of `*` in a view, which must not change when its tables gain columns or reorder them. */
+function inView({ starColumns, scope }: SqlWriter, tokens: Tokens, entry: Entry): Entry {
+  if (starColumns === undefined || entry.results === undefined || scope.hasLateral) return entry;
+  const text = entry.results.map(({ name, value }) => aliased(value.sql, name)).join(", ");
+  starColumns.set(tokens[0]!, text);
+  return { ...entry, text };
 }
 
 /** Lists the columns of `*` if the client's settings convert any of them. */

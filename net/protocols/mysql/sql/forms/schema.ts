@@ -75,6 +75,8 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     : undefined;
   const body = tokens.slice(as + 1, option);
   const select = body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body;
+  writer.created = nameText(table);
+  writer.starColumns = new Map();
   const query = queryOf(writer, select, "table");
   const results = sourceColumns(query.columns, columns === "" ? undefined : tokens[end]);
   // SQLite does not report the types of a view's expressions, so a note records them.

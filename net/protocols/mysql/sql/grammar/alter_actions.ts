@@ -1,5 +1,5 @@
 /** Parses ALTER TABLE into a list of actions. */
-import { syntaxFailure } from "../../failure.ts";
+import { syntaxFailure, unsupported } from "../../failure.ts";
 import { definitionsOf, isNext } from "./clauses.ts";
 import { type ColumnDefinition, columnOf } from "./column_definition.ts";
 import { type KeyDefinition, keyOf } from "./key_definition.ts";
@@ -143,6 +143,9 @@ function drop(part: Tokens, isConditional: boolean): AlterAction {
 /** Parses `ALTER a SET DEFAULT 1`, `ALTER a DROP DEFAULT` or `ALTER INDEX i INVISIBLE`. */
 function alterColumn(part: Tokens): AlterAction {
   const [name, action, ...rest] = behind(part, "COLUMN");
+  if (isNext(rest, 0, "NOT", "ENFORCED")) {
+    throw unsupported("NOT ENFORCED (drop the constraint instead)");
+  }
   if (name?.word === "INDEX" || name?.word === "CHECK" || name?.word === "CONSTRAINT") return NOTHING;
   const isSet = action?.word === "SET" && rest[0]?.word === "DEFAULT" && rest.length > 1;
   if (!isSet && action?.word !== "DROP") {

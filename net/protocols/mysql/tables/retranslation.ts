@@ -1,0 +1,172 @@
+/**
+ * Translates the MySQL text in a schema again after a table changes. A translation depends on column types: for
+ * example, a trigger rounds a value to the scale that its target column had when the trigger was translated.
+ */
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { Sql } from "../../../../core/service/sql.ts";
+import { REDEFINE_TABLE } from "../../../../core/sql_text/schema_statements.ts";
+import { tokensOf } from "../../../../core/sql_text/sql_tokens.ts";
+import { MysqlFailure } from "../failure.ts";
+import { triggerOf } from "../functions/schema_functions.ts";
+import { definitionTokens } from "../sql/definition/definition_tokens.ts";
+import { isOfType } from "../sql/definition/implied_values.ts";
+import { hasMarker, isHidden } from "../sql/definition/marker.ts";
+import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
+import { noteOf } from "../sql/definition/notes.ts";
+import { TableDraft } from "../sql/definition/table_draft.ts";
+import { columnText, type Part, tableText } from "../sql/definition/table_text.ts";
+import { CREATE_SCRATCH, SCRATCH } from "../sql/definition/trigger_guards.ts";
+import { inBackticks, toBinary } from "../sql/literals.ts";
+import { Script } from "../sql/script.ts";
+import { type ServerFacts, withFacts } from "../sql/sql_writer.ts";
+import { NO_TABLE, type TableFacts, TableNeeded } from "../sql/table_facts.ts";
+import type { Translated } from "../sql/translate.ts";
+import type { Run } from "./alter_temporary.ts";
+import { type Dependent, dependentsOf, mentions, replace } from "./dependents.ts";
+import { factsOf } from "./table_columns.ts";
+
+/** Works inside the transaction that changed the tables. */
+export class Retranslation {
+  readonly #run: Run;
+  readonly #schema: Pick<Sql, "query">;
+  readonly #client: ServerFacts;
+  readonly #database: string;
+  readonly #tables = new Map<string, TableFacts>();
+
+  /** @param schema runs queries in the same transaction as `run` */
+  constructor(run: Run, schema: Pick<Sql, "query">, client: ServerFacts, database: string) {
+    [this.#run, this.#schema, this.#client, this.#database] = [run, schema, client, database];
+  }
+
+  /** Updates the checks and generated columns that use one of a table's `changed` columns. */
+  async ofExpressions(table: string, changed: readonly string[]): Promise<void> {
+    if (changed.length === 0) return;
+    this.#tables.clear();
+    const { schema, columns } = await factsOf(this.#schema, this.#database, table);
+    const draft = new TableDraft(table, tableText(schema[0]!.sql));
+    if (!hasMarker(draft.constraints)) return;
+    const updated = async <T extends Part>(part: T, action: string): Promise<T> => {
+      const source = sourceOf(part);
+      if (source === undefined || !changed.some((name) => mentions(part.text, name))) return part;
+      const translated = await this.#translate(`ALTER TABLE ${inBackticks(table)} ${action} (${source})`);
+      const [change] = translated?.alterations[0]?.changes ?? [];
+      const text = change?.kind === "change column"
+        ? columnText(change.column.text).parts.find(({ kind }) => kind === "GENERATED")?.text
+        : change?.kind === "add constraint"
+        ? change.text
+        : undefined;
+      if (text === undefined || expressionOf(text).text === expressionOf(part.text).text) return part;
+      return { ...part, text: text + part.text.slice(expressionOf(part.text).end) };
+    };
+    for (const [at, column] of draft.columns.entries()) {
+      const generated = `MODIFY ${inBackticks(column.name)} ${columns[at]!.declared} AS`;
+      const parts = [...column.parts];
+      for (const [place, part] of parts.entries()) {
+        if (part.kind === "GENERATED") parts[place] = await updated(part, generated);
+        if (part.kind === "CHECK" && !isOfType(column, part)) parts[place] = await updated(part, "ADD CHECK");
+      }
+      draft.columns[at] = { ...column, parts };
+    }
+    for (const [at, part] of draft.constraints.entries()) {
+      if (part.kind === "CHECK" && !isHidden(part.name)) {
+        draft.constraints[at] = await updated(part, "ADD CHECK");
+      }
+    }
+    const definition = draft.finish();
+    if (definition !== undefined) await this.#run(REDEFINE_TABLE, definition);
+  }
+
+  /** Updates the views and triggers that use the tables or views, directly or through other views. */
+  async ofDependents(names: readonly string[]): Promise<void> {
+    this.#tables.clear();
+    const changed = new Set(names);
+    for (const name of changed) {
+      let all = await dependentsOf(this.#run);
+      for (const user of all.filter(({ sql }) => mentions(sql, name))) {
+        const sql = await this.#definitionOf(user);
+        if (sql === undefined || sql === user.sql) continue;
+        if (sql.includes(SCRATCH)) await this.#run(CREATE_SCRATCH);
+        await replace(this.#run, all, all.find((each) => each.sql === user.sql)!, sql);
+        all = await dependentsOf(this.#run);
+        this.#tables.clear();
+        // Adding the view again makes the loop visit it again. That ends, because a circular view has no translation.
+        if (user.type === "view" && user.name !== name) {
+          changed.delete(user.name);
+          changed.add(user.name);
+        }
+      }
+    }
+  }
+
+  /** Returns the object's new SQL, or undefined if its MySQL text is unknown or cannot be translated. */
+  async #definitionOf({ type, name, table, sql }: Dependent): Promise<string | undefined> {
+    const source = noteOf(sql)?.source;
+    if (source === undefined) return undefined;
+    if (type === "view") return (await this.#translate(`${splitAfter(sql, "AS")[0]} ${source}`))?.text;
+    const [head, body] = splitAfter(sql, "BEGIN");
+    // Only a rename by SQLite puts double quotes in the body. The MySQL text then has outdated names.
+    if (tokensOf(body).some(({ text }) => text.startsWith('"'))) return undefined;
+    const translated = await this.#translate(triggerOf(sql, name, table).statement!, name);
+    const own = translated &&
+      [translated, ...translated.more].find(({ text }) => text.startsWith("CREATE TRIGGER"));
+    return own && head + splitAfter(own.text, "BEGIN")[1];
+  }
+
+  /**
+   * @param trigger the trigger that the statement replaces
+   * @returns undefined if the translation fails, as it does while a view refers to a missing column
+   */
+  async #translate(text: string, trigger?: string): Promise<Translated | undefined> {
+    const facts = withFacts(this.#client, {
+      database: this.#database,
+      isTemporary: () => false,
+      isDiscarded: () => false,
+      // In the recorded text, `||` always means OR.
+      variable: (name) => {
+        const value = this.#client.variable(name);
+        return name === "sql_mode" ? String(value).replace(/PIPES_AS_CONCAT/i, "") : value;
+      },
+      table: (database, name) => {
+        const own = database === this.#database ? this.#tables.get(name) : NO_TABLE;
+        return own &&
+          { ...own, schema: own.schema.filter((each) => each.type !== "trigger" || each.name !== trigger) };
+      },
+    });
+    const script = new Script(toBinary(text), facts);
+    const next = async (): Promise<Translated | undefined> => {
+      try {
+        return script.next();
+      } catch (error) {
+        if (!(error instanceof TableNeeded)) throw error;
+        this.#tables.set(error.table, await factsOf(this.#schema, this.#database, error.table));
+        return await next();
+      }
+    };
+    try {
+      const translated = await next();
+      return translated?.isSqliteDialect ? undefined : translated;
+    } catch (error) {
+      if (error instanceof MysqlFailure || (error instanceof NodeError && error.code === "sql_error")) {
+        return undefined;
+      }
+      throw error;
+    }
+  }
+}
+
+function splitAfter(sql: string, keyword: string): readonly [head: string, rest: string] {
+  const { end } = definitionTokens(sql).find(({ word }) => word === keyword)!;
+  return [sql.slice(0, end), sql.slice(end)];
+}
+
+/** Returns the parenthesized expression of a check or generated column. */
+function expressionOf(text: string): { readonly text: string; readonly end: number } {
+  return definitionTokens(text).find(({ inner }) => inner !== undefined)!;
+}
+
+/** Returns the MySQL text of a check or generated column. It has no note if translation did not change it. */
+function sourceOf(part: Part): string | undefined {
+  const { text, end } = expressionOf(part.text);
+  const note = noteOf(part.text.slice(0, end));
+  return note !== undefined ? note.source : isSqliteOnly(text) ? undefined : inMysql(text.slice(1, -1));
+}

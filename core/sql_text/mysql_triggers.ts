@@ -31,3 +31,6 @@ export function timestampOf(
 export function eventOf(sql: string): string {
   return tokensOf(sql).find(({ text }) => /^(?:INSERT|UPDATE|DELETE)$/i.test(text))?.text.toUpperCase() ?? "";
 }
+
+/** The common table expression in which the MySQL translator prepares the rows of an INSERT. */
+export const TRANSLATED_ROWS = "walraft_rows";

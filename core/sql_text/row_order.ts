@@ -7,6 +7,11 @@ const MAY_ORDER = /[<>]|\b(?:ORDER|MIN|MAX|BETWEEN)\b/i;
  * check that the MySQL translator adds to arithmetic.
  */
 const ORDERS = /(?:<(?!>)|(?<![<>-])>)(?!=?\s*0(?![\w.]))|(?:ORDER|MIN|MAX|(?<!NOT )BETWEEN)\b/iy;
+const MAY_BOUND = /<(?!>)|(?<![<-])>|\bBETWEEN\b/i;
+/** Matches after a name that has an upper bound. */
+const BOUND_FOLLOWS = /\s*(?:<(?![<>])|BETWEEN\b)/iy;
+/** Matches at a token, and captures the name that the preceding value bounds. */
+const BOUND_PRECEDES = /(?<![<>-])>=?\s*(?:[^\s.()]+\.)*["`[]?(\w+)/y;
 const TIME = /^(?:current_(?:time|date|timestamp)|unixepoch|julianday|strftime|datetime|date|time)$/i;
 const ENDS_VALUE = /^(?:[,;]|set|where|from|returning)$/i;
 const IS_NULL = /\s*(?:IS\s+NULL|ISNULL)\b/iy;
@@ -22,6 +27,24 @@ export function ordersRows(sql: string): boolean {
     ORDERS.lastIndex = start;
     return ORDERS.test(sql);
   });
+}
+
+/** A quick test for `boundedNamesOf`, which also matches strings and comments. */
+export function mayBoundNames(sql: string): boolean {
+  return MAY_BOUND.test(sql);
+}
+
+/** Returns the names, in lowercase, that have an upper bound, as `id` has in `id < 5` and `5 > t.id`. */
+export function boundedNamesOf(sql: string): readonly string[] {
+  if (!mayBoundNames(sql)) return [];
+  const names = new Set<string>();
+  for (const token of tokensOf(sql)) {
+    BOUND_FOLLOWS.lastIndex = token.end;
+    BOUND_PRECEDES.lastIndex = token.start;
+    const name = BOUND_FOLLOWS.test(sql) ? nameOf(token) : BOUND_PRECEDES.exec(sql)?.[1];
+    if (name !== undefined) names.add(foldCase(name));
+  }
+  return [...names];
 }
 
 /** Returns the names, in lowercase, that are assigned a time function's result, and those that are tested for NULL. */

@@ -194,3 +194,28 @@ test(
     strictEqual(await clients[0].value("SELECT a FROM other"), "6");
   },
 );
+
+test(
+  "INSERT IGNORE and upserts that build on the latest row skip no row",
+  "ON",
+  async ({ clients: [a, b] }) => {
+    await a.run("CREATE TABLE ledger (id INT AUTO_INCREMENT PRIMARY KEY, ref INT UNIQUE, balance INT)");
+    await a.run("CREATE VIEW latest AS SELECT balance FROM ledger ORDER BY id DESC LIMIT 1");
+    await a.run("INSERT INTO ledger VALUES (1, 1, 0)");
+    const insert = "INSERT INTO ledger (balance) VALUES (10)";
+    const next = "SELECT NULL, balance + 1 FROM ledger ORDER BY id DESC LIMIT 1";
+    for (
+      const write of [
+        `INSERT IGNORE INTO ledger (ref, balance) ${next}`,
+        `INSERT INTO ledger (ref, balance) ${next} ON DUPLICATE KEY UPDATE ref = NULL`,
+        "INSERT IGNORE INTO ledger (ref, balance) VALUES (NULL, 1 + (SELECT balance FROM latest)), (1, 0)",
+      ]
+    ) {
+      await a.run("BEGIN", insert);
+      await b.run(write);
+      strictEqual(await errorOf(a, "COMMIT"), 1213, write);
+      // Without this retry, the next transaction would count as one, and take the lock.
+      await a.run("BEGIN", insert, "COMMIT");
+    }
+  },
+);

@@ -1,5 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import { insertOf } from "../../sql_text/insert_statement.ts";
+import { mayBoundNames } from "../../sql_text/row_order.ts";
+import { keywordOf } from "../../sql_text/statements.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { Statement } from "../values.ts";
@@ -12,6 +14,9 @@ import type { WriteOrder } from "./write_order.ts";
 /**
  * Concurrent transactions commit rowids and times out of order. A write that reads rows by that order takes the write
  * lock, where this class makes sure that its own transaction's rows are the latest, and remain so.
+ *
+ * A replay compares the result of a query, but that does not reveal a row that a query with a later rowid has missed.
+ * A query for the rows below some rowid, which may be its transaction's own, therefore conflicts if that one is late.
  */
 export class OrderedWrites {
   readonly #rowids: ReservedRowids;
@@ -38,8 +43,18 @@ export class OrderedWrites {
     if (this.#lateTimes.size > 0) this.#lateTimes.clear();
   }
 
-  /** Must be called before an entry is replayed in a transaction that then continues under the lock. */
+  /** Whether a commit must call `beforeReplay` for these entries. */
+  needsChecks(entries: readonly JournalEntry[]): boolean {
+    const first = entries.findIndex(({ rowids }) => rowids !== undefined);
+    return first >= 0 && entries.some(({ sql }, at) => at > first && mayQueryBelow(sql));
+  }
+
+  /**
+   * Must be called before an entry is replayed in a transaction that then continues under the lock.
+   * @throws NodeError transaction_conflict, after which the transaction must be rolled back
+   */
   beforeReplay(entry: JournalEntry): void {
+    this.#checkQuery(entry.sql);
     const table = this.#rowids.sourceOf(entry) === "reservation" ? this.#rowids.tableOf(entry) : undefined;
     let isLate = entry.recorded.isLate === true;
     if (table !== undefined && entry.rowids!.isExact) {
@@ -60,7 +75,9 @@ export class OrderedWrites {
     const own = this.#rowids.tableOf(statement);
     if (own !== undefined) this.#numbered.set(own.name, own);
     if (this.#numbered.size === 0 && this.#lateTimes.size === 0) return;
-    const { columns = [], byRowid = [] } = this.#orderOf(statement.sql) ?? {};
+    this.#checkQuery(statement.sql);
+    const order = this.#tables.mayOrder(statement.sql) ? this.#orderOf(statement.sql) : undefined;
+    const { columns = [], byRowid = [] } = order ?? {};
     const late = byRowid.find((name) => this.#lateRowids.has(name)) ??
       columns.find((name) => this.#lateTimes.has(name))?.replace(/\.[^.]*$/, "");
     if (late !== undefined) throw overtaken(late);
@@ -70,9 +87,15 @@ export class OrderedWrites {
     }
   }
 
+  #checkQuery(sql: string): void {
+    if (this.#lateRowids.size === 0 || !mayQueryBelow(sql)) return;
+    const late = this.#orderOf(sql)?.belowRowid.find((name) => this.#lateRowids.has(name));
+    if (late !== undefined) throw overtaken(late);
+  }
+
   #orderOf(sql: string): WriteOrder | undefined {
     try {
-      return this.#tables.mayOrder(sql) ? this.#tables.orderOf(sql) : undefined;
+      return this.#tables.orderOf(sql);
     } catch (error) {
       // The statement fails in the same way, with an error that refers to its own text.
       if (error instanceof SqliteError && error.primaryCode === ResultCode.error) {
@@ -81,6 +104,10 @@ export class OrderedWrites {
       throw error;
     }
   }
+}
+
+function mayQueryBelow(sql: string): boolean {
+  return mayBoundNames(sql) && /^(?:SELECT|WITH)$/.test(keywordOf(sql));
 }
 
 function overtaken(table: string): NodeError {

@@ -1,11 +1,11 @@
 /** Finds out how a write depends on the order of generated rowids and times. When in doubt, it does. */
 import { insertOf } from "../../sql_text/insert_statement.ts";
-import { MYSQL_RULES } from "../../sql_text/mysql_triggers.ts";
-import { ordersRows, timeColumnsOf } from "../../sql_text/row_order.ts";
+import { MYSQL_RULES, TRANSLATED_ROWS } from "../../sql_text/mysql_triggers.ts";
+import { boundedNamesOf, ordersRows, timeColumnsOf } from "../../sql_text/row_order.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { RowAccess } from "../policy/statement_policy.ts";
 import type { SqlSession } from "../sql_session.ts";
-import { ROWID_ALIAS } from "./rowid_rewriter.ts";
+import { ROWID_ALIAS, ROWID_NAME } from "./rowid_rewriter.ts";
 
 /** A column is named `table.column`, and `table.` stands for any column. */
 export interface WriteOrder {
@@ -13,6 +13,8 @@ export interface WriteOrder {
   readonly columns: readonly string[];
   /** The tables whose rowids are among those columns. */
   readonly byRowid: readonly string[];
+  /** The tables that the statement, which may be a query, scans for rowids below some value. */
+  readonly belowRowid: readonly string[];
   /** The columns that it stores values in. */
   readonly assigned: readonly string[];
   /** Whether it sets a column to the current time, and either archives the old value or requires that to be NULL. */
@@ -68,6 +70,7 @@ export class SchemaPrograms {
     return {
       columns: [...new Set(reads.flatMap(({ table, column }) => [`${table}.${column}`, `${table}.`]))],
       byRowid,
+      belowRowid: this.#belowRowid(sql, scanned),
       assigned: writes.flatMap(({ event, table, column }) =>
         event === "DELETE" ? [] : [`${table}.${column}`]
       ),
@@ -75,15 +78,23 @@ export class SchemaPrograms {
     };
   }
 
+  #belowRowid(sql: string, scanned: ReadonlySet<string>): readonly string[] {
+    const names = scanned.size === 0 ? [] : boundedNamesOf(sql);
+    return [...scanned].filter((table) =>
+      names.some((name) => ROWID_NAME.test(name) || name === foldCase(this.#keyOf(table) ?? "rowid"))
+    );
+  }
+
   #orderedReads(sql: string, { reads }: Accesses, scanned: ReadonlySet<string>): Accesses["reads"] {
     if (!ordersRows(sql) && !reads.some(({ inner }) => this.#programs.get(inner)?.orders)) return [];
     // The MySQL translator may read a table's end and its sequence, but only in order to number the new rows.
+    // It puts the client's own expressions in a common table expression with another name.
     const isNumbering = sql.startsWith(MYSQL_RULES) && reads.some(({ table }) => table === "sqlite_sequence");
     const numbered = isNumbering ? insertOf(sql)?.table : undefined;
     return reads.filter(({ table, inner }) => {
       const program = this.#programs.get(inner);
-      return scanned.has(table) && foldCase(table) !== numbered &&
-        (program?.isTrigger !== true || program.orders);
+      const isTranslator = foldCase(table) === numbered && (inner === "" || inner === TRANSLATED_ROWS);
+      return scanned.has(table) && !isTranslator && (program?.isTrigger !== true || program.orders);
     });
   }
 

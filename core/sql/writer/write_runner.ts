@@ -99,9 +99,15 @@ export class WriteRunner {
     entries: readonly JournalEntry[],
     { idempotencyKey: key, keyTable, format }: WriteJob,
   ): Response {
+    const { order } = this.#statements;
+    const needsChecks = order.needsChecks(entries);
+    const replay = (entry: JournalEntry): EncodedFields => {
+      if (needsChecks) order.beforeReplay(entry);
+      return this.#statements.replay(entry);
+    };
     this.#inTransaction(() => {
       withinReplayTime(this.#session, this.#clock, () => {
-        for (const entry of entries) this.#session.policy.inTransaction(() => this.#statements.replay(entry));
+        for (const entry of entries) this.#session.policy.inTransaction(() => replay(entry));
       });
       if (key === undefined) return;
       this.#keys.commitOnce(key, (hash, response) => this.#quota.addKey(key, hash, response, keyTable));

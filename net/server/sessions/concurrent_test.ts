@@ -252,6 +252,30 @@ test("writes that build on the latest row store what a serial run would", async 
   }
 });
 
+test("a query for the row before the transaction's own conflicts if a later ID has committed", async ([a, b]) => {
+  await a.run("CREATE TABLE ledger (id INTEGER PRIMARY KEY, balance); INSERT INTO ledger VALUES (1, 0)");
+  const before = (test: string) => `SELECT balance FROM ledger l WHERE ${test} ORDER BY id DESC LIMIT 1`;
+  const insert = "BEGIN; INSERT INTO ledger (balance) VALUES (0)";
+  const cases = [
+    { rest: `${before("id < last_insert_rowid()")}; COMMIT`, conflicts: true },
+    { rest: `${before('last_insert_rowid() > l."id"')}; SELECT random(); COMMIT`, conflicts: true },
+    { rest: `SELECT random(); ${before("id <= last_insert_rowid() - 1")}; COMMIT`, conflicts: true },
+    { rest: `${before("id > 0 AND balance < 5")}; COMMIT`, conflicts: false },
+  ];
+  for (const { rest, conflicts } of cases) {
+    await a.run(insert);
+    await b.run(`${insert}; ${before("id < last_insert_rowid()")}`);
+    await b.run("COMMIT");
+    const finish = async () => {
+      for (const sql of rest.split("; ")) await a.run(sql);
+    };
+    await (conflicts ? rejects(finish(), CONFLICT, rest) : finish());
+    // A commit ends the run of conflicts, after which the next transaction would take the lock.
+    await a.run(insert);
+    await a.run("COMMIT");
+  }
+});
+
 test("inserts with foreign keys, and updates of one row with the time, stay concurrent", async ([a]) => {
   await a.run(`INSERT INTO orders (name) VALUES ('old'); BEGIN;
     INSERT INTO orders (name) VALUES ('a'), ('b') RETURNING id; INSERT INTO lines VALUES (last_insert_rowid(), 1);

@@ -12,6 +12,8 @@ import type { Insertion, Rows } from "./inserted_rows.ts";
 import { omittedValue, repeatsKey, type RowValues, rowWithKey, sqlName } from "./key_lookups.ts";
 
 const NEW = "walraft_new";
+/** The name separates the client's reads of the table from those that number the rows. See `write_order.ts`. */
+const GIVEN = "walraft_given";
 
 /**
  * Gives the last ids to the rows that are expected to be duplicates, so the ids are unique even if that expectation
@@ -55,8 +57,8 @@ export function withConsecutiveIds(
     `${column === id ? next : `column${at + 1}`} AS column${at + 1}`
   );
   const sql = `SELECT ${list.join(", ")} FROM (SELECT *, ${runs}, ${isSkipped.join(" OR ")} AS skipped ` +
-    `FROM (SELECT *, row_number() OVER () AS position FROM (${rows.numbered})) AS ${NEW}) AS ${NEW} ` +
-    "ORDER BY position LIMIT -1";
+    `FROM (WITH ${GIVEN} AS (${rows.numbered}) SELECT *, row_number() OVER () AS position FROM ${GIVEN}) ` +
+    `AS ${NEW}) AS ${NEW} ORDER BY position LIMIT -1`;
   return { ...rows, slots, sql, numbered: sql };
 }
 

@@ -27,6 +27,12 @@ export function definitionMark(digests: ReadonlyMap<string, string>): string {
   return list.length === 0 ? "" : `${START}${list.join("")}*/`;
 }
 
+/** Returns a query without its mark. A journal records this text, so that only a changed result is a conflict. */
+export function withoutQueryMark(sql: string): string {
+  const at = sql.endsWith(" */") ? sql.lastIndexOf(`;${START}`) : -1;
+  return at >= 0 && MARK.exec(sql.slice(at + 1))?.[0].length === sql.length - at - 1 ? sql.slice(0, at) : sql;
+}
+
 /** Returns the tables and digests in a statement's mark. */
 export function markedDefinitions(sql: string): readonly (readonly [table: string, digest: string])[] {
   const at = sql.startsWith(MYSQL_RULES)

@@ -195,6 +195,45 @@ test(
   },
 );
 
+test("a query on a snapshot uses the snapshot's table definitions", "OFF", async ({ clients: [a, b] }) => {
+  const read = async () => {
+    await a.run("SELECT COUNT(*) INTO @into FROM t WHERE d = '2020-01-02'");
+    await a.run("SET @set = (SELECT SUM(p) FROM t)");
+    return [
+      await a.rows("SELECT @into, CAST(@set AS CHAR), SUM(p) FROM t WHERE n = 7"),
+      await a.rows("SELECT id FROM t WHERE d = '2020-01-02'"),
+      await a.rows("EXECUTE named"),
+    ];
+  };
+  await a.run("PREPARE named FROM 'SELECT id FROM t WHERE n = 7'");
+  for (
+    const change of ["ALTER TABLE t MODIFY d DATETIME, MODIFY n INT, MODIFY p DECIMAL(9,2)", "DROP TABLE t"]
+  ) {
+    await a.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id INT, d DATE, n VARCHAR(5), p DECIMAL(9,4))");
+    await a.run("INSERT INTO t VALUES (1, '2020-01-02', '007', 1.2345)");
+    const before = await read();
+    await a.run("BEGIN", "SELECT * FROM other");
+    await b.run(change);
+    deepStrictEqual(await read(), before, change);
+    await a.run("COMMIT");
+    if (change.startsWith("ALTER")) deepStrictEqual((await read()).slice(1), before.slice(1));
+  }
+});
+
+test(
+  "a new column does not conflict with earlier queries of other columns",
+  "OFF",
+  async ({ clients: [a, b] }) => {
+    for (const setting of ["OFF", "ON"]) {
+      await a.run(`PRAGMA concurrent_transactions = ${setting}`);
+      await a.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id INT)", "BEGIN", "SELECT id FROM t");
+      if (setting === "ON") await a.run("INSERT INTO other VALUES (1)", "SELECT id FROM t");
+      await b.run("ALTER TABLE t ADD v INT");
+      await a.run("INSERT INTO other VALUES (2)", "COMMIT");
+    }
+  },
+);
+
 test(
   "INSERT IGNORE and upserts that build on the latest row skip no row",
   "ON",

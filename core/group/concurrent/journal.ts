@@ -3,6 +3,7 @@ import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
+import { withoutQueryMark } from "../../sql/definition_mark.ts";
 import { isExpected, type JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Expected, Recorded } from "../../sql/journal/recorded.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
@@ -72,6 +73,7 @@ export class Journal {
     const result = resultOf(outcome);
     if (result === undefined || this.#entries === undefined) return;
     this.#lockReason ??= outcome instanceof NodeError ? "error" : outcome.footprint?.lockReason;
+    if (!(outcome instanceof NodeError)) query = { ...query, sql: withoutQueryMark(query.sql) };
     const isTooMuch = this.#statementBytes + sizeOf(query) > LIMITS.transactionReadsBytesMax ||
       this.#responseBytes + result.bytes.length > LIMITS.transactionAnswersBytesMax;
     if (isTooMuch) this.close();

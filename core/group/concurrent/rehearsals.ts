@@ -7,6 +7,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { View } from "../../pages/database.ts";
 import type { TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
+import { withoutQueryMark } from "../../sql/definition_mark.ts";
 import type { JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Counters } from "../../sql/journal/recorded.ts";
 import { type LockReason, lockReasonOf } from "../../sql/journal/lock_reason.ts";
@@ -191,12 +192,15 @@ export class Rehearsals {
 
   #record(
     { statement, isWrite }: Attempt,
-    { format, rowShape }: RehearsalOptions,
+    { format, rowShape, isLockingRead }: RehearsalOptions,
     { fields, wallMs }: Tried,
   ): Rehearsed {
     const { journal, view } = this.#deps;
     // The transaction may have ended while the statement ran or waited.
     view(false);
+    if (!isWrite && isLockingRead !== true) {
+      statement = { ...statement, sql: withoutQueryMark(statement.sql) };
+    }
     const problem = journal.makeSpace(statement, fields.bytes.length, fields.footprint?.cost);
     if (problem !== undefined) return problem;
     const entry = journal.add(statement, { format, rowShape, wallMs, counters: this.#counters }, fields);

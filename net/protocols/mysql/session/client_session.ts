@@ -16,16 +16,18 @@ import {
   toSqlite,
   toStatement,
   UNDO,
+  withTableCheck,
   withTriggerRules,
   withTypes,
 } from "../sql/client_statement.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
-import type { KnownTables } from "../tables/known_tables.ts";
+import { KnownTables } from "../tables/known_tables.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
 import { VERSION } from "../packets/protocol.ts";
 import type { NamedLocks } from "./named_locks.ts";
 import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
+import { readingThrough } from "./session_schema.ts";
 import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
 import { withCurrentTables } from "../tables/changed_tables.ts";
@@ -110,6 +112,8 @@ export class ClientSession implements ServerFacts {
   /** Whether COMMIT RELEASE or ROLLBACK RELEASE has asked to close the connection. */
   isReleased = false;
   readonly temporary: TemporaryTables;
+  /** Set while a query is translated for a snapshot that is older than its tables' definitions. */
+  #snapshotTables: KnownTables | undefined;
   /** Counts the reads of facts whose changes `version` does not track. Each read changes the version. */
   #untrackedReads = 0;
   readonly controlStatements: ControlStatements = new ControlStatements(this);
@@ -131,12 +135,13 @@ export class ClientSession implements ServerFacts {
   }
 
   get knownTables(): KnownTables {
-    return this.temporary.knownTables;
+    return this.#snapshotTables ?? this.temporary.knownTables;
   }
 
   /** Increases whenever a fact that a translation has read may have changed. It is NaN if that is not tracked. */
   get version(): number {
     const { transactions, temporary, database } = this;
+    if (this.#snapshotTables !== undefined) return NaN;
     // With version 11, a cluster also has all earlier features.
     if (!this.hasVersion11 || temporary.isInUse || !transactions.session.temporary.isEmpty) return NaN;
     return transactions.variables.version + this.#deps.compatibility.versionOf(database) +
@@ -246,12 +251,23 @@ export class ClientSession implements ServerFacts {
     return withCurrentTables(
       this.knownTables,
       statement,
-      translate,
+      { translate, translateForSnapshot: () => this.#translateForSnapshot(statement, translate) },
       (current) =>
         direct !== undefined && current === statement && !this.temporary.isInUse
           ? this.#runDirect(direct, values, format, signal)
           : this.#runTranslated(current, values, format, signal),
     );
+  }
+
+  #translateForSnapshot(
+    { kind, database }: ClientStatement,
+    translate: () => ClientStatement,
+  ): Promise<ClientStatement> | undefined {
+    const session = this.transactions.sessionFor(database);
+    if (kind !== "read" || !session.transaction.isBegun || session.holdsLock) return undefined;
+    const tables = new KnownTables(readingThrough(this.#deps.node, database ?? this.database, session));
+    this.#snapshotTables = tables;
+    return Promise.try(() => tables.withTables(translate)).finally(() => this.#snapshotTables = undefined);
   }
 
   /** The short path, which skips everything that `runPlanOf` has ruled out. */
@@ -500,16 +516,18 @@ export class ClientSession implements ServerFacts {
   /** Runs a single-row query and stores the row in user variables or as the value of FOUND_ROWS(). */
   async #keep(
     statement: ClientStatement,
-    { text, into }: SqliteStatement,
+    part: SqliteStatement,
     parameters: readonly SqlParameter[],
     signal: CancelSignal,
   ): Promise<Done> {
-    const asked = { ...statement, ...only(text) };
+    const asked = { ...statement, ...only(part.text) };
     const shown = await this.#shown(asked, parameters);
     if (shown === undefined && statement.command === "SET") await this.transactions.enter(asked, signal);
     const query = shown ?? { ...asked, parameters };
-    const rows = await this.#rowsOf(query, query.parameters, signal);
-    return { changes: this.#own.keep(rows, into!), insertId: 0 };
+    // A failed check runs the whole statement again, so it must precede all assignments.
+    const isChecked = shown === undefined && part === statement;
+    const rows = await this.#rowsOf(query, query.parameters, signal, undefined, isChecked);
+    return { changes: this.#own.keep(rows, part.into!), insertId: 0 };
   }
 
   async #rowsOf(
@@ -517,9 +535,11 @@ export class ClientSession implements ServerFacts {
     parameters: readonly SqlParameter[],
     signal: CancelSignal,
     session = this.transactions.sessionFor(query.database),
+    checksTables = false,
   ): Promise<readonly (readonly JsonValue[])[]> {
     query.ownText?.report(this.#deps.node, query.database ?? this.database, query.text);
-    const sent = query.isSqliteDialect ? toSqlite(query, query.text) : query;
+    const text = checksTables ? withTableCheck(query, query.text) : query.text;
+    const sent = query.isSqliteDialect ? toSqlite(query, text) : { ...query, text };
     const queryTimeoutMs = query.fillsTable ? undefined : queryTimeoutOf(this);
     const fields = await session.run(sent, parameters, signal, { format: AS_ROWS.format, queryTimeoutMs });
     return toRows(fields!.bytes);
@@ -616,7 +636,7 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
     session = this.transactions.sessionFor(plan.statement.database),
   ): MaybePromise<Result> {
-    const { statement, queryTimeoutMs } = plan;
+    const { statement, sql, queryTimeoutMs } = plan;
     const { kind, database = this.database } = statement;
     if (kind === "write" || kind === "call") {
       return this.#write(plan, bind, warnings, format, signal, session);
@@ -624,9 +644,6 @@ export class ClientSession implements ServerFacts {
     const options = { format, queryTimeoutMs };
     statement.ownText?.report(this.#deps.node, database, statement.text);
     const values = bind(statement.sources);
-    const seesLatest = !session.transaction.isBegun || session.holdsLock || statement.locking !== undefined ||
-      session.isolation === "read_committed";
-    const sql = seesLatest ? plan.onLatest : plan.onSnapshot;
     const run = (session: Session, own: RunOptions = options): MaybePromise<EncodedFields | undefined> =>
       session.run(sql, values, signal, own);
     const response = catching(
@@ -648,7 +665,7 @@ export class ClientSession implements ServerFacts {
   }
 
   async #write(
-    { statement, onLatest }: SqlitePlan,
+    { statement, sql: whole }: SqlitePlan,
     bind: WritePlace["bind"],
     warnings: readonly Warning[],
     format: string,
@@ -662,7 +679,7 @@ export class ClientSession implements ServerFacts {
     else this.#writing = session;
     const run: WritePlace["run"] = (text, values) => {
       statement.ownText?.report(this.#deps.node, database, text);
-      const sql = text === statement.text ? onLatest : toSqlite(statement, text);
+      const sql = text === statement.text ? whole : toSqlite(statement, text);
       return session.run(sql, values, signal, { format });
     };
     const rows: WritePlace["rows"] = (text, values) =>

@@ -1,4 +1,3 @@
-import { replacing } from "../../../../core/base/replacing.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
 import { schemaStatementOf, type TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
@@ -8,6 +7,7 @@ import { type ClientStatement, only } from "../sql/client_statement.ts";
 import { quotedName } from "../sql/literals.ts";
 import { KnownTables } from "../tables/known_tables.ts";
 import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
+import { readingThrough } from "./session_schema.ts";
 
 type Node = ClientTransactionsDeps["node"];
 
@@ -112,12 +112,7 @@ export class TemporaryTables {
 
   async #load(command: string): Promise<void> {
     if (command === "ROLLBACK" || command === "DROP") await this.#dropRestored();
-    const node = replacing(this.#node, {
-      query: async (request) =>
-        request.database === this.#transactions.database
-          ? { fields: await this.#query(request.sql, request.parameters), index: 0, ageMs: 0 }
-          : await this.#node.query(request),
-    });
+    const node = readingThrough(this.#node, this.#transactions.database, this.#transactions.session);
     const isLive = (database: string, table: string): boolean =>
       this.has(database, table) && !this.isDiscarded(database, table);
     this.#own = { node, tables: new KnownTables(node, isLive) };

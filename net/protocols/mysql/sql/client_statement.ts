@@ -42,6 +42,12 @@ export function withTriggerRules(statement: ClientStatement, text: string): stri
     : MYSQL_RULES + definitions + text;
 }
 
+/** Requests a check of the tables for the SQL of a query. */
+export function withTableCheck({ definitions }: ClientStatement, text: string): string {
+  // Without the semicolon, the comment could become part of a column's name.
+  return definitions === "" ? text : `${text};${definitions}`;
+}
+
 /** Returns the statement that a session runs for `sql`, which is a variant of the statement's text. */
 export function toSqlite(statement: ClientStatement, sql: string): StatementText {
   const { kind, keyword, parameterCount, line, end } = statement;

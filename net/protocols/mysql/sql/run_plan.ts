@@ -1,6 +1,6 @@
 /** Decides how a session runs a translated statement. */
 import type { StatementText } from "../../../../core/sql_text/statements.ts";
-import { type ClientStatement, toSqlite, withTypes } from "./client_statement.ts";
+import { type ClientStatement, toSqlite, withTableCheck, withTypes } from "./client_statement.ts";
 import { asksForSchema } from "./information_schema.ts";
 import { isLockCall } from "./parameter_sources.ts";
 import { settingOf } from "./setting_effects.ts";
@@ -18,10 +18,8 @@ export interface RunPlan {
 /** What the session sends to SQLite for a statement. */
 export interface SqlitePlan {
   readonly statement: ClientStatement;
-  /** The SQL for the latest state of the database. It fails if the statement's tables have changed. */
-  readonly onLatest: StatementText;
-  /** A snapshot may be older than the table definitions, which another translation would not change. */
-  readonly onSnapshot: StatementText;
+  /** It fails if SQLite has other definitions of the statement's tables. */
+  readonly sql: StatementText;
   readonly queryTimeoutMs: number | undefined;
 }
 
@@ -41,16 +39,12 @@ function isDirect(statement: ClientStatement): boolean {
 }
 
 export function sqlitePlanOf(statement: ClientStatement, facts: Facts): SqlitePlan {
-  const { kind, text, definitions } = statement;
+  const { kind, text } = statement;
   if (kind === "write" || kind === "call") {
-    const sql = toSqlite(statement, text);
-    return { statement, onLatest: sql, onSnapshot: sql, queryTimeoutMs: undefined };
+    return { statement, sql: toSqlite(statement, text), queryTimeoutMs: undefined };
   }
-  const typed = withTypes(statement);
-  const onSnapshot = toSqlite(statement, typed);
-  // Without the semicolon, the comment could become part of a column's name.
-  const onLatest = definitions === "" ? onSnapshot : toSqlite(statement, `${typed};${definitions}`);
-  return { statement, onLatest, onSnapshot, queryTimeoutMs: queryTimeoutOf(facts) };
+  const sql = toSqlite(statement, withTableCheck(statement, withTypes(statement)));
+  return { statement, sql, queryTimeoutMs: queryTimeoutOf(facts) };
 }
 
 export function queryTimeoutOf(facts: Facts): number | undefined {

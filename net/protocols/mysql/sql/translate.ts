@@ -183,7 +183,9 @@ export function translate(
     database: writer.database,
     namesTables: writer.namesTables,
     tables: writer.tables,
-    definitions: USES_ROWS.test(command) && !writer.isSqliteDialect ? definitionsOf(writer) : "",
+    definitions: (USES_ROWS.test(command) || command === "SET") && !writer.isSqliteDialect
+      ? definitionsOf(writer)
+      : "",
     warnings: writer.warnings,
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),

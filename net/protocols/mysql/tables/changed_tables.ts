@@ -8,11 +8,17 @@ import type { KnownTables } from "./known_tables.ts";
 /** Each further translation needs another schema change to overtake the statement. */
 const TRANSLATIONS_MAX = 10;
 
+export interface Translator {
+  readonly translate: () => ClientStatement;
+  /** Translates the statement for the definitions that its own transaction sees, or returns undefined if it cannot. */
+  readonly translateForSnapshot: () => Promise<ClientStatement> | undefined;
+}
+
 /** Runs a statement, and translates it again whenever SQLite has another definition of one of its tables. */
 export function withCurrentTables<T>(
   tables: KnownTables,
   statement: ClientStatement,
-  translate: () => ClientStatement,
+  translator: Translator,
   run: (statement: ClientStatement) => MaybePromise<T>,
   count = 1,
 ): MaybePromise<T> {
@@ -23,10 +29,12 @@ export function withCurrentTables<T>(
       throw new MysqlFailure(1412, "HY000", "Table definition has changed, please retry transaction");
     }
     tables.forget();
-    return andThen(tables.withTables(translate), (next) => {
+    return andThen(tables.withTables(translator.translate), (next) => {
+      if (next.definitions !== statement.definitions) {
+        return withCurrentTables(tables, next, translator, run, count + 1);
+      }
       // The committed definitions are the same, so the statement sees its own transaction's change or an old snapshot.
-      const usable = next.definitions === statement.definitions ? { ...next, definitions: "" } : next;
-      return withCurrentTables(tables, usable, translate, run, count + 1);
+      return andThen(translator.translateForSnapshot() ?? next, (own) => run({ ...own, definitions: "" }));
     });
   });
 }

@@ -258,3 +258,10 @@ test(
     }
   },
 );
+
+test("FOUND_ROWS() survives a savepoint, and DO affects no row", "ON", async ({ clients: [a] }) => {
+  await a.run("INSERT INTO other VALUES (1), (2)", "BEGIN");
+  await a.run("SELECT SQL_CALC_FOUND_ROWS a FROM other LIMIT 1", "SAVEPOINT s", "RELEASE SAVEPOINT s");
+  strictEqual(await a.value("SELECT FOUND_ROWS()"), "2");
+  deepStrictEqual(await a.query("DO 1"), await a.query("SET @a = 1"));
+});

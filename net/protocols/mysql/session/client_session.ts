@@ -715,10 +715,11 @@ export class ClientSession implements ServerFacts {
   }
 
   #found(fields: EncodedFields | undefined): Uint8Array | Done {
-    this.#own.foundRows = fields?.outcome?.rowCount ?? 0;
     // An empty result comes from a statement such as SAVEPOINT, because a query's result always contains at
     // least the column definitions.
-    return fields === undefined || fields.bytes.length === 0 ? DONE : fields.bytes;
+    if (fields === undefined || fields.bytes.length === 0) return DONE;
+    this.#own.foundRows = fields.outcome?.rowCount ?? 0;
+    return fields.bytes;
   }
 
   /** Records the values that SHOW WARNINGS, ROW_COUNT() and LAST_INSERT_ID() will return. */

@@ -41,7 +41,7 @@ export class OwnVariables {
   /**
    * Stores the single row of a query result in variables.
    * @param names the variable names in column order, or an empty list to discard the row
-   * @returns the number of rows, 0 or 1
+   * @returns the number of rows that were stored, 0 or 1
    */
   keep(rows: readonly (readonly JsonValue[])[], names: NonNullable<SqliteStatement["into"]>): number {
     if (rows.length > 1) throw new MysqlFailure(1172, "42000", "Result consisted of more than one row");
@@ -52,7 +52,7 @@ export class OwnVariables {
     } else if (names.length > 0 && row.length !== names.length) {
       throw new MysqlFailure(1222, "21000", "The used SELECT statements have a different number of columns");
     } else for (const [at, name] of names.entries()) this.set(name, valueOf(row[at]!));
-    return 1;
+    return names.length === 0 ? 0 : 1;
   }
 
   clear(): void {

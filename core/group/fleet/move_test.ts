@@ -58,6 +58,21 @@ Deno.test("a name belongs to the cluster that creates it first", async () => {
   await rejects(fleet.finish(fleet.service("a").rollback("shop", rollback)), { code: "database_exists" });
 });
 
+Deno.test("a call's second database is not reported as missing if another cluster created it", async () => {
+  await using fleet = await withShop({ a: 1, b: 1 });
+  await fleet.execute("b", "other", "CREATE TABLE t (a)");
+  const [service, timeoutMs] = [fleet.service("a"), 10_000];
+  for (const [from, code] of [["other", "database_moved"], ["nothing", "database_not_found"]] as const) {
+    const asOf = { wallMs: fleet.clock.wallMs() };
+    const calls: (() => Promise<unknown>)[] = [
+      () => service.diff("shop", { from, rowsMax: 1, format: "json", timeoutMs }),
+      () => service.rollback("shop", { target: { database: from }, keepAs: "kept", timeoutMs }),
+      () => service.restoreAsOf("shop", { from, asOf, replace: true, timeoutMs }),
+    ];
+    for (const call of calls) await rejects(fleet.finish(call()), { code });
+  }
+});
+
 Deno.test("the fence stops every call on the old copy, even without the routing", async () => {
   await using fleet = await withShop({ a: 1, b: 1 });
   await fleet.execute("a", "other", "CREATE TABLE t (a)");

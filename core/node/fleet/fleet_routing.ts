@@ -31,9 +31,7 @@ const HELD = [
   "createDatabase",
   "backup",
   "branch",
-  "rollback",
   "changes",
-  "diff",
   "checkpoint",
   "readChanges",
   "openPages",
@@ -70,13 +68,19 @@ export function withFleetRouting(node: Node): NodeService {
     schemaIndex: (name) => routing.isSuperseded(name) ? 0 : node.schemaIndex(name),
     live: (request, listener) => routing.live(request, listener),
     beginTransaction: (database, options) => routing.beginTransaction(database, options),
+    diff: (database, options) =>
+      routing.runWithSource({ database }, options.from, () => node.diff(database, options)),
+    rollback(database, options) {
+      const source = "database" in options.target ? options.target.database : undefined;
+      return routing.runWithSource({ database }, source, () => node.rollback(database, options));
+    },
     // These calls are how an operator replaces or gives up a lost database.
     async restore(database, chunks, timeoutMs, ...rest) {
       await routing.locate({ database, timeoutMs }, true);
       return await node.restore(database, chunks, timeoutMs, ...rest);
     },
-    restoreAsOf: async (database, options) =>
-      await routing.run({ database }, () => node.restoreAsOf(database, options), true),
+    restoreAsOf: (database, options) =>
+      routing.runWithSource({ database }, options.from, () => node.restoreAsOf(database, options), true),
     dropDatabase: async (database, timeoutMs, key, epoch) =>
       await routing.run({ database, timeoutMs }, () => {
         const isLost = node.member.group.options.store.placements.at(database)?.state === "lost";
@@ -101,6 +105,24 @@ class FleetRouting {
       if (!isFenced(error)) throw error;
       return this.#runLater(subject, call, acceptsLost);
     });
+  }
+
+  /** Runs a call that may read a second database. If that one is not found, another cluster may have it. */
+  async runWithSource<T>(
+    subject: Subject,
+    source: string | undefined,
+    call: () => Promise<T>,
+    acceptsLost = false,
+  ): Promise<T> {
+    try {
+      return await this.run(subject, call, acceptsLost);
+    } catch (error) {
+      const isMissing = error instanceof NodeError && error.code === "database_not_found";
+      if (isMissing && source !== undefined && !this.#isHere(source)) {
+        await this.locate({ database: source }, true);
+      }
+      throw error;
+    }
   }
 
   isSuperseded(name: string): boolean {

@@ -170,6 +170,39 @@ Deno.test("load finds the WAL of a file that has symlinks or hard links", async 
   });
 });
 
+Deno.test("load rejects a file whose changes are in the log of a SQLite fork", async () => {
+  await withScene(async ({ node, directory, load }) => {
+    makeDatabase(`${directory}/plain.db`, "CREATE TABLE t (a)");
+    const plain = await Deno.readFile(`${directory}/plain.db`);
+    const forks = [
+      { name: "a.db", version: 255, log: "a.db-log", emptyBytes: 56 },
+      { name: "b.c.sqlite", version: 255, log: "b.c.db-log", emptyBytes: 56 },
+      { name: "d", version: 255, log: "d.db-log", emptyBytes: 56 },
+      { name: "e.db", version: 3, log: "e.db-wal2", emptyBytes: 0 },
+    ];
+    for (const { name, version, log, emptyBytes } of forks) {
+      const bytes = plain.slice().fill(version, 18, 20);
+      await Deno.writeFile(`${directory}/${log}`, new Uint8Array(emptyBytes + 1));
+      node.requests.length = 0;
+      await assert.rejects(
+        load(name, bytes),
+        new RegExp(`changes are still in \\S+${log}; .*PRAGMA journal_mode`),
+      );
+      assert.equal(node.requests.length, 0);
+      // The log belongs to another file if this one is in a standard mode.
+      await load(name, plain, { replace: true });
+      await Deno.truncate(`${directory}/${log}`, emptyBytes);
+      await Deno.writeFile(`${directory}/${name}`, bytes);
+      const context = capturedContext();
+      const source = await openSource(`${directory}/${name}`, context);
+      await checkSource(source, context);
+      assert.equal(context.output.err, "");
+      await checkSource({ ...source, path: undefined }, context);
+      assert.match(context.output.err, /^Note: .* cannot be seen from here; .*PRAGMA journal_mode/);
+    }
+  });
+});
+
 Deno.test("load explains how to unpack compressed files and archives", async () => {
   await withScene(async ({ node, directory, load }) => {
     await Deno.writeTextFile(`${directory}/dump.sql`, "CREATE TABLE t (a)");

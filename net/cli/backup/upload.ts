@@ -4,6 +4,7 @@ import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
+import { checkForkLog, forkModeOf } from "./fork_logs.ts";
 import { checkNoLeftovers } from "./leftovers.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "./source.ts";
@@ -79,12 +80,20 @@ export async function checkSource(
 ): Promise<void> {
   try {
     if (bytes !== undefined) checkSqliteHeader(header, bytes);
-    const isAllSeen = path !== undefined && await checkNoLeftovers(path);
-    if (isAllSeen || !isInWalMode(header)) return;
-    output.stderr(
-      `Note: ${name} is a database in WAL mode. If it is still in use, its latest changes are in a -wal file that ` +
-        `cannot be seen from here; use sqlite3's .backup to make a complete copy\n`,
-    );
+    const fork = forkModeOf(header);
+    if (path !== undefined && fork !== undefined) await checkForkLog(path, fork);
+    if (path !== undefined && await checkNoLeftovers(path)) return;
+    if (fork !== undefined) {
+      output.stderr(
+        `Note: ${name} is a database in ${fork.name}. Its latest changes may be in a log that ` +
+          `cannot be seen from here; to make the file complete, ${fork.remedy}\n`,
+      );
+    } else if (isInWalMode(header)) {
+      output.stderr(
+        `Note: ${name} is a database in WAL mode. If it is still in use, its latest changes are in a -wal file that ` +
+          `cannot be seen from here; use sqlite3's .backup to make a complete copy\n`,
+      );
+    }
   } catch (cause) {
     throw new Error(`Cannot load ${name}: ${messageOf(cause)}`, { cause });
   }

@@ -62,6 +62,20 @@ export async function startGalera(
   return first;
 }
 
+/**
+ * Sets the isolation level of new connections to one node. Galera enforces `SERIALIZABLE` only among the clients of
+ * a single node. With `wsrep_sync_wait`, its reads also see all earlier commits, as walraft's do.
+ */
+export async function setSerializable(port: number, isSerializable: boolean): Promise<void> {
+  const client = await PacketClient.connect(port);
+  await client.logIn("root", "", "mysql_native_password");
+  await client.run(
+    `SET GLOBAL TRANSACTION ISOLATION LEVEL ${isSerializable ? "SERIALIZABLE" : "REPEATABLE READ"}`,
+    `SET GLOBAL wsrep_sync_wait = ${isSerializable ? 1 : 0}`,
+  );
+  client.close();
+}
+
 /** Creates the data directory of a cleanly stopped one-node cluster. Nodes that start from a copy can join it. */
 async function initialize(directory: string, port: number): Promise<void> {
   const { success, stderr } = await new Deno.Command("mariadb-install-db", {

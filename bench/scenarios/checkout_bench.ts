@@ -1,16 +1,18 @@
 /**
  * Runs a shop's checkout, an interactive transaction of ten statements, over the MySQL protocol. It compares three
- * walraft nodes with and without concurrent transactions and, if it is installed, a three-node Galera cluster. All
- * clients connect to one node, which for walraft is the leader. A full run takes about three minutes.
+ * walraft nodes with and without concurrent transactions and, if it is installed, a three-node Galera cluster at
+ * its default isolation level and at `SERIALIZABLE`. All clients connect to one node, which for walraft is the
+ * leader. Each result is the median of several rounds. A full run takes about six minutes.
  *
- *     deno run -A bench/scenarios/checkout_bench.ts [--seconds 10] [--smoke]
+ *     deno run -A bench/scenarios/checkout_bench.ts [--seconds 5] [--smoke]
  */
 import { parseArgs } from "node:util";
 import { PacketClient, type Result } from "../../tests/mysql/packet_client.ts";
 import { freePorts } from "../../tests/support/free_ports.ts";
-import { isGaleraInstalled, startGalera } from "../baselines/galera_cluster.ts";
+import { isGaleraInstalled, setSerializable, startGalera } from "../baselines/galera_cluster.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
 import { startMysqlNodes } from "../support/mysql_nodes.ts";
+import { medianRound, ROUNDS } from "../support/versions.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 
 const CLIENTS = 32;
@@ -48,32 +50,42 @@ const SCHEMA = [
     KEY (order_id), FOREIGN KEY (order_id) REFERENCES orders (id))`,
 ];
 
+interface Rate {
+  readonly perSecond: number;
+  readonly spread: number;
+}
+
 class Retried extends Error {}
 
 export async function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
   const loads = options.smoke ? [LOADS[1]!] : LOADS;
   const [locked, concurrent] = await measureWalraft(loads, options);
-  const galera = !options.smoke && await isGaleraInstalled() ? await measureGalera(loads, options) : [];
-  return loads.map((load, at) => rowOf(load, concurrent[at]!, locked[at]!, galera[at]));
+  const [galera, serializable] = !options.smoke && await isGaleraInstalled()
+    ? await measureGalera(loads, options)
+    : [];
+  return loads.map((load, at) => rowOf(load, concurrent[at]!, locked[at]!, galera?.[at], serializable?.[at]));
 }
 
-function rowOf(load: Load, rate: number, locked: number, galera: number | undefined): ScenarioRow {
+function rowOf(load: Load, own: Rate, locked: Rate, galera?: Rate, serializable?: Rate): ScenarioRow {
   const { pauseMs, products, ofLock, ofGalera } = load;
-  const compared = (name: string, other: number): string =>
-    `${(rate / other).toFixed(2)}× ${name} (${other.toFixed(1)}/s)`;
+  const textOf = ({ perSecond, spread }: Rate): string =>
+    `${perSecond.toFixed(1)}/s, spread ${spread.toFixed(2)}`;
+  const compared = (name: string, other: Rate): string =>
+    `${(own.perSecond / other.perSecond).toFixed(2)}× ${name} (${textOf(other)})`;
   const measured = [
-    `${rate.toFixed(1)}/s`,
+    textOf(own),
     compared("the lock", locked),
     galera && compared("Galera", galera),
+    serializable && compared("Galera at SERIALIZABLE", serializable),
   ];
   const targets = [ofLock && `${ofLock}× the lock`, ofGalera && `${ofGalera}× Galera`];
   const ratio = Math.min(
-    ofLock === undefined ? Infinity : rate / locked / ofLock,
-    ofGalera === undefined || galera === undefined ? Infinity : rate / galera / ofGalera,
+    ofLock === undefined ? Infinity : own.perSecond / locked.perSecond / ofLock,
+    ofGalera === undefined || galera === undefined ? Infinity : own.perSecond / galera.perSecond / ofGalera,
   );
   return {
     workload: `Checkout, ${CLIENTS} clients, ${pauseMs} ms pauses, ${products} products`,
-    measured: measured.filter(Boolean).join(", "),
+    measured: measured.filter(Boolean).join("; "),
     target: `at least ${targets.filter(Boolean).join(" and ")}`,
     ...Number.isFinite(ratio) ? { ratio, isMet: ratio >= 1 } : { isMet: null },
   };
@@ -82,7 +94,7 @@ function rowOf(load: Load, rate: number, locked: number, galera: number | undefi
 async function measureWalraft(
   loads: readonly Load[],
   options: ScenarioOptions,
-): Promise<[locked: number[], concurrent: number[]]> {
+): Promise<[locked: Rate[], concurrent: Rate[]]> {
   const nodes = await startMysqlNodes(freePorts);
   await using _cluster = nodes.cluster;
   await createShop(nodes.port);
@@ -93,11 +105,16 @@ async function measureWalraft(
   return [locked, await measureAll(nodes.port, loads, options)];
 }
 
-async function measureGalera(loads: readonly Load[], options: ScenarioOptions): Promise<number[]> {
+async function measureGalera(
+  loads: readonly Load[],
+  options: ScenarioOptions,
+): Promise<[byDefault: Rate[], serializable: Rate[]]> {
   await using servers = await ServerProcesses.open("galera");
   const port = await startGalera(servers, freePorts);
   await createShop(port);
-  return await measureAll(port, loads, options);
+  const byDefault = await measureAll(port, loads, options);
+  await setSerializable(port, true);
+  return [byDefault, await measureAll(port, loads, options)];
 }
 
 async function connect(port: number): Promise<PacketClient> {
@@ -120,11 +137,15 @@ async function measureAll(
   port: number,
   loads: readonly Load[],
   { seconds, smoke }: ScenarioOptions,
-): Promise<number[]> {
+): Promise<Rate[]> {
   if (!smoke) await measure(port, LOADS[0]!, WARMUP_SECONDS);
-  const rates: number[] = [];
-  for (const load of loads) rates.push(await measure(port, load, seconds));
-  return rates;
+  const rounds = loads.map((): { perSecond: number }[] => []);
+  for (let round = 0; round < (smoke ? 1 : ROUNDS); round++) {
+    for (const [at, load] of loads.entries()) {
+      rounds[at]!.push({ perSecond: await measure(port, load, seconds) });
+    }
+  }
+  return rounds.map(medianRound);
 }
 
 /** Returns the commits per second, and throws unless the tables hold exactly the acknowledged orders. */
@@ -188,7 +209,7 @@ async function tryCheckout(client: PacketClient, { pauseMs, products }: Load): P
 if (import.meta.main) {
   const { values } = parseArgs({
     args: Deno.args,
-    options: { seconds: { type: "string", default: "10" }, smoke: { type: "boolean", default: false } },
+    options: { seconds: { type: "string", default: "5" }, smoke: { type: "boolean", default: false } },
   });
   printScenario(await run({ seconds: Number(values.seconds), smoke: values.smoke }));
 }

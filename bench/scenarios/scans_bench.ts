@@ -2,7 +2,7 @@
  * Measures the CPU time of a full-text query and a table scan on one warm node, including its executors. The
  * same run measures native SQLite in this process and, with `--rqlite`, one rqlite node. Linux only.
  *
- *   deno run -A bench/scenarios/scans_bench.ts [--seconds 5] [--rqlite PATH] [--before PATH] [--smoke]
+ *   deno run -A bench/scenarios/scans_bench.ts [--seconds 2] [--rqlite PATH] [--before PATH] [--smoke]
  */
 import { deepStrictEqual } from "node:assert/strict";
 import process from "node:process";
@@ -14,7 +14,7 @@ import { childProcessIds, processSeconds } from "../support/process_memory.ts";
 import { postToRqlite, RQLITE, startRqlite } from "../baselines/rqlite_baseline.ts";
 import { printScenario, relativeCpuRow, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
-import { versionsOf } from "../support/versions.ts";
+import { medianRound, ROUNDS, versionsOf } from "../support/versions.ts";
 
 interface Query {
   readonly title: string;
@@ -43,8 +43,6 @@ const DOCS = 10_000;
 const WORDS_PER_DOC = 20;
 const SMOKE_DIVISOR = 100;
 const CONNECTIONS = 16;
-/** The systems take turns, so that a change in background load affects them all. The median turn counts. */
-const TURNS = 3;
 const WARMUP_TURNS = 5;
 
 /** A system under test. */
@@ -160,7 +158,7 @@ async function repeat(
 }
 
 /**
- * Returns each system's CPU time per query in microseconds. With `commits`, a single connection alternates
+ * Returns each system's queries per CPU second in its median round. The systems take turns. With `commits`, a single connection alternates
  * between a commit and the query, and the result includes the commit.
  */
 async function measure(
@@ -168,7 +166,7 @@ async function measure(
   { sql, warmups }: Query,
   commits: boolean,
   { seconds, smoke }: ScenarioOptions,
-): Promise<number[]> {
+): Promise<{ perSecond: number; spread: number }[]> {
   const expected = await systems[0]!.query(sql);
   const connections = commits ? 1 : CONNECTIONS;
   const runs = systems.map((system) => {
@@ -176,21 +174,21 @@ async function measure(
       if (commits) await system.execute(COMMIT);
       deepStrictEqual(await system.query(sql), expected, `${system.name} returned different rows for ${sql}`);
     };
-    return { system, step, turnsUs: [] as number[] };
+    return { system, step, rounds: [] as { perSecond: number }[] };
   });
   // The warm-up alternates too, because an executor exits if it waits too long for the other systems.
   const warmupCount = smoke ? 1 : warmups / WARMUP_TURNS;
   for (let turn = 0; turn < WARMUP_TURNS; turn++) {
     for (const { step } of runs) await repeat(connections, step, (count) => count < warmupCount);
   }
-  for (let turn = 0; turn < TURNS; turn++) {
-    for (const { system, step, turnsUs } of runs) {
-      const [startCpuMs, endMs] = [system.cpuMs(), performance.now() + seconds * 1_000 / TURNS];
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const { system, step, rounds } of runs) {
+      const [startCpuMs, endMs] = [system.cpuMs(), performance.now() + seconds * 1_000];
       const count = await repeat(connections, step, (count) => count === 0 || performance.now() < endMs);
-      turnsUs.push((system.cpuMs() - startCpuMs) * 1_000 / count);
+      rounds.push({ perSecond: count * 1_000 / (system.cpuMs() - startCpuMs) });
     }
   }
-  return runs.map(({ turnsUs }) => turnsUs.sort((a, b) => a - b)[TURNS >> 1]!);
+  return runs.map(({ rounds }) => medianRound(rounds));
 }
 
 /** @param before the source directory of another version to measure as well */
@@ -209,12 +207,16 @@ export async function run(options: ScenarioOptions, before?: string): Promise<Sc
   const rows: ScenarioRow[] = [];
   for (const commits of [false, true]) {
     for (const query of QUERIES) {
-      const [ownUs, ...othersUs] = await measure(systems, query, commits, options);
+      const [own, ...others] = await measure(systems, query, commits, options);
       const title = `${commits ? "commit and " : ""}${query.title}`;
       for (const [at, { name }] of systems.slice(1).entries()) {
         const nativeFactorMax = commits && name === NATIVE ? query.nativeFactorMax : undefined;
         const factorMax = name === RQLITE ? 1 : nativeFactorMax;
-        rows.push(relativeCpuRow(`${title}, CPU time ÷ ${name}`, ownUs!, othersUs[at]!, factorMax));
+        const pair = [own!, others[at]!];
+        const [ownUs, otherUs] = pair.map(({ perSecond }) => 1_000_000 / perSecond);
+        const row = relativeCpuRow(`${title}, CPU time ÷ ${name}`, ownUs!, otherUs!, factorMax);
+        const spreads = pair.map(({ spread }) => spread.toFixed(2)).join(", ");
+        rows.push({ ...row, measured: `${row.measured}; spread ${spreads}` });
       }
     }
   }
@@ -231,7 +233,7 @@ if (import.meta.main) {
   const { values } = parseArgs({
     args: Deno.args,
     options: {
-      seconds: { type: "string", default: "5" },
+      seconds: { type: "string", default: "2" },
       rqlite: { type: "string" },
       before: { type: "string" },
       smoke: { type: "boolean", default: false },

@@ -1,7 +1,7 @@
 /**
  * Runs unmodified sysbench with 16 threads against three walraft nodes and, if it is installed, a three-node
  * Galera cluster. All threads connect to one node, which for walraft is the leader. The systems take turns, and
- * each result is the median of several rounds. A full run takes about four minutes.
+ * each result is the median of several rounds. A full run takes about five minutes.
  *
  *     deno run -A bench/scenarios/sysbench_bench.ts [--seconds 4] [--test oltp_read_only|oltp_read_write]
  *         [--walraft-only] [--first-port PORT] [--smoke]
@@ -10,11 +10,11 @@ import { parseArgs } from "node:util";
 import { PacketClient } from "../../tests/mysql/packet_client.ts";
 import { freePorts } from "../../tests/support/free_ports.ts";
 import { startMysqlNodes } from "../support/mysql_nodes.ts";
-import { isGaleraInstalled, startGalera } from "../baselines/galera_cluster.ts";
+import { isGaleraInstalled, setSerializable, startGalera } from "../baselines/galera_cluster.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 import { isOnPath, ServerProcesses } from "../baselines/server_processes.ts";
 import { cpuMs } from "../support/usage.ts";
-import { ROUNDS } from "../support/versions.ts";
+import { medianRound, ROUNDS } from "../support/versions.ts";
 
 const THREADS = 16;
 const ROWS = 100_000;
@@ -34,8 +34,8 @@ interface Workload {
   readonly test: Test;
   /** Sets `innodb_snapshot_isolation = 0`, so that reads are not validated. This is MariaDB 10.11's default. */
   readonly isUnvalidated?: boolean;
-  /** Sets `wsrep_sync_wait = 1` on Galera, so that its reads see all earlier commits, as walraft's do. */
-  readonly isCausal?: boolean;
+  /** Runs Galera with walraft's guarantees instead of its defaults. */
+  readonly isGaleraSerializable?: boolean;
   readonly warmup: Warmup;
   /** The targets, relative to Galera. */
   readonly cpuMax?: number;
@@ -44,8 +44,9 @@ interface Workload {
 
 const WORKLOADS: readonly Workload[] = [
   { test: "oltp_read_only", warmup: { transactions: 12_000, seconds: 25 }, cpuMax: 1.3 },
-  { test: "oltp_read_only", isCausal: true, warmup: { transactions: 1_000, seconds: 2 } },
+  { test: "oltp_read_only", isGaleraSerializable: true, warmup: { transactions: 1_000, seconds: 2 } },
   { test: "oltp_read_write", warmup: { transactions: 10_000, seconds: 45 }, cpuMax: 2.5, rateMin: 0.3 },
+  { test: "oltp_read_write", isGaleraSerializable: true, warmup: { transactions: 1_000, seconds: 2 } },
   {
     test: "oltp_read_write",
     isUnvalidated: true,
@@ -69,6 +70,8 @@ interface Measurement {
   /** CPU time of all nodes per transaction. NaN without /proc. */
   readonly cpuUs: number;
 }
+
+type Median = Measurement & { readonly spread: number };
 
 /** A running cluster. */
 interface System {
@@ -96,8 +99,8 @@ async function compare(options: SysbenchOptions): Promise<ScenarioRow[]> {
   const notice = options.isWalraftOnly ? "" : "; to compare, install mariadb-server-core and galera-4";
   const rows: ScenarioRow[] = [];
   for (const workload of workloads) {
-    if (workload.isCausal && systems.length === 1) continue;
-    const [own, peer] = await measureInTurns(systems, workload, options) as [Measurement, Measurement?];
+    if (workload.isGaleraSerializable && systems.length === 1) continue;
+    const [own, peer] = await measureInTurns(systems, workload, options) as [Median, Median?];
     if (peer !== undefined) rows.push(comparedRow(workload, own, peer));
     else rows.push({ ...headOf(workload), measured: textOf(workload.test, own) + notice, isMet: null });
   }
@@ -105,7 +108,7 @@ async function compare(options: SysbenchOptions): Promise<ScenarioRow[]> {
 }
 
 function headOf(
-  { test, isUnvalidated, isCausal, cpuMax, rateMin }: Workload,
+  { test, isUnvalidated, isGaleraSerializable, cpuMax, rateMin }: Workload,
 ): Pick<ScenarioRow, "workload" | "target"> {
   const mode = isUnvalidated ? "innodb_snapshot_isolation = 0" : "serializable";
   const targets = [
@@ -114,13 +117,13 @@ function headOf(
   ];
   return {
     workload: `sysbench ${test}, ${mode}, ${THREADS} threads${
-      isCausal ? ", Galera with wsrep_sync_wait = 1" : ""
+      isGaleraSerializable ? ", Galera at SERIALIZABLE" : ""
     }`,
     target: targets.filter(Boolean).join(", ") || "none",
   };
 }
 
-function comparedRow(workload: Workload, own: Measurement, peer: Measurement): ScenarioRow {
+function comparedRow(workload: Workload, own: Median, peer: Median): ScenarioRow {
   const { test, cpuMax, rateMin = 0 } = workload;
   const [rate, cpu] = [own.perSecond / peer.perSecond, own.cpuUs / peer.cpuUs];
   const relative = `${rate.toFixed(2)}× the rate` +
@@ -131,8 +134,8 @@ function comparedRow(workload: Workload, own: Measurement, peer: Measurement): S
   return { ...headOf(workload), measured, ...verdict };
 }
 
-function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement): string {
-  const rate = `${perSecond.toFixed(0)}/s`;
+function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs, spread }: Median): string {
+  const rate = `${perSecond.toFixed(0)}/s, spread ${spread.toFixed(2)}`;
   const cpu = Number.isNaN(cpuUs) ? "CPU time unavailable" : `${cpuUs.toFixed(0)} µs CPU per transaction`;
   return test === "oltp_read_only"
     ? `${cpu}, ${rate}`
@@ -155,14 +158,14 @@ async function measureInTurns(
   systems: readonly System[],
   workload: Workload,
   options: SysbenchOptions,
-): Promise<Measurement[]> {
+): Promise<Median[]> {
   const load = ({ isGalera }: System): string[] => [
     `--threads=${THREADS}`,
     workload.isUnvalidated && !isGalera ? UNVALIDATED_SCRIPT : workload.test,
     "run",
   ];
   for (const system of systems) {
-    if (system.isGalera) await execute(system, `SET GLOBAL wsrep_sync_wait = ${workload.isCausal ? 1 : 0}`);
+    if (system.isGalera) await setSerializable(system.port, workload.isGaleraSerializable === true);
     const { transactions, seconds } = system.isGalera ? GALERA_WARMUP : workload.warmup;
     const events = transactions / (options.smoke ? SMOKE_DIVISOR : 1);
     await sysbench(system, options, [`--events=${events}`, `--time=${seconds}`, ...load(system)]);
@@ -173,7 +176,7 @@ async function measureInTurns(
       rounds[at]!.push(await measure(system, load(system), options));
     }
   }
-  return rounds.map((each) => each.toSorted((a, b) => a.perSecond - b.perSecond)[each.length >> 1]!);
+  return rounds.map(medianRound);
 }
 
 async function measure(

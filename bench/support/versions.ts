@@ -19,6 +19,14 @@ const BEFORE = "walraft before";
 /** The number of rounds per measurement. The round with the median rate is reported. */
 export const ROUNDS = 3;
 
+/** Returns the round with the median rate. Its spread is the fastest round's rate divided by the slowest round's. */
+export function medianRound<T extends { readonly perSecond: number }>(
+  rounds: readonly T[],
+): T & { readonly spread: number } {
+  const sorted = rounds.toSorted((a, b) => a.perSecond - b.perSecond);
+  return { ...sorted[sorted.length >> 1]!, spread: sorted.at(-1)!.perSecond / sorted[0]!.perSecond };
+}
+
 /**
  * Returns the versions to measure.
  * @param before the value of `--before`: another version's source directory
@@ -44,10 +52,8 @@ export async function inTurns<T>(
     for (const [at, system] of systems.entries()) lines[at]?.push(await measure(system));
   }
   return lines.map((of) => {
-    const sorted = of.toSorted((a, b) => a.perSecond - b.perSecond);
-    const errors = sorted.reduce((sum, line) => sum + line.errors, 0);
-    const spread = rounds === 1 ? {} : { spread: sorted.at(-1)!.perSecond / sorted[0]!.perSecond };
-    return { ...sorted[Math.floor(rounds / 2)] as BenchLine, errors, ...spread };
+    const errors = of.reduce((sum, line) => sum + line.errors, 0);
+    return rounds === 1 ? of[0]! : { ...medianRound(of), errors };
   });
 }
 

@@ -47,9 +47,10 @@ async function commandsPage(): Promise<string> {
   const block = (text: string) => `\`\`\`text\n${text}\`\`\``;
   const [, shared = ""] = CONNECTION_OPTIONS.exec(await help("status")) ?? [];
   const sharedOptions = new Set(optionsIn(shared).map(oneLine));
+  const overview = await help();
   const parts = [
-    block(await help()),
-    COMMANDS.map(({ name }) => `[${name}](#${name})`).join(" · "),
+    table(["Task", "Commands"], [...overview.matchAll(COMMAND_GROUP)].map(linkedGroup)),
+    block(overview.replace(COMMAND_GROUP, "")),
     "## Connection options",
     "Every command that connects to a node accepts these options. Its own section lists only those that differ.",
     block(shared),
@@ -72,6 +73,14 @@ async function commandsPage(): Promise<string> {
     if (asInServe.length > 0) parts.push(`These options are as in [serve](#serve): ${asInServe.join(", ")}.`);
   }
   return page("Commands", parts);
+}
+
+/** Matches a heading of the overview and its commands. Each command's own section repeats its summary. */
+const COMMAND_GROUP = /^(.+):\n((?: {2}[a-z].*\n)+)\n/gm;
+
+function linkedGroup([, heading = "", lines = ""]: RegExpExecArray): string[] {
+  const names = COMMANDS.map(({ name }) => name).filter((name) => new RegExp(`^  ${name} `, "m").test(lines));
+  return [heading, names.map((name) => `[${name}](#${name})`).join(", ")];
 }
 
 /** Matches one option with its wrapped description. */
@@ -288,6 +297,55 @@ const COMMON_LIMITS: { readonly [Name in keyof typeof LIMITS]?: string } = {
   tokenGrantsMax: "Grants in a token",
 };
 
+/** Buffer sizes and step sizes that reject no request. Their comments are for contributors. */
+const INTERNAL_LIMITS = new Set<string>(
+  [
+    "connectionBufferBytes",
+    "trafficStepsMax",
+    "busyDatabasesMax",
+    "databasesToldMax",
+    "idempotencyWritesPerRemoval",
+    "idempotencyKeysPerRemoval",
+    "suspectsMax",
+    "spoolPartBytes",
+    "spoolPartValues",
+    "changeStepsMax",
+    "transactionPartBytesMax",
+    "transactionPartsInFlightMax",
+    "reservationOvertakeMs",
+    "writesPerBatchMax",
+    "walBytesMax",
+    "peerQueueBytesMax",
+    "transactionResultsBytesMax",
+    "entryBytesMax",
+    "appendBytesMax",
+    "appendsInFlightMax",
+    "logCacheBytesMax",
+    "segmentBytesMax",
+    "unsyncedBytesMax",
+    "logSegmentsMin",
+    "checkpointsPerRoundMax",
+    "checkpointLooksPerTickMax",
+    "snapshotChunkBytesMax",
+    "snapshotDatabasesAtOnceMax",
+    "repairsKnownMax",
+    "feedLeaseMs",
+    "logFillAheadBytes",
+    "logFilesOpenMax",
+    "archivePauseMsMin",
+    "archivesKnownMax",
+    "databasesListedPerTurn",
+    "fleetRequestsAtOnceMax",
+    "procedureMemoryKeptBytesMax",
+    "procedureMemoriesMax",
+    "procedureSavedGrowthBytesMax",
+    "moduleImageBytesMax",
+    "sharedCodeBytesMax",
+    "slowTimersMax",
+    "replicaFramesMax",
+  ] satisfies (keyof typeof LIMITS)[],
+);
+
 async function limitsPage(): Promise<string> {
   const directory = new URL("../../core/base/limits/", import.meta.url);
   const comments = new Map<string, string>();
@@ -298,10 +356,10 @@ async function limitsPage(): Promise<string> {
       comments.set(name, comment);
     }
   }
-  const rows = Object.entries(LIMITS).map(([name, value]) => {
+  const rows = Object.entries(LIMITS).flatMap(([name, value]) => {
     const comment = comments.get(name);
     ok(comment !== undefined, `LIMITS.${name} needs a doc comment`);
-    return [code(name), limitText(name, value), comment];
+    return INTERNAL_LIMITS.has(name) ? [] : [[code(name), limitText(name, value), comment]];
   });
   const common = Object.entries(COMMON_LIMITS).map((
     [name, label],
@@ -313,6 +371,7 @@ async function limitsPage(): Promise<string> {
     "[memory budget](nodes.md#memory-limits) lowers some of these sizes.",
     table(["Item", "Limit", "Name"], common),
     "## All limits",
+    "The [source](../../core/base/limits) also defines internal buffer and step sizes.",
     table(["Limit", "Value", "Description"], rows),
   ]);
 }

@@ -7,11 +7,13 @@ const MAY_ORDER = /[<>]|\b(?:ORDER|MIN|MAX|BETWEEN)\b/i;
  * check that the MySQL translator adds to arithmetic.
  */
 const ORDERS = /(?:<(?!>)|(?<![<>-])>)(?!=?\s*0(?![\w.]))|(?:ORDER|MIN|MAX|(?<!NOT )BETWEEN)\b/iy;
-const MAY_BOUND = /<(?!>)|(?<![<-])>|\bBETWEEN\b/i;
+const MAY_BOUND = /<(?!>)|(?<![<-])>|\b(?:BETWEEN|OVER)\b/i;
 /** Matches after a name that has an upper bound. */
 const BOUND_FOLLOWS = /\s*(?:<(?![<>])|BETWEEN\b)/iy;
 /** Matches at a token, and captures the name that the preceding value bounds. */
 const BOUND_PRECEDES = /(?<![<>-])>=?\s*(?:[^\s.()]+\.)*["`[]?(\w+)/y;
+/** Matches at a token, and captures a sort key. A window function sees the rows up to the current one's key. */
+const SORT_KEY = /BY\s+(?:[^\s.()]+\.)*["`[]?(\w+)/iy;
 const TIME = /^(?:current_(?:time|date|timestamp)|unixepoch|julianday|strftime|datetime|date|time)$/i;
 const ENDS_VALUE = /^(?:[,;]|set|where|from|returning)$/i;
 const IS_NULL = /\s*(?:IS\s+NULL|ISNULL)\b/iy;
@@ -34,14 +36,18 @@ export function mayBoundNames(sql: string): boolean {
   return MAY_BOUND.test(sql);
 }
 
-/** Returns the names, in lowercase, that have an upper bound, as `id` has in `id < 5` and `5 > t.id`. */
+/** Returns the lowercase names that have an upper bound, as in `id < 5`, `5 > t.id` and `OVER (ORDER BY id)`. */
 export function boundedNamesOf(sql: string): readonly string[] {
   if (!mayBoundNames(sql)) return [];
   const names = new Set<string>();
+  let hasWindow = false;
   for (const token of tokensOf(sql)) {
+    hasWindow ||= foldCase(token.text) === "over";
     BOUND_FOLLOWS.lastIndex = token.end;
-    BOUND_PRECEDES.lastIndex = token.start;
-    const name = BOUND_FOLLOWS.test(sql) ? nameOf(token) : BOUND_PRECEDES.exec(sql)?.[1];
+    BOUND_PRECEDES.lastIndex = SORT_KEY.lastIndex = token.start;
+    const name = BOUND_FOLLOWS.test(sql)
+      ? nameOf(token)
+      : (BOUND_PRECEDES.exec(sql) ?? (hasWindow ? SORT_KEY.exec(sql) : null))?.[1];
     if (name !== undefined) names.add(foldCase(name));
   }
   return [...names];

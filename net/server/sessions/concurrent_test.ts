@@ -255,11 +255,13 @@ test("writes that build on the latest row store what a serial run would", async 
 test("a query for the row before the transaction's own conflicts if a later ID has committed", async ([a, b]) => {
   await a.run("CREATE TABLE ledger (id INTEGER PRIMARY KEY, balance); INSERT INTO ledger VALUES (1, 0)");
   const before = (test: string) => `SELECT balance FROM ledger l WHERE ${test} ORDER BY id DESC LIMIT 1`;
+  const running = "SELECT total FROM (SELECT id, sum(balance) OVER (ORDER BY id) AS total FROM ledger)";
   const insert = "BEGIN; INSERT INTO ledger (balance) VALUES (0)";
   const cases = [
     { rest: `${before("id < last_insert_rowid()")}; COMMIT`, conflicts: true },
     { rest: `${before('last_insert_rowid() > l."id"')}; SELECT random(); COMMIT`, conflicts: true },
     { rest: `SELECT random(); ${before("id <= last_insert_rowid() - 1")}; COMMIT`, conflicts: true },
+    { rest: `${running} WHERE id = last_insert_rowid(); COMMIT`, conflicts: true },
     { rest: `${before("id > 0 AND balance < 5")}; COMMIT`, conflicts: false },
   ];
   for (const { rest, conflicts } of cases) {

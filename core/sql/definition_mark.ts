@@ -8,6 +8,9 @@ import { MYSQL_RULES } from "../sql_text/mysql_triggers.ts";
 /** The error message ends with this text. */
 export const CHANGED_DEFINITION = "a table has changed since the statement was translated";
 
+/** Ends a query that reads definitions for a translation. The client does not receive its result. */
+export const READS_DEFINITIONS = ";/*definitions*/";
+
 const START = "/*tables1 ";
 const MARK = /^\/\*tables1 ((?:[^\s/]+=\w+ )+)\*\//;
 

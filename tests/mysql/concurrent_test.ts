@@ -196,32 +196,44 @@ test(
 );
 
 test("a query on a snapshot uses the snapshot's table definitions", "OFF", async ({ clients: [a, b] }) => {
-  const read = async () => {
+  const read = async (view: string) => {
     await a.run("SELECT COUNT(*) INTO @into FROM t WHERE d = '2020-01-02'");
     await a.run("SET @set = (SELECT SUM(p) FROM t)");
     return [
       await a.rows("SELECT @into, CAST(@set AS CHAR), SUM(p) FROM t WHERE n = 7"),
       await a.rows("SELECT id FROM t WHERE d = '2020-01-02'"),
       await a.rows("EXECUTE named"),
+      await a.rows(`SELECT id FROM ${view} WHERE n = 7`),
     ];
   };
   await a.run("PREPARE named FROM 'SELECT id FROM t WHERE n = 7'");
+  const alter = "ALTER TABLE t MODIFY d DATETIME, MODIFY n INT, MODIFY p DECIMAL(9,2)";
   for (
-    const change of ["ALTER TABLE t MODIFY d DATETIME, MODIFY n INT, MODIFY p DECIMAL(9,2)", "DROP TABLE t"]
+    const [begin, change] of [["BEGIN", alter], ["BEGIN", "DROP TABLE t"], [
+      "LOCK TABLES t READ",
+      alter,
+    ]] as const
   ) {
-    await a.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id INT, d DATE, n VARCHAR(5), p DECIMAL(9,4))");
+    await a.run("DROP VIEW IF EXISTS outer_view, inner_view", "DROP TABLE IF EXISTS t");
+    await a.run("CREATE TABLE t (id INT, d DATE, n VARCHAR(5), p DECIMAL(9,4))");
+    await a.run(
+      "CREATE VIEW inner_view AS SELECT * FROM t",
+      "CREATE VIEW outer_view AS SELECT * FROM inner_view",
+    );
     await a.run("INSERT INTO t VALUES (1, '2020-01-02', '007', 1.2345)");
-    const before = await read();
-    await a.run("BEGIN", "SELECT * FROM other");
+    // A view of a dropped table fails, as in MySQL.
+    const view = change === alter ? "outer_view" : "t";
+    const before = await read(view);
+    await a.run(begin, "SELECT * FROM other");
     await b.run(change);
-    deepStrictEqual(await read(), before, change);
-    await a.run("COMMIT");
-    if (change.startsWith("ALTER")) deepStrictEqual((await read()).slice(1), before.slice(1));
+    deepStrictEqual(await read(view), before, `${begin}; ${change}`);
+    await a.run("COMMIT", "UNLOCK TABLES");
+    if (change === alter) deepStrictEqual((await read(view)).slice(1), before.slice(1));
   }
 });
 
 test(
-  "a new column does not conflict with earlier queries of other columns",
+  "a new column does not conflict with queries of other columns",
   "OFF",
   async ({ clients: [a, b] }) => {
     for (const setting of ["OFF", "ON"]) {
@@ -229,7 +241,7 @@ test(
       await a.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id INT)", "BEGIN", "SELECT id FROM t");
       if (setting === "ON") await a.run("INSERT INTO other VALUES (1)", "SELECT id FROM t");
       await b.run("ALTER TABLE t ADD v INT");
-      await a.run("INSERT INTO other VALUES (2)", "COMMIT");
+      await a.run("SELECT id FROM t", "INSERT INTO other VALUES (2)", "COMMIT");
     }
   },
 );

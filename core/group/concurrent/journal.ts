@@ -3,7 +3,7 @@ import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
-import { withoutQueryMark } from "../../sql/definition_mark.ts";
+import { CHANGED_DEFINITION, READS_DEFINITIONS, withoutQueryMark } from "../../sql/definition_mark.ts";
 import { isExpected, type JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Expected, Recorded } from "../../sql/journal/recorded.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
@@ -71,7 +71,7 @@ export class Journal {
    */
   addQuery(query: Statement, recorded: Recorded, outcome: EncodedFields | NodeError): void {
     const result = resultOf(outcome);
-    if (result === undefined || this.#entries === undefined) return;
+    if (result === undefined || this.#entries === undefined || isForTranslation(query, outcome)) return;
     this.#lockReason ??= outcome instanceof NodeError ? "error" : outcome.footprint?.lockReason;
     if (!(outcome instanceof NodeError)) query = { ...query, sql: withoutQueryMark(query.sql) };
     const isTooMuch = this.#statementBytes + sizeOf(query) > LIMITS.transactionReadsBytesMax ||
@@ -153,6 +153,13 @@ export class Journal {
       assert(this.#budgets[name].bytes >= 0, "The journals released more memory than they charged");
     }
   }
+}
+
+/** Whether the outcome only makes the MySQL translator try again, so that the client never receives it. */
+function isForTranslation({ sql }: Statement, outcome: EncodedFields | NodeError): boolean {
+  return outcome instanceof NodeError
+    ? outcome.message.endsWith(CHANGED_DEFINITION)
+    : sql.endsWith(READS_DEFINITIONS);
 }
 
 function sizeOf(statement: Statement): number {

@@ -264,7 +264,7 @@ export class ClientSession implements ServerFacts {
     translate: () => ClientStatement,
   ): Promise<ClientStatement> | undefined {
     const session = this.transactions.sessionFor(database);
-    if (kind !== "read" || !session.transaction.isBegun || session.holdsLock) return undefined;
+    if (kind !== "read" || session.holdsLock || session.script.isHeld) return undefined;
     const tables = new KnownTables(readingThrough(this.#deps.node, database ?? this.database, session));
     this.#snapshotTables = tables;
     return Promise.try(() => tables.withTables(translate)).finally(() => this.#snapshotTables = undefined);

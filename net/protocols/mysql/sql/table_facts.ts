@@ -55,6 +55,8 @@ export interface TableFacts {
   readonly hasRowid: boolean;
   /** The CREATE statements of the table, its indexes and its triggers, in that order. */
   readonly schema: readonly { readonly type: string; readonly name: string; readonly sql: string }[];
+  /** For a view, the digests of the tables and views that it may read, which determine its column types. */
+  readonly sourceDigests?: ReadonlyMap<string, string>;
   /** The primary and unique keys in MySQL's order, except for those on expressions. */
   readonly keys: readonly UniqueKey[];
   /** The unique keys on expressions. Each expression is a generated column with an empty name. */

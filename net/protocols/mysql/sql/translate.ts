@@ -220,7 +220,13 @@ function definitionsOf({ usedTables, facts, database = facts.database }: SqlWrit
   const permanent = usedTables.filter((each) =>
     each.database === database && !facts.isTemporary?.(database, each.table)
   );
-  return definitionMark(new Map(permanent.map((each) => [each.table, digestOf(each.facts)])));
+  return definitionMark(
+    new Map(
+      permanent.flatMap((
+        { table, facts },
+      ) => [...facts.sourceDigests ?? [], [table, digestOf(facts)] as const]),
+    ),
+  );
 }
 
 /** @throws MysqlFailure if a change to a temporary table is not supported */

@@ -2,8 +2,9 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
-import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
+import { foldCase, nameOf, tokensOf, unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
+import { definitionDigest } from "../../../../core/sql/definition_mark.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
@@ -97,7 +98,32 @@ export async function factsOf(
   const references = isTable && /REFERENCES/i.test(first.sql)
     ? await foreignKeysOf(node, database, columns)
     : [];
-  return { columns, source, hasRowid, schema, ...keys, references };
+  const sources = first.type === "view" &&
+    { sourceDigests: await sourceDigestsOf(node, database, first.sql) };
+  return { columns, source, hasRowid, schema, ...keys, references, ...sources };
+}
+
+const NAMED =
+  `SELECT lower(tbl_name), json_group_array(sql), max(iif(type = 'view', sql, '')) FROM main.sqlite_schema
+  WHERE lower(tbl_name) IN (SELECT value FROM json_each(?)) AND sql IS NOT NULL GROUP BY 1`;
+
+/** Returns the digests of the tables and views that a view names, directly or through other views. */
+async function sourceDigestsOf(
+  node: Pick<Sql, "query">,
+  database: string,
+  view: string,
+): Promise<ReadonlyMap<string, string>> {
+  const digests = new Map<string, string>();
+  for (let views = [view]; views.length > 0;) {
+    const names = new Set(
+      views.flatMap((sql) => Array.from(tokensOf(sql), (token) => foldCase(nameOf(token)))),
+    );
+    const unknown = JSON.stringify([...names.difference(digests)]);
+    const rows = await rowsOf(node, database, NAMED, [unknown], "linearizable");
+    for (const [name, texts] of rows) digests.set(String(name), definitionDigest(JSON.parse(String(texts))));
+    views = rows.map(([, , sql]) => String(sql)).filter((sql) => sql !== "");
+  }
+  return digests;
 }
 
 function sourceOf(columns: readonly Column[], isView: boolean): TableFacts["source"] {

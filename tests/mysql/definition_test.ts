@@ -219,6 +219,21 @@ const NEW_TYPES: readonly Case[] = [
   ["SELECT third, twice FROM rate ORDER BY a", "0.00,0.0202;0.41,2.4690;3.00,20.0000"],
   ["SELECT e FROM outer_rates ORDER BY e", "1.0202;3.4690;21.0000"],
   ["SELECT n FROM later ORDER BY n", "-3.000;-0.003;0.309"],
+  "CREATE TABLE halves (a INT, s VARCHAR(5), place INT AS (LOCATE('x', s)) STORED, UNIQUE KEY half ((a DIV 2) DESC))",
+  "ALTER TABLE halves MODIFY a DECIMAL(5,2)",
+  "ALTER TABLE halves CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
+  "INSERT INTO halves (a, s) VALUES (2.5, 'X')",
+  ["INSERT INTO halves (a) VALUES (3.5)", 1062],
+  ["SELECT place FROM halves", "0"],
+  "CREATE TABLE balance (total DECIMAL(8,2))",
+  "INSERT INTO balance VALUES (0.1)",
+  trigger("book AFTER INSERT ON halves: UPDATE balance SET total = total + NEW.a"),
+  "INSERT INTO halves (a) VALUES (0.2)",
+  ["SELECT total FROM balance WHERE total = 0.3", "0.30"],
+  "CREATE TABLE numbered (id INT AUTO_INCREMENT PRIMARY KEY)",
+  trigger("number AFTER DELETE ON halves: INSERT INTO numbered VALUES (0), (0)"),
+  "DELETE FROM halves",
+  ["SELECT id FROM numbered", "1;2;3;4"],
 ];
 
 const EXISTING_ROWS: readonly Case[] = [
@@ -230,11 +245,19 @@ const EXISTING_ROWS: readonly Case[] = [
   "INSERT INTO digits () VALUES ()",
   "ALTER TABLE digits ADD b BINARY(2) NOT NULL, ADD c BLOB NOT NULL",
   ["SELECT HEX(b), c = x'' FROM digits", "0000,1;0000,1"],
-  "ALTER TABLE digits ADD id INT AUTO_INCREMENT PRIMARY KEY, AUTO_INCREMENT = 2",
-  "ALTER TABLE digits AUTO_INCREMENT = 1",
+  "ALTER TABLE digits ADD id INT AUTO_INCREMENT, ADD PRIMARY KEY (id), AUTO_INCREMENT = 2",
   "DELETE FROM digits WHERE id = 3",
   "INSERT INTO digits (b, c) VALUES ('', '')",
-  ["SELECT id FROM digits ORDER BY id", "2;4"],
+  "ALTER TABLE digits AUTO_INCREMENT = 1",
+  "DELETE FROM digits WHERE id = 4",
+  "INSERT INTO digits (b, c) VALUES ('', '')",
+  ["SELECT id FROM digits ORDER BY id", "2;5"],
+  "CREATE TABLE size (s DECIMAL(4,2) PRIMARY KEY)",
+  "CREATE TABLE shoe (s DECIMAL(4,2), FOREIGN KEY (s) REFERENCES size (s) ON UPDATE SET NULL)",
+  "INSERT INTO size VALUES (1.25)",
+  "INSERT INTO shoe VALUES (1.25)",
+  ["ALTER TABLE size MODIFY s DECIMAL(4,1)", 1833],
+  ["SELECT s FROM shoe", "1.25"],
 ];
 
 const CONSTRAINT_NAMES: readonly Case[] = [
@@ -245,9 +268,10 @@ const CONSTRAINT_NAMES: readonly Case[] = [
   "ALTER TABLE k DROP CHECK k_chk_1",
   "INSERT INTO k VALUES (1, 0, 1)",
   "ALTER TABLE k ADD CHECK (id < 5)",
-  "ALTER TABLE k DROP CHECK k_chk_4, DROP CHECK k_chk_3",
-  "INSERT INTO k VALUES (5, 0, 9)",
-  ["INSERT INTO k VALUES (6, 0, 0)", 3819],
+  "ALTER TABLE k ADD c INT CHECK (c > 0)",
+  "ALTER TABLE k DROP CHECK k_chk_5, DROP CHECK k_chk_4, DROP CHECK k_chk_3",
+  "INSERT INTO k VALUES (5, 0, 9, 0)",
+  ["INSERT INTO k VALUES (6, 0, 0, 1)", 3819],
   ["ALTER TABLE k ALTER CHECK k_chk_2 NOT ENFORCED", 1235],
 ];
 
@@ -299,6 +323,10 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
     await step("stored SQL follows new column types", () => check(client, NEW_TYPES));
     await step("ALTER TABLE converts and fills existing rows exactly", () => check(client, EXISTING_ROWS));
     await step("unnamed constraints get MySQL's numbers", () => check(client, CONSTRAINT_NAMES));
+    await step("a JSON column is shown without a collation, which MySQL would reject", async () => {
+      await client.run("CREATE TABLE documents (j JSON) CHARACTER SET latin1");
+      doesNotMatch(await reload(client, "TABLE", "documents"), /json COLLATE/);
+    });
     await step("MODIFY", () => check(client, CONVERSIONS));
     await step("information_schema column names", async () => {
       const response = await client.query(

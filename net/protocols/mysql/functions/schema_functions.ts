@@ -96,10 +96,12 @@ export const SCHEMA_FUNCTIONS: Functions = {
   declared_orders: strict(1, ([sql]) => {
     const { columns, constraints } = tableOf(textOf(sql));
     const table = markedCollation((marker) => hasMarker(constraints, marker));
-    const names = columns.filter(isText).flatMap((column) => {
-      const own = collationOfColumn(column);
-      return own !== table && (orderIn(own) ?? orderIn(table)) ? [[column.name, COLLATION_NAMES[own]]] : [];
-    });
+    const names = columns.filter((column) => isText(column) && mysqlTypeOf(column) !== "json").flatMap(
+      (column) => {
+        const own = collationOfColumn(column);
+        return own !== table && (orderIn(own) ?? orderIn(table)) ? [[column.name, COLLATION_NAMES[own]]] : [];
+      },
+    );
     if (orderIn(table)) names.push(["", COLLATION_NAMES[table]]);
     return JSON.stringify(Object.fromEntries(names));
   }),

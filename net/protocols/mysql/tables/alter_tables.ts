@@ -54,17 +54,20 @@ export async function alterTables(
   signal: CancelSignal,
   client: ServerFacts,
 ): Promise<void> {
-  const needsTables = client.variable("foreign_key_checks") !== 0;
+  const isChecked = client.variable("foreign_key_checks") !== 0;
   await atomically(session, database, signal, client, async (run, retranslation) => {
     const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS, DEPENDENTS]) : run;
     const names: string[] = [];
     for (const alteration of alterations) {
-      const name = await alterTable(runOnTable, alteration, database, needsTables);
+      const name = await alterTable(runOnTable, alteration, database, isChecked);
       if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
+      const converts = alteration.changes.some(({ kind }) => kind === "convert");
       const columns = alteration.changes.flatMap((change) =>
         change.kind === "change column" ? [columnNameOf(change.column)] : []
       );
-      await retranslation.ofExpressions(name, columns);
+      if (converts || columns.length > 0) {
+        await retranslation.ofExpressions(name, converts ? undefined : columns);
+      }
       names.push(name);
     }
     await retranslation.ofDependents(names);
@@ -128,7 +131,7 @@ async function alterTable(
   run: Run,
   { table: named, changes, foldsKeys }: TableAlteration,
   database: string,
-  needsTables: boolean,
+  isChecked: boolean,
 ): Promise<string | undefined> {
   const table = named ?? await tableOfKey(run, changes[0]!);
   if (table === undefined) return undefined;
@@ -141,7 +144,7 @@ async function alterTable(
   }
   const present = renamed.statements.length === 0 ? state : await stateOf(run, table, database);
   for (const change of changes) {
-    if (change.kind === "add constraint" && needsTables) await requireReferencedTable(run, change.text);
+    if (change.kind === "add constraint" && isChecked) await requireReferencedTable(run, change.text);
   }
   const searches = foldsKeys ? await duplicateSearches(run, present) : undefined;
   const name = changes.findLast((change) => change.kind === "rename table")?.to ?? table;
@@ -149,13 +152,22 @@ async function alterTable(
   for (const statement of planOf(present, renamed.changes)) {
     const work = (): Promise<void> => runPlanned(run, statement, table);
     const redefines = statement.sql === REDEFINE_TABLE;
-    for (const each of conversions) if (redefines && each.isEarly) await convertValues(run, table, each);
+    for (const each of conversions) {
+      if (redefines && each.isEarly) await convertValues(run, table, each, isChecked);
+    }
     if (statement.renamesTable) await withoutDependents(run, work, { from: table, to: name });
     else if (redefines && changes.some(({ kind }) => kind === "drop column")) {
       await withoutDependents(run, work);
     } else await work();
   }
-  for (const each of conversions) if (!each.isEarly) await convertValues(run, name, each);
+  for (const each of conversions) if (!each.isEarly) await convertValues(run, name, each, isChecked);
+  const counter = changes.filter(({ kind }) => kind === "count from");
+  if (counter.length > 0 && conversions.length > 0) {
+    // The conversions may have raised the highest id.
+    for (const statement of planOf(await stateOf(run, name, database), counter)) {
+      await runPlanned(run, statement, name);
+    }
+  }
   if (searches !== undefined) await requireUniqueKeys(run, await stateOf(run, name, database), searches);
   if (state.triggers.length > 0) await restoreGuards(run, name);
   return name;
@@ -169,15 +181,28 @@ async function convertValues(
   run: Run,
   table: string,
   { column, value }: { readonly column: string; readonly value: string },
+  isChecked: boolean,
 ): Promise<void> {
   const [own, name] = [quotedName(table), quotedName(column)];
   const where = `WHERE (${value}) IS NOT ${name} COLLATE BINARY`;
   if ((await run(`SELECT 1 FROM ${own} ${where} LIMIT 1`)).length === 0) return;
+  const [cleared] = isChecked ? await run(CLEARED_BY_UPDATE, [table, column]) : [];
+  if (cleared !== undefined) {
+    const message = `Cannot change column '${column}': used in a foreign key constraint of table '${
+      cleared[0]
+    }'`;
+    throw new MysqlFailure(1833, "HY000", message);
+  }
   const triggers = await run(TRIGGERS, [table]);
   for (const [trigger] of triggers) await run(`DROP TRIGGER ${quotedName(String(trigger))}`);
   await run(`UPDATE ${own} SET ${name} = ${value} ${where}`);
   for (const [, sql] of triggers) await run(String(sql));
 }
+
+/** Finds a table whose references to the column would be lost if its values were updated. */
+const CLEARED_BY_UPDATE = `SELECT s.name FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) f
+  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND f."table" = ?1 COLLATE NOCASE
+    AND f."to" = ?2 COLLATE NOCASE AND f.on_update IN ('SET NULL', 'SET DEFAULT') LIMIT 1`;
 
 const TRIGGERS =
   "SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY rowid";

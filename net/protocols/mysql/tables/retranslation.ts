@@ -13,6 +13,8 @@ import { isOfType } from "../sql/definition/implied_values.ts";
 import { hasMarker, isHidden } from "../sql/definition/marker.ts";
 import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
 import { noteOf } from "../sql/definition/notes.ts";
+import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
+import type { TableChange } from "../sql/definition/table_change.ts";
 import { TableDraft } from "../sql/definition/table_draft.ts";
 import { columnText, type Part, tableText } from "../sql/definition/table_text.ts";
 import { CREATE_SCRATCH, SCRATCH } from "../sql/definition/trigger_guards.ts";
@@ -38,18 +40,19 @@ export class Retranslation {
     [this.#run, this.#schema, this.#client, this.#database] = [run, schema, client, database];
   }
 
-  /** Updates the checks and generated columns that use one of a table's `changed` columns. */
-  async ofExpressions(table: string, changed: readonly string[]): Promise<void> {
-    if (changed.length === 0) return;
+  /**
+   * Updates a table's checks, generated columns and functional keys.
+   * @param changed the columns that changed, or undefined if any may have
+   */
+  async ofExpressions(table: string, changed: readonly string[] | undefined): Promise<void> {
+    const isAffected = (sql: string): boolean => changed?.some((name) => mentions(sql, name)) ?? true;
     this.#tables.clear();
     const { schema, columns } = await factsOf(this.#schema, this.#database, table);
     const draft = new TableDraft(table, tableText(schema[0]!.sql));
     if (!hasMarker(draft.constraints)) return;
     const updated = async <T extends Part>(part: T, action: string): Promise<T> => {
-      const source = sourceOf(part);
-      if (source === undefined || !changed.some((name) => mentions(part.text, name))) return part;
-      const translated = await this.#translate(`ALTER TABLE ${inBackticks(table)} ${action} (${source})`);
-      const [change] = translated?.alterations[0]?.changes ?? [];
+      const source = isAffected(part.text) ? sourceOf(part) : undefined;
+      const change = source === undefined ? undefined : await this.#changeOf(table, `${action} (${source})`);
       const text = change?.kind === "change column"
         ? columnText(change.column.text).parts.find(({ kind }) => kind === "GENERATED")?.text
         : change?.kind === "add constraint"
@@ -74,6 +77,26 @@ export class Retranslation {
     }
     const definition = draft.finish();
     if (definition !== undefined) await this.#run(REDEFINE_TABLE, definition);
+    for (const index of schema) {
+      if (index.type === "index" && isAffected(index.sql)) await this.#ofIndex(table, index);
+    }
+  }
+
+  async #ofIndex(table: string, { name, sql }: TableFacts["schema"][number]): Promise<void> {
+    let own = sql;
+    for (const { text } of keyPartsOf(sql)) {
+      const old = text.startsWith("(") ? expressionOf(text).text : "";
+      const source = noteOf(old.slice(1, -1))?.source;
+      const change = source === undefined ? undefined : await this.#changeOf(table, `ADD KEY ((${source}))`);
+      if (change?.kind === "add key") own = own.replace(old, () => change.key.columns[0]!.text);
+    }
+    if (own === sql) return;
+    await this.#run(`DROP INDEX main.${inBackticks(name)}`);
+    await this.#run(own);
+  }
+
+  async #changeOf(table: string, action: string): Promise<TableChange | undefined> {
+    return (await this.#translate(`ALTER TABLE ${inBackticks(table)} ${action}`))?.alterations[0]?.changes[0];
   }
 
   /** Updates the views and triggers that use the tables or views, directly or through other views. */
@@ -121,10 +144,12 @@ export class Retranslation {
       database: this.#database,
       isTemporary: () => false,
       isDiscarded: () => false,
-      // In the recorded text, `||` always means OR.
+      // In the recorded text, `||` always means OR. A dump sets the other mode only for its own rows.
       variable: (name) => {
         const value = this.#client.variable(name);
-        return name === "sql_mode" ? String(value).replace(/PIPES_AS_CONCAT/i, "") : value;
+        return name === "sql_mode"
+          ? String(value).replace(/PIPES_AS_CONCAT|NO_AUTO_VALUE_ON_ZERO/gi, "")
+          : value;
       },
       table: (database, name) => {
         const own = database === this.#database ? this.#tables.get(name) : NO_TABLE;

@@ -31,6 +31,7 @@ export class TableDraft {
   comment: string | undefined;
   readonly #options: string;
   readonly #before: string;
+  readonly #hadCounter: boolean;
   /** The source of each column's values when the table is rebuilt, keyed by lowercase column name. */
   readonly #sources = new Map<string, ColumnSource>();
   /** The AUTO_INCREMENT column and its key clause, saved when DROP PRIMARY KEY removes the clause. */
@@ -44,6 +45,7 @@ export class TableDraft {
     this.comment = named.comment;
     this.#options = named.options;
     this.#before = definitionOf(named);
+    this.#hadCounter = this.columns.some(isCounter);
     for (const { name, parts } of this.columns) {
       const isGenerated = parts.some(({ kind }) => kind === "GENERATED");
       if (!isGenerated) this.#sources.set(name.toLowerCase(), [name, name]);
@@ -122,6 +124,10 @@ export class TableDraft {
   #place(column: ColumnText, behind: string | null | undefined, otherwise: number): void {
     const at = behind === undefined ? otherwise : behind === null ? 0 : this.#index(behind) + 1;
     this.columns.splice(at, 0, column);
+    for (const [place, part] of column.parts.entries()) {
+      if (isOfType(column, part)) continue;
+      this.columns[at] = { ...column, parts: this.columns[at]!.parts.with(place, this.#withName(part)) };
+    }
   }
 
   drop(name: string): void {
@@ -199,7 +205,10 @@ export class TableDraft {
       if (this.find(name) < 0) throw noKeyColumn(name);
     }
     if (isPrimary(added)) {
-      if (this.hasPrimary) throw twoPrimaryKeys();
+      // A column that just became AUTO_INCREMENT has a key clause only because SQLite requires one.
+      const isImplied = !this.#hadCounter && !this.constraints.some(isPrimary) &&
+        this.columns.every((column) => isCounter(column) || !column.parts.some(isPrimary));
+      if (this.hasPrimary && !isImplied) throw twoPrimaryKeys();
       for (const name of added.columns) this.#fill(name);
     }
     const isTaken = this.#named.some(({ kind, name }) =>

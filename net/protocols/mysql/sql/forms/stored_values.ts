@@ -90,7 +90,8 @@ export class ColumnValues {
       rejectsNull: (replaces || isWatched) && isConverted && !column.isNullable && !isId &&
         (isMarked || isStrict) &&
         !writer.isPortable,
-      replacesZero: isId && isInsert && !writer.isDefinition && !/NO_AUTO_VALUE_ON_ZERO/i.test(mode),
+      replacesZero: isId && isInsert && (isMarked || !writer.isDefinition) &&
+        !/NO_AUTO_VALUE_ON_ZERO/i.test(mode),
     };
   }
 
@@ -116,6 +117,11 @@ export class ColumnValues {
     if (value.printed !== undefined && this.#column.type.kind === "text" && unrounded(value) === value) {
       return value.printed;
     }
+    // A trigger computes with doubles, so only the rounded form of a sum or product is exact.
+    const { type: full } = unrounded(value);
+    const isRounded = value.type.kind === "decimal" && full.kind === "decimal" &&
+      full.scale === value.type.scale;
+    if (this.#writer.isDefinition && isRounded) return value;
     const isLabel = value.isHex === true || (value.type.kind === "text" && value.type.members !== undefined);
     return isLabel && isNumeric(this.#column.type) ? asNumber(this.#writer, value) : unrounded(value);
   }

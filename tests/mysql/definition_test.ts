@@ -169,21 +169,35 @@ const RENAMES: readonly Case[] = [
   ["SELECT n FROM journal_1", ""],
   ["SELECT n FROM entries", "1;-1"],
   "ALTER TABLE journal RENAME TO journal_2",
-  ["SELECT n FROM entries", 1146],
+  // Unlike in MySQL, they follow the rename until the name is used again.
+  "INSERT INTO sale (a) VALUES (2)",
+  ["SELECT n FROM entries", "1;-1;2;-2"],
+  "DELETE FROM sale WHERE a = 2",
   "RENAME TABLE sale TO sold",
   "CREATE TABLE journal (n INT, m INT DEFAULT 7)",
   "INSERT INTO journal (n) VALUES (5)",
   ["SELECT n FROM entries", "5"],
   "ALTER TABLE journal CHANGE n m INT, CHANGE m n INT",
   ["SELECT n FROM entries", "7"],
+  "ALTER TABLE journal RENAME COLUMN n TO amount, MODIFY m BIGINT",
+  ["SELECT * FROM entries", "7"],
   "DROP TABLE journal",
   "RENAME TABLE journal_1 TO journal",
   "ALTER TABLE sold RENAME COLUMN a TO former",
+  "INSERT INTO sold (former) VALUES (8)",
+  ["SELECT n FROM entries", "8;-8"],
+  "DELETE FROM journal",
+  "DELETE FROM sold WHERE former = 8",
   "ALTER TABLE sold ADD a INT",
   "INSERT INTO sold (former, a) VALUES (2, 3)",
   ["SELECT n FROM entries", "3;-3"],
   "UPDATE sold SET a = 4 WHERE former = 2",
   ["SELECT b, at IS NULL FROM sold ORDER BY former", ",1;8,0"],
+  "RENAME TABLE journal TO journal_3",
+  "DROP TABLE journal_3",
+  "CREATE TABLE journal (n INT)",
+  "INSERT INTO sold (a) VALUES (6)",
+  ["SELECT n FROM entries", "6;-6"],
 ];
 
 const STARS: readonly Case[] = [
@@ -314,7 +328,10 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
       await client.run("DROP VIEW v", "ALTER TABLE g RENAME COLUMN s TO t");
       match(await reload(client, "TABLE", "g"), /CONCAT\(`t`, /);
     });
-    await step("views and triggers refer to names across renames", () => check(client, RENAMES));
+    await step(
+      "views and triggers follow a rename until the name is used again",
+      () => check(client, RENAMES),
+    );
     await step("a view keeps the columns of *", async () => {
       await check(client, STARS);
       await reload(client, "VIEW", "stars");

@@ -268,8 +268,6 @@ Deno.test("with a time zone, a write fails if its trigger would use a time in UT
       ["INSERT INTO t (n) VALUES (2)"],
       ["CREATE TRIGGER g AFTER DELETE ON t FOR EACH ROW INSERT INTO wall (n) VALUES (1)"],
       ["RENAME TABLE wall TO renamed"],
-      ["DELETE FROM t", 1146],
-      ["RENAME TABLE renamed TO wall"],
       ["DELETE FROM t", 1235],
     ]);
   });

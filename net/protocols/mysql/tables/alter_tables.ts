@@ -16,7 +16,7 @@ import {
   type TableState,
 } from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
-import { definitionTokens } from "../sql/definition/definition_tokens.ts";
+import { definitionTokens, isSame } from "../sql/definition/definition_tokens.ts";
 import { eventOf, GUARD } from "../../../../core/sql_text/mysql_triggers.ts";
 import { guardedTimestamps } from "../sql/definition/trigger_guards.ts";
 import { quotedName } from "../sql/literals.ts";
@@ -25,8 +25,9 @@ import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
 import { duplicateSearches, requireUniqueKeys } from "./added_keys.ts";
 import { onTemporary, type Run, type Value } from "./alter_temporary.ts";
-import { DEPENDENTS, withoutDependents } from "./dependents.ts";
+import { DEPENDENTS, uses, withDependents, withoutDependents } from "./dependents.ts";
 import { Retranslation } from "./retranslation.ts";
+import { TABLE_MARKER } from "../sql/table_facts.ts";
 import type { ServerFacts } from "../sql/translate.ts";
 
 const STATE = `SELECT s.type, s.name, s.sql, i."unique",
@@ -58,8 +59,11 @@ export async function alterTables(
   await atomically(session, database, signal, client, async (run, retranslation) => {
     const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS, DEPENDENTS]) : run;
     const names: string[] = [];
-    for (const alteration of alterations) {
-      const name = await alterTable(runOnTable, alteration, database, isChecked);
+    for (const [at, alteration] of alterations.entries()) {
+      const isSwapped = alterations.slice(at + 1).flatMap(({ changes }) => changes).some((change) =>
+        change.kind === "rename table" && isSame(change.to, alteration.table ?? "")
+      );
+      const name = await alterTable(runOnTable, alteration, database, isChecked, isSwapped);
       if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
       const converts = alteration.changes.some(({ kind }) => kind === "convert");
       const columns = alteration.changes.flatMap((change) =>
@@ -76,10 +80,12 @@ export async function alterTables(
   });
 }
 
-const USERS = `SELECT 1 FROM sqlite_schema WHERE type IN ('view', 'trigger') AND tbl_name <> ?1 COLLATE NOCASE
-  AND instr(lower(sql), lower(?1)) LIMIT 1`;
+/** An object that has followed a rename has double quotes, and has the former name only in its note. */
+const POSSIBLE_USERS =
+  `SELECT sql FROM sqlite_schema WHERE type IN ('view', 'trigger') AND tbl_name <> ?1 COLLATE NOCASE
+  AND instr(sql, '${TABLE_MARKER}') AND (instr(lower(sql), lower(?1)) OR instr(sql, '"'))`;
 
-/** Updates the views and triggers that were created before a table or view that they use, as happens in a dump. */
+/** Updates the views and triggers that were created before a table or view that they name, as happens in a dump. */
 export async function afterCreation(
   session: Session,
   name: string,
@@ -87,8 +93,8 @@ export async function afterCreation(
   signal: CancelSignal,
   client: ServerFacts,
 ): Promise<void> {
-  const users = await session.run(only(USERS), [name], signal, AS_ROWS);
-  if (toRows(users!.bytes).length === 0) return;
+  const users = await session.run(only(POSSIBLE_USERS), [name], signal, AS_ROWS);
+  if (!toRows<[string]>(users!.bytes).some(([sql]) => uses(sql, name))) return;
   await atomically(
     session,
     database,
@@ -126,22 +132,23 @@ async function atomically(
   }
 }
 
-/** @returns the table's new name, or undefined if there is no table to alter */
+/**
+ * @param isSwapped whether another table takes this one's name later in the statement. Views and triggers then stay with
+ * the name, as after `RENAME TABLE t TO old, new TO t`.
+ * @returns the table's new name, or undefined if there is no table to alter
+ */
 async function alterTable(
   run: Run,
   { table: named, changes, foldsKeys }: TableAlteration,
   database: string,
   isChecked: boolean,
+  isSwapped: boolean,
 ): Promise<string | undefined> {
   const table = named ?? await tableOfKey(run, changes[0]!);
   if (table === undefined) return undefined;
   const state = await stateOf(run, table, database);
   const renamed = withColumnNames(state, changes);
-  if (renamed.statements.length > 0) {
-    await withoutDependents(run, async () => {
-      for (const sql of renamed.statements) await run(sql);
-    });
-  }
+  for (const sql of renamed.statements) await withDependents(run, () => run(sql));
   const present = renamed.statements.length === 0 ? state : await stateOf(run, table, database);
   for (const change of changes) {
     if (change.kind === "add constraint" && isChecked) await requireReferencedTable(run, change.text);
@@ -155,8 +162,9 @@ async function alterTable(
     for (const each of conversions) {
       if (redefines && each.isEarly) await convertValues(run, table, each, isChecked);
     }
-    if (statement.renamesTable) await withoutDependents(run, work, { from: table, to: name });
-    else if (redefines && changes.some(({ kind }) => kind === "drop column")) {
+    if (statement.renamesTable) {
+      await (isSwapped ? withoutDependents : withDependents)(run, work, { from: table, to: name });
+    } else if (redefines && changes.some(({ kind }) => kind === "drop column")) {
       await withoutDependents(run, work);
     } else await work();
   }

@@ -1,7 +1,9 @@
 /** Replaces the views and triggers of a database when the tables that they use change. */
+import { NodeError } from "../../../../core/base/errors.ts";
+import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
 import { nameOf, tokensOf } from "../../../../core/sql_text/sql_tokens.ts";
 import { isSame } from "../sql/definition/definition_tokens.ts";
-import { noteOf } from "../sql/definition/notes.ts";
+import { noteOf, writtenSourceOf } from "../sql/definition/notes.ts";
 import { inBackticks } from "../sql/literals.ts";
 import type { Run } from "./alter_temporary.ts";
 
@@ -32,6 +34,30 @@ export function mentions(sql: string, name: string): boolean {
   return tokensOf(sql).some((token) => isSame(nameOf(token), name));
 }
 
+/** Whether a view or trigger may refer to the name, or did before a rename. */
+export function uses(sql: string, name: string): boolean {
+  return mentions(sql, name) || mentions(writtenSourceOf(sql) ?? "", name);
+}
+
+/** Whether all names that a view or trigger uses exist. For a trigger, this covers the others of its event too. */
+export async function isValid(run: Run, { type, table, sql }: Dependent): Promise<boolean> {
+  const target = `main.${inBackticks(table)}`;
+  try {
+    const [[first] = []] = await run("SELECT name FROM pragma_table_info(?1, 'main') LIMIT 1", [table]);
+    const column = inBackticks(String(first));
+    const probes: Readonly<Record<string, string>> = {
+      INSERT: `INSERT INTO ${target} DEFAULT VALUES`,
+      UPDATE: `UPDATE ${target} SET ${column} = ${column} WHERE 0`,
+      DELETE: `DELETE FROM ${target} WHERE 0`,
+    };
+    await run(`EXPLAIN QUERY PLAN ${type === "view" ? `SELECT * FROM ${target}` : probes[eventOf(sql)]}`);
+    return true;
+  } catch (error) {
+    if (error instanceof NodeError && error.code === "sql_error") return false;
+    throw error;
+  }
+}
+
 /** Replaces one of `all` with a new definition. */
 export async function replace(
   run: Run,
@@ -43,16 +69,37 @@ export async function replace(
   await create(run, all, new Map([[old, sql]]), all);
 }
 
+/** A table that is renamed. It keeps its triggers. */
+interface Renamed {
+  readonly from: string;
+  readonly to: string;
+}
+
 /**
- * Runs `work`, which renames or drops names, without changing the views and triggers of MySQL clients. In MySQL, they
- * refer to names, so after `RENAME TABLE t TO old, new TO t` they use the new table. SQLite would rewrite them to use
- * `old`. All of them are dropped meanwhile, because SQLite rejects such work while any of them refers to a missing name.
- * @param renamed the table that `work` renames, which keeps its triggers
+ * Runs one statement that renames a table or column. SQLite rewrites the views and triggers to use the new name, unless
+ * one of them is already invalid. They then keep their names, as in MySQL.
+ */
+export async function withDependents(
+  run: Run,
+  rename: () => Promise<unknown>,
+  renamed?: Renamed,
+): Promise<void> {
+  try {
+    await rename();
+  } catch (error) {
+    if (!(error instanceof NodeError) || !/\berror in (?:view|trigger) /.test(error.message)) throw error;
+    await withoutDependents(run, rename, renamed);
+  }
+}
+
+/**
+ * Runs `work`, which renames or drops names, without changing the views and triggers of MySQL clients. All of them are
+ * dropped meanwhile, because SQLite rejects such work while any of them refers to a missing name.
  */
 export async function withoutDependents(
   run: Run,
-  work: () => Promise<void>,
-  renamed?: { readonly from: string; readonly to: string },
+  work: () => Promise<unknown>,
+  renamed?: Renamed,
 ): Promise<void> {
   const all = await dependentsOf(run);
   const dropped = new Map<Dependent, string>();

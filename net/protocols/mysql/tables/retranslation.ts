@@ -5,14 +5,13 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { REDEFINE_TABLE } from "../../../../core/sql_text/schema_statements.ts";
-import { tokensOf } from "../../../../core/sql_text/sql_tokens.ts";
 import { MysqlFailure } from "../failure.ts";
 import { triggerOf } from "../functions/schema_functions.ts";
 import { definitionTokens } from "../sql/definition/definition_tokens.ts";
 import { isOfType } from "../sql/definition/implied_values.ts";
 import { hasMarker, isHidden } from "../sql/definition/marker.ts";
 import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
-import { noteOf } from "../sql/definition/notes.ts";
+import { noteOf, writtenSourceOf } from "../sql/definition/notes.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import type { TableChange } from "../sql/definition/table_change.ts";
 import { TableDraft } from "../sql/definition/table_draft.ts";
@@ -24,7 +23,7 @@ import { type ServerFacts, withFacts } from "../sql/sql_writer.ts";
 import { NO_TABLE, type TableFacts, TableNeeded } from "../sql/table_facts.ts";
 import type { Translated } from "../sql/translate.ts";
 import type { Run } from "./alter_temporary.ts";
-import { type Dependent, dependentsOf, mentions, replace } from "./dependents.ts";
+import { type Dependent, dependentsOf, isValid, mentions, replace, uses } from "./dependents.ts";
 import { factsOf } from "./table_columns.ts";
 
 /** Works inside the transaction that changed the tables. */
@@ -105,12 +104,13 @@ export class Retranslation {
     const changed = new Set(names);
     for (const name of changed) {
       let all = await dependentsOf(this.#run);
-      for (const user of all.filter(({ sql }) => mentions(sql, name))) {
+      for (const user of all.filter(({ sql }) => uses(sql, name))) {
         const sql = await this.#definitionOf(user);
         if (sql === undefined || sql === user.sql) continue;
         if (sql.includes(SCRATCH)) await this.#run(CREATE_SCRATCH);
-        await replace(this.#run, all, all.find((each) => each.sql === user.sql)!, sql);
+        const isReplaced = await this.#replace(all, user, sql);
         all = await dependentsOf(this.#run);
+        if (!isReplaced) continue;
         this.#tables.clear();
         // Adding the view again makes the loop visit it again. That ends, because a circular view has no translation.
         if (user.type === "view" && user.name !== name) {
@@ -121,14 +121,22 @@ export class Retranslation {
     }
   }
 
+  /** Keeps a valid object that has followed a rename, unless the names in its MySQL text exist again. */
+  async #replace(all: readonly Dependent[], old: Dependent, sql: string): Promise<boolean> {
+    const isOld = ({ type, name }: Dependent): boolean => type === old.type && name === old.name;
+    const wasValid = await isValid(this.#run, old);
+    await replace(this.#run, all, all.find(isOld)!, sql);
+    if (!wasValid || await isValid(this.#run, old)) return true;
+    await replace(this.#run, all, all.find(isOld)!, old.sql);
+    return false;
+  }
+
   /** Returns the object's new SQL, or undefined if its MySQL text is unknown or cannot be translated. */
   async #definitionOf({ type, name, table, sql }: Dependent): Promise<string | undefined> {
-    const source = noteOf(sql)?.source;
+    const source = writtenSourceOf(sql);
     if (source === undefined) return undefined;
     if (type === "view") return (await this.#translate(`${splitAfter(sql, "AS")[0]} ${source}`))?.text;
-    const [head, body] = splitAfter(sql, "BEGIN");
-    // Only a rename by SQLite puts double quotes in the body. The MySQL text then has outdated names.
-    if (tokensOf(body).some(({ text }) => text.startsWith('"'))) return undefined;
+    const [head] = splitAfter(sql, "BEGIN");
     const translated = await this.#translate(triggerOf(sql, name, table).statement!, name);
     const own = translated &&
       [translated, ...translated.more].find(({ text }) => text.startsWith("CREATE TRIGGER"));

@@ -59,6 +59,16 @@ export function checksumOf(sql: string): number {
 
 /** Returns the first note in a definition. A malformed note counts as an ordinary comment. */
 export function noteOf(sql: string): Note | undefined {
+  const { note, isCurrent } = readNote(sql) ?? {};
+  return note === undefined || isCurrent ? note : { ...note, source: undefined };
+}
+
+/** Returns the MySQL text as the client wrote it, even if a rename has since changed the definition. */
+export function writtenSourceOf(sql: string): string | undefined {
+  return readNote(sql)?.note.source;
+}
+
+function readNote(sql: string): { readonly note: Note; readonly isCurrent: boolean } | undefined {
   const found = NOTE.exec(sql);
   if (found === null) return undefined;
   try {
@@ -72,9 +82,7 @@ export function noteOf(sql: string): Note | undefined {
     ];
     if (strings.some((each) => typeof each !== "string")) return undefined;
     const rest = Buffer.from(sql.slice(found.index + found[0].length).trim());
-    return note.checksum === undefined || note.checksum === crc32(rest)
-      ? note
-      : { ...note, source: undefined };
+    return { note, isCurrent: note.checksum === undefined || note.checksum === crc32(rest) };
   } catch {
     return undefined;
   }

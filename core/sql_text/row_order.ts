@@ -14,6 +14,9 @@ const BOUND_FOLLOWS = /\s*(?:<(?![<>])|BETWEEN\b)/iy;
 const BOUND_PRECEDES = /(?<![<>-])>=?\s*(?:[^\s.()]+\.)*["`[]?(\w+)/y;
 /** Matches at a token, and captures a sort key. A window function sees the rows up to the current one's key. */
 const SORT_KEY = /BY\s+(?:[^\s.()]+\.)*["`[]?(\w+)/iy;
+const COMPARISON = /<(?!>)|(?<![<>-])>/y;
+/** Matches at `<` or `<=` if its right operand is one number or parameter, or at `>` or `>=` if it also follows a name. */
+const PLAIN_OPERAND = /(?:<|(?<=[a-z_"`\]]\s*)>)=?\s*(?:\d+|\?\d*|[:@$]\w+)\s*(?:$|[),;]|(?<=\s)[a-z])/iy;
 const TIME = /^(?:current_(?:time|date|timestamp)|unixepoch|julianday|strftime|datetime|date|time)$/i;
 const ENDS_VALUE = /^(?:[,;]|set|where|from|returning)$/i;
 const IS_NULL = /\s*(?:IS\s+NULL|ISNULL)\b/iy;
@@ -51,6 +54,21 @@ export function boundedNamesOf(sql: string): readonly string[] {
     if (name !== undefined) names.add(foldCase(name));
   }
   return [...names];
+}
+
+/**
+ * Returns a value that no upper bound in the SQL exceeds. It is infinite unless each comparison is with a plain number or
+ * parameter.
+ */
+export function highestBoundOf(sql: string, parameters: readonly number[]): number {
+  let highest = parameters.reduce((most, value) => value > most ? value : most, 0);
+  for (const { text, start } of tokensOf(sql)) {
+    if (/^(?:BETWEEN|OVER)$/i.test(text)) return Infinity;
+    if (/^\d/.test(text)) highest = Math.max(highest, Number(text) || 0);
+    COMPARISON.lastIndex = PLAIN_OPERAND.lastIndex = start;
+    if (COMPARISON.test(sql) && !PLAIN_OPERAND.test(sql)) return Infinity;
+  }
+  return highest;
 }
 
 /** Returns the names, in lowercase, that are assigned a time function's result, and those that are tested for NULL. */

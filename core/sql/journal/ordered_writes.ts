@@ -1,10 +1,10 @@
 import { NodeError } from "../../base/errors.ts";
 import { insertOf } from "../../sql_text/insert_statement.ts";
-import { mayBoundNames } from "../../sql_text/row_order.ts";
+import { highestBoundOf, mayBoundNames } from "../../sql_text/row_order.ts";
 import { keywordOf } from "../../sql_text/statements.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
-import type { Statement } from "../values.ts";
+import type { SqlParameter, Statement } from "../values.ts";
 import { type JournalEntry, SQLITE_BUSY_SNAPSHOT } from "./journal_entry.ts";
 import type { ReservedRowids } from "./reserved_rowids.ts";
 import type { RowidTable } from "./rowid_rewriter.ts";
@@ -23,8 +23,8 @@ export class OrderedWrites {
   readonly #tables: TouchedTables;
   /** The tables for which the transaction had reservations, by name. */
   readonly #numbered = new Map<string, RowidTable>();
-  /** The tables in which another transaction has committed a later rowid than this one's. */
-  readonly #lateRowids = new Set<string>();
+  /** The tables in which another transaction has committed a later rowid than this one's, with its first such rowid. */
+  readonly #lateRowids = new Map<string, number>();
   /** The columns that may have later times than this transaction stored. See `WriteOrder`. */
   readonly #lateTimes = new Set<string>();
 
@@ -54,14 +54,14 @@ export class OrderedWrites {
    * @throws NodeError transaction_conflict, after which the transaction must be rolled back
    */
   beforeReplay(entry: JournalEntry): void {
-    this.#checkQuery(entry.sql);
+    this.#checkQuery(entry);
     const table = this.#rowids.sourceOf(entry) === "reservation" ? this.#rowids.tableOf(entry) : undefined;
     let isLate = entry.recorded.isLate === true;
     if (table !== undefined && entry.rowids!.isExact) {
       this.#numbered.set(table.name, table);
       // An insert gets its time together with its rowids, so these show whether a later time has committed.
       isLate = this.#rowids.largestRowid(table.name) >= entry.rowids!.first + insertOf(entry.sql)!.rowCount;
-      if (isLate) this.#lateRowids.add(table.name);
+      if (isLate && !this.#lateRowids.has(table.name)) this.#lateRowids.set(table.name, entry.rowids!.first);
     }
     if (!isLate || entry.recorded.usesTime !== true) return;
     for (const name of this.#tables.orderOf(entry.sql).assigned) this.#lateTimes.add(name);
@@ -75,7 +75,7 @@ export class OrderedWrites {
     const own = this.#rowids.tableOf(statement);
     if (own !== undefined) this.#numbered.set(own.name, own);
     if (this.#numbered.size === 0 && this.#lateTimes.size === 0) return;
-    this.#checkQuery(statement.sql);
+    this.#checkQuery(statement);
     const order = this.#tables.mayOrder(statement.sql) ? this.#orderOf(statement.sql) : undefined;
     const { columns = [], byRowid = [] } = order ?? {};
     const late = byRowid.find((name) => this.#lateRowids.has(name)) ??
@@ -87,9 +87,13 @@ export class OrderedWrites {
     }
   }
 
-  #checkQuery(sql: string): void {
+  #checkQuery({ sql, parameters }: Statement): void {
     if (this.#lateRowids.size === 0 || !mayQueryBelow(sql)) return;
-    const late = this.#orderOf(sql)?.belowRowid.find((name) => this.#lateRowids.has(name));
+    const bound = highestBoundOf(sql, Object.values(parameters).map(numberOf));
+    // A query for the latest earlier row can stop one short of its own, as in `id <= 41`.
+    const late = this.#orderOf(sql)?.belowRowid.find((name) =>
+      bound + 1 >= (this.#lateRowids.get(name) ?? NaN)
+    );
     if (late !== undefined) throw overtaken(late);
   }
 
@@ -108,6 +112,11 @@ export class OrderedWrites {
 
 function mayQueryBelow(sql: string): boolean {
   return mayBoundNames(sql) && /^(?:SELECT|WITH)$/.test(keywordOf(sql));
+}
+
+function numberOf(value: SqlParameter): number {
+  if (value instanceof Uint8Array) return NaN;
+  return Number(typeof value === "object" && value !== null ? value.real : value);
 }
 
 function overtaken(table: string): NodeError {

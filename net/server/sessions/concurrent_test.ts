@@ -263,6 +263,9 @@ test("a query for the row before the transaction's own conflicts if a later ID h
     { rest: `SELECT random(); ${before("id <= last_insert_rowid() - 1")}; COMMIT`, conflicts: true },
     { rest: `${running} WHERE id = last_insert_rowid(); COMMIT`, conflicts: true },
     { rest: `${before("id > 0 AND balance < 5")}; COMMIT`, conflicts: false },
+    { rest: `${before("id < 2")}; COMMIT`, conflicts: false },
+    { rest: `${before("id < 2 + 1000")}; COMMIT`, conflicts: true },
+    { rest: `${before("id BETWEEN 1 AND 1000")}; COMMIT`, conflicts: true },
   ];
   for (const { rest, conflicts } of cases) {
     await a.run(insert);

@@ -299,3 +299,9 @@ function verdictOn(discarded: TemporaryObject | undefined): TemporaryVerdict {
     `create it again, or run DROP ${type.toUpperCase()} ${name} to continue without it`;
   return { kind: "fail", message };
 }
+
+/** Qualifies a new index or trigger, so that a temporary table with the same name as its table cannot get it. */
+export function inMain(sql: string): string {
+  const { other, schema, start } = schemaStatementOf(sql) ?? {};
+  return other === undefined || schema !== undefined ? sql : `${sql.slice(0, start)}main.${sql.slice(start)}`;
+}

@@ -200,10 +200,46 @@ const RENAMES: readonly Case[] = [
   ["SELECT n FROM entries", "6;-6"],
 ];
 
+const UNRELATED_CHANGES: readonly Case[] = [
+  "CREATE TABLE visit (id INT, visit_id INT, n INT)",
+  "CREATE TABLE expired (id INT)",
+  "INSERT INTO visit VALUES (1, 1, 2), (2, 2, 3)",
+  "INSERT INTO expired VALUES (1)",
+  "CREATE VIEW old_visits AS SELECT visit_id FROM visit WHERE id IN (SELECT id FROM expired)",
+  // The subquery's `id` must not come to mean the outer table's.
+  "ALTER TABLE expired RENAME COLUMN id TO visit_id",
+  "ALTER TABLE visit MODIFY n SMALLINT",
+  ["SELECT * FROM old_visits", "1"],
+  "CREATE VIEW shares AS SELECT id / n AS share FROM visit",
+  "CREATE VIEW everything AS SELECT * FROM visit",
+  "CREATE TABLE zeros (id INT AUTO_INCREMENT PRIMARY KEY)",
+  "SET sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO')",
+  trigger("zero AFTER DELETE ON visit: INSERT INTO zeros VALUES (OLD.n - OLD.n)"),
+  "SET sql_mode = DEFAULT, div_precision_increment = 0",
+  "ALTER TABLE visit MODIFY n DECIMAL(4,1), ADD later INT DEFAULT 5",
+  "SET div_precision_increment = DEFAULT",
+  ["SELECT * FROM shares", "0.5000;0.6667"],
+  ["SELECT later FROM everything", "5;5"],
+  "BEGIN",
+  "CREATE TEMPORARY TABLE visit (id INT)",
+  "COMMIT",
+  "ALTER TABLE expired ADD spare INT",
+  "ALTER TABLE expired DROP spare",
+  "DROP TEMPORARY TABLE visit",
+  "ALTER TABLE visit DROP later",
+  "DELETE FROM visit WHERE id = 1",
+  ["SELECT * FROM everything", "2,2,3.0"],
+  ["SELECT id FROM zeros", "0"],
+  "CREATE TABLE zip (code VARCHAR(5), CONSTRAINT five CHECK (CHAR_LENGTH(code) = 5))",
+  "INSERT INTO zip VALUES ('00123')",
+  "ALTER TABLE zip DROP CHECK five, MODIFY code INT",
+  ["SELECT code FROM zip", "123"],
+];
+
 const STARS: readonly Case[] = [
   "CREATE TABLE star (a INT, b INT, at TIMESTAMP NULL)",
   "INSERT INTO star VALUES (1, 2, '2026-01-02 03:00:00')",
-  "CREATE VIEW stars AS SELECT *, HOUR(at) AS h FROM star",
+  "CREATE VIEW stars (a, b, at, h) AS SELECT *, HOUR(at) FROM star",
   "CREATE VIEW pairs (x, y, at) AS SELECT s.* FROM (SELECT * FROM star) s UNION SELECT 3, 4, NULL",
   "ALTER TABLE star MODIFY b INT FIRST, ADD secret INT DEFAULT 9",
   ["SELECT * FROM stars", "1,2,2026-01-02 03:00:00,3"],
@@ -332,7 +368,11 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
       "views and triggers follow a rename until the name is used again",
       () => check(client, RENAMES),
     );
-    await step("a view keeps the columns of *", async () => {
+    await step(
+      "ALTER TABLE changes nothing else about views and triggers",
+      () => check(client, UNRELATED_CHANGES),
+    );
+    await step("a view keeps the columns of * if their positions matter", async () => {
       await check(client, STARS);
       await reload(client, "VIEW", "stars");
       await check(client, [["SELECT * FROM stars", "1,2,2026-01-02 03:00:00,3"]]);

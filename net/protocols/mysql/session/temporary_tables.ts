@@ -1,6 +1,6 @@
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
-import { schemaStatementOf, type TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
+import { inMain, type TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
 import type { EncodedFields, SqlParameters } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { type ClientStatement, only } from "../sql/client_statement.ts";
@@ -149,11 +149,6 @@ function avoidingDiscarded(statement: ClientStatement, names: TemporaryNames): C
   if (isTemporary || statement.command !== "CREATE") return statement;
   // A new permanent table can have a discarded table's name. Its indexes and triggers then need a schema.
   return { ...statement, more: more.map((part) => ({ ...part, text: inMain(part.text) })) };
-}
-
-function inMain(sql: string): string {
-  const { other, schema, start } = schemaStatementOf(sql) ?? {};
-  return other === undefined || schema !== undefined ? sql : `${sql.slice(0, start)}main.${sql.slice(start)}`;
 }
 
 function rejection(message: string): MysqlFailure {

@@ -156,7 +156,7 @@ export class SqlWriter implements Context {
   /** The number of references to tables, views and WITH queries that have been translated. */
   tableCount = 0;
   zoneTrial: Set<string> | undefined;
-  /** Set while a view is defined. Maps the first token of each `*` entry to the list of its columns. */
+  /** Set for a view whose columns are matched by position. Maps the first token of each `*` entry to the list of its columns. */
   starColumns: Map<Token, string> | undefined;
   readonly parameterTyping: ParameterTyping = new ParameterTyping();
 

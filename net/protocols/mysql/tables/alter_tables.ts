@@ -26,7 +26,7 @@ import type { TableAlteration, TableChange } from "../sql/definition/table_chang
 import { duplicateSearches, requireUniqueKeys } from "./added_keys.ts";
 import { onTemporary, type Run, type Value } from "./alter_temporary.ts";
 import { DEPENDENTS, uses, withDependents, withoutDependents } from "./dependents.ts";
-import { Retranslation } from "./retranslation.ts";
+import { type ChangedTable, Retranslation } from "./retranslation.ts";
 import { TABLE_MARKER } from "../sql/table_facts.ts";
 import type { ServerFacts } from "../sql/translate.ts";
 
@@ -58,7 +58,8 @@ export async function alterTables(
   const isChecked = client.variable("foreign_key_checks") !== 0;
   await atomically(session, database, signal, client, async (run, retranslation) => {
     const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS, DEPENDENTS]) : run;
-    const names: string[] = [];
+    const changed: ChangedTable[] = [];
+    if (!isTemporary) await retranslation.remember(alterations.flatMap(({ table }) => table ?? []));
     for (const [at, alteration] of alterations.entries()) {
       const isSwapped = alterations.slice(at + 1).flatMap(({ changes }) => changes).some((change) =>
         change.kind === "rename table" && isSame(change.to, alteration.table ?? "")
@@ -72,12 +73,21 @@ export async function alterTables(
       if (converts || columns.length > 0) {
         await retranslation.ofExpressions(name, converts ? undefined : columns);
       }
-      names.push(name);
+      const isNew = alteration.changes.some(({ kind }) => kind === "rename table");
+      changed.push({ name, isNew, newColumns: alteration.changes.flatMap(newColumnOf) });
     }
-    await retranslation.ofDependents(names);
+    await retranslation.ofDependents(changed);
   }).catch((error) => {
     throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
   });
+}
+
+/** Returns the name that a change gives to a new or renamed column. */
+function newColumnOf(change: TableChange): string[] {
+  if (change.kind === "rename column") return isSame(change.name, change.to) ? [] : [change.to];
+  if (change.kind !== "add column" && change.kind !== "change column") return [];
+  const name = columnNameOf(change.column);
+  return change.kind === "change column" && isSame(change.name, name) ? [] : [name];
 }
 
 /** An object that has followed a rename has double quotes, and has the former name only in its note. */
@@ -100,8 +110,15 @@ export async function afterCreation(
     database,
     signal,
     client,
-    (_, retranslation) => retranslation.ofDependents([name]),
-  );
+    (_, retranslation) => retranslation.ofDependents([{ name, isNew: true, newColumns: [] }]),
+  ).catch((error) => {
+    const { number, state, message } = failureOf(error);
+    throw new MysqlFailure(
+      number,
+      state,
+      `Created ${name}, but cannot update the views and triggers that use it: ${message}; create them again`,
+    );
+  });
 }
 
 async function atomically(
@@ -146,9 +163,24 @@ async function alterTable(
 ): Promise<string | undefined> {
   const table = named ?? await tableOfKey(run, changes[0]!);
   if (table === undefined) return undefined;
+  if (changes.some((change) => change.kind === "convert values" && change.isEarly)) {
+    // A check that the statement drops must not reject the converted values.
+    const drops = changes.filter((change) => change.kind === "drop constraint");
+    for (const statement of planOf(await stateOf(run, table, database), drops)) {
+      await runPlanned(run, statement, table);
+    }
+    changes = changes.filter(({ kind }) => kind !== "drop constraint");
+  }
   const state = await stateOf(run, table, database);
   const renamed = withColumnNames(state, changes);
-  for (const sql of renamed.statements) await withDependents(run, () => run(sql));
+  const newColumns = changes.flatMap(newColumnOf);
+  const reusesName = changes.some((change) =>
+    (change.kind === "change column" || change.kind === "rename column") &&
+    newColumns.some((name) => isSame(name, change.name))
+  );
+  for (const sql of renamed.statements) {
+    await (reusesName ? withoutDependents : withDependents)(run, () => run(sql));
+  }
   const present = renamed.statements.length === 0 ? state : await stateOf(run, table, database);
   for (const change of changes) {
     if (change.kind === "add constraint" && isChecked) await requireReferencedTable(run, change.text);

@@ -2,6 +2,7 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
 import { nameOf, tokensOf } from "../../../../core/sql_text/sql_tokens.ts";
+import { inMain } from "../../../../core/sql_text/temporary_names.ts";
 import { isSame } from "../sql/definition/definition_tokens.ts";
 import { noteOf, writtenSourceOf } from "../sql/definition/notes.ts";
 import { inBackticks } from "../sql/literals.ts";
@@ -37,6 +38,12 @@ export function mentions(sql: string, name: string): boolean {
 /** Whether a view or trigger may refer to the name, or did before a rename. */
 export function uses(sql: string, name: string): boolean {
   return mentions(sql, name) || mentions(writtenSourceOf(sql) ?? "", name);
+}
+
+/** Returns the new names in an object that has followed a rename. Only SQLite's renames write double quotes. */
+export function followedNamesOf({ sql, table }: Dependent): readonly string[] {
+  const names = [...tokensOf(sql)].filter(({ text }) => text.startsWith('"')).map((token) => nameOf(token));
+  return names.filter((name) => !isSame(name, table));
 }
 
 /** Whether all names that a view or trigger uses exist. For a trigger, this covers the others of its event too. */
@@ -131,13 +138,13 @@ async function create(
   for (const each of all) {
     const table = each.table.toLowerCase();
     if (dropped.has(each)) {
-      await run(dropped.get(each)!);
+      await run(inMain(dropped.get(each)!));
       tables.add(table);
     } else if (tables.has(table)) {
       const later = current.find(({ type, name }) => type === each.type && name === each.name);
       if (later === undefined) continue;
       await drop(run, later);
-      await run(later.sql);
+      await run(inMain(later.sql));
     }
   }
 }

@@ -7,7 +7,12 @@ import type { Sql } from "../../../../core/service/sql.ts";
 import { REDEFINE_TABLE } from "../../../../core/sql_text/schema_statements.ts";
 import { MysqlFailure } from "../failure.ts";
 import { triggerOf } from "../functions/schema_functions.ts";
-import { definitionTokens } from "../sql/definition/definition_tokens.ts";
+import {
+  type DefinitionSettings,
+  definitionSettingsOf,
+  variableWith,
+} from "../sql/definition/definition_settings.ts";
+import { definitionTokens, isSame } from "../sql/definition/definition_tokens.ts";
 import { isOfType } from "../sql/definition/implied_values.ts";
 import { hasMarker, isHidden } from "../sql/definition/marker.ts";
 import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
@@ -23,8 +28,25 @@ import { type ServerFacts, withFacts } from "../sql/sql_writer.ts";
 import { NO_TABLE, type TableFacts, TableNeeded } from "../sql/table_facts.ts";
 import type { Translated } from "../sql/translate.ts";
 import type { Run } from "./alter_temporary.ts";
-import { type Dependent, dependentsOf, isValid, mentions, replace, uses } from "./dependents.ts";
+import {
+  type Dependent,
+  dependentsOf,
+  followedNamesOf,
+  isValid,
+  mentions,
+  replace,
+  uses,
+} from "./dependents.ts";
 import { factsOf } from "./table_columns.ts";
+
+/** A table or view that was created or altered. */
+export interface ChangedTable {
+  readonly name: string;
+  /** Whether no table had the name before. */
+  readonly isNew: boolean;
+  /** The columns that were added, or that got a new name. */
+  readonly newColumns: readonly string[];
+}
 
 /** Works inside the transaction that changed the tables. */
 export class Retranslation {
@@ -33,6 +55,8 @@ export class Retranslation {
   readonly #client: ServerFacts;
   readonly #database: string;
   readonly #tables = new Map<string, TableFacts>();
+  /** The translations before the change, by stored SQL. */
+  readonly #earlier = new Map<string, string | undefined>();
 
   /** @param schema runs queries in the same transaction as `run` */
   constructor(run: Run, schema: Pick<Sql, "query">, client: ServerFacts, database: string) {
@@ -95,30 +119,54 @@ export class Retranslation {
   }
 
   async #changeOf(table: string, action: string): Promise<TableChange | undefined> {
-    return (await this.#translate(`ALTER TABLE ${inBackticks(table)} ${action}`))?.alterations[0]?.changes[0];
+    const text = `ALTER TABLE ${inBackticks(table)} ${action}`;
+    return (await this.#translate(text, definitionSettingsOf(this.#client)))?.alterations[0]?.changes[0];
+  }
+
+  /** Call before the tables change. An object that the change does not affect then keeps an older release's SQL. */
+  async remember(tables: readonly string[]): Promise<void> {
+    for (const user of await dependentsOf(this.#run)) {
+      if (followedNamesOf(user).length > 0 || !tables.some((name) => mentions(user.sql, name))) continue;
+      this.#earlier.set(user.sql, await this.#definitionOf(user));
+    }
   }
 
   /** Updates the views and triggers that use the tables or views, directly or through other views. */
-  async ofDependents(names: readonly string[]): Promise<void> {
+  async ofDependents(tables: readonly ChangedTable[]): Promise<void> {
     this.#tables.clear();
-    const changed = new Set(names);
-    for (const name of changed) {
+    const changed = [...tables];
+    // The loop also visits the views that it adds. That ends, because a circular view has no translation.
+    for (const table of changed) {
       let all = await dependentsOf(this.#run);
-      for (const user of all.filter(({ sql }) => uses(sql, name))) {
+      for (const user of all.filter(({ sql }) => uses(sql, table.name))) {
+        if (!await this.#hasWrittenNames(user, table)) continue;
         const sql = await this.#definitionOf(user);
-        if (sql === undefined || sql === user.sql) continue;
+        if (sql === undefined || sql === user.sql || sql === this.#earlier.get(user.sql)) continue;
         if (sql.includes(SCRATCH)) await this.#run(CREATE_SCRATCH);
         const isReplaced = await this.#replace(all, user, sql);
         all = await dependentsOf(this.#run);
-        if (!isReplaced) continue;
         this.#tables.clear();
-        // Adding the view again makes the loop visit it again. That ends, because a circular view has no translation.
-        if (user.type === "view" && user.name !== name) {
-          changed.delete(user.name);
-          changed.add(user.name);
+        if (isReplaced && user.type === "view" && user.name !== table.name) {
+          changed.push({ name: user.name, isNew: false, newColumns: [] });
         }
       }
     }
+  }
+
+  /**
+   * Whether the object's MySQL text applies. After a rename, it does only if the change restores a former name. Otherwise,
+   * a former column name in a subquery could come to mean a column of the outer query.
+   */
+  async #hasWrittenNames(user: Dependent, { name, isNew, newColumns }: ChangedTable): Promise<boolean> {
+    const followed = followedNamesOf(user);
+    if (followed.length === 0) return true;
+    const isFollowed = (name: string): boolean => followed.some((each) => isSame(each, name));
+    const isRestored = (name: string): boolean =>
+      !isFollowed(name) && mentions(writtenSourceOf(user.sql) ?? "", name);
+    if (isNew && isRestored(name)) return true;
+    if (!newColumns.some(isRestored)) return false;
+    const { columns } = await factsOf(this.#schema, this.#database, name);
+    return columns.some((column) => isFollowed(column.name));
   }
 
   /** Keeps a valid object that has followed a rename, unless the names in its MySQL text exist again. */
@@ -135,9 +183,12 @@ export class Retranslation {
   async #definitionOf({ type, name, table, sql }: Dependent): Promise<string | undefined> {
     const source = writtenSourceOf(sql);
     if (source === undefined) return undefined;
-    if (type === "view") return (await this.#translate(`${splitAfter(sql, "AS")[0]} ${source}`))?.text;
+    const settings = noteOf(sql)?.settings;
+    if (type === "view") {
+      return (await this.#translate(`${splitAfter(sql, "AS")[0]} ${source}`, settings))?.text;
+    }
     const [head] = splitAfter(sql, "BEGIN");
-    const translated = await this.#translate(triggerOf(sql, name, table).statement!, name);
+    const translated = await this.#translate(triggerOf(sql, name, table).statement!, settings, name);
     const own = translated &&
       [translated, ...translated.more].find(({ text }) => text.startsWith("CREATE TRIGGER"));
     return own && head + splitAfter(own.text, "BEGIN")[1];
@@ -147,18 +198,16 @@ export class Retranslation {
    * @param trigger the trigger that the statement replaces
    * @returns undefined if the translation fails, as it does while a view refers to a missing column
    */
-  async #translate(text: string, trigger?: string): Promise<Translated | undefined> {
+  async #translate(
+    text: string,
+    settings: DefinitionSettings | undefined,
+    trigger?: string,
+  ): Promise<Translated | undefined> {
     const facts = withFacts(this.#client, {
       database: this.#database,
       isTemporary: () => false,
       isDiscarded: () => false,
-      // In the recorded text, `||` always means OR. A dump sets the other mode only for its own rows.
-      variable: (name) => {
-        const value = this.#client.variable(name);
-        return name === "sql_mode"
-          ? String(value).replace(/PIPES_AS_CONCAT|NO_AUTO_VALUE_ON_ZERO/gi, "")
-          : value;
-      },
+      variable: (name) => variableWith(settings, this.#client, name),
       table: (database, name) => {
         const own = database === this.#database ? this.#tables.get(name) : NO_TABLE;
         return own &&

@@ -35,7 +35,7 @@ const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.
         WHERE p.seqno < k.seqno)))
       FROM pragma_index_list(?1) i JOIN pragma_index_xinfo(i.name) k
       WHERE k.name = x.name AND k.key AND k.coll = 'NOCASE' AND NOT i.partial)
-  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x WHERE l.schema = ?2 AND x.hidden <> 1 ORDER BY x.cid`;
+  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1, ?2) x WHERE l.schema = ?2 AND x.hidden <> 1 ORDER BY x.cid`;
 
 /** @param before an earlier result, which is returned again if the table's definition is unchanged */
 export async function factsOf(

@@ -4,6 +4,7 @@
  */
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
+import type { DefinitionSettings } from "./definition_settings.ts";
 import { TABLE_MARKER } from "../table_facts.ts";
 import { definitionTokens } from "./definition_tokens.ts";
 
@@ -19,6 +20,8 @@ export interface Note {
   readonly columns?: readonly ViewColumn[];
   /** The lowercase names of the columns that a trigger sets with SET NEW. */
   readonly assigns?: readonly string[];
+  /** The settings that a view or trigger was translated with, unless they were the defaults. */
+  readonly settings?: DefinitionSettings | undefined;
   /** The COMMENT of a table, column or key. */
   readonly comment?: string | undefined;
   /** Set for a FULLTEXT key: the name after WITH PARSER, or an empty string. */

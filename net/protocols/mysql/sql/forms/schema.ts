@@ -7,6 +7,7 @@ import type { Token } from "../grammar/statement.ts";
 import { isName, tableNameAt } from "../grammar/tables.ts";
 import { inBackticks, plainName, quoted, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { definitionSettingsOf } from "../definition/definition_settings.ts";
 import type { ViewColumn } from "../definition/notes.ts";
 import { isMysqlDeleteTrigger } from "../definition/trigger_guards.ts";
 import { forSqlite } from "../expressions/conversions.ts";
@@ -76,7 +77,9 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
   const body = tokens.slice(as + 1, option);
   const select = body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body;
   writer.created = nameText(table);
-  writer.starColumns = new Map();
+  // Elsewhere, `*` follows its tables, which released programs rely on.
+  const isPositional = columns !== "" || select.some(({ word }) => /^(?:UNION|EXCEPT|INTERSECT)$/.test(word));
+  if (isPositional) writer.starColumns = new Map();
   const query = queryOf(writer, select, "table");
   const results = sourceColumns(query.columns, columns === "" ? undefined : tokens[end]);
   // SQLite does not report the types of a view's expressions, so a note records them.
@@ -93,7 +96,10 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     return value.type.kind === "text" ? groupKey(writer, computed) : forSqlite(writer, value);
   });
   if (isReplacing) writer.add(`DROP VIEW IF EXISTS ${name}`);
-  const definition = noted(writer, select, text.trim(), { columns: recorded });
+  const definition = noted(writer, select, text.trim(), {
+    columns: recorded,
+    settings: definitionSettingsOf(writer.facts),
+  });
   writer.add(`CREATE VIEW ${isConditional ? "IF NOT EXISTS " : ""}${name}${columns} AS ${definition}`);
 }
 

@@ -1,6 +1,7 @@
 /** Translates CREATE TRIGGER. The result is plain SQLite, so the trigger fires for every protocol. */
 import { eventOf, GUARD, type StoredTrigger } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
+import { definitionSettingsOf } from "../definition/definition_settings.ts";
 import { noteOf, noteText } from "../definition/notes.ts";
 import {
   CREATE_SCRATCH,
@@ -62,7 +63,8 @@ export function createTrigger(writer: SqlWriter, tokens: Tokens, translate: Tran
   if (assigns.length > 0) writer.existingTable(target);
   requireAssignable(trigger, assigns, timing, event, body);
   const source = sourceOf(writer, body);
-  const note = noteText({ source, assigns: assigns.map((key) => toText(key) ?? key) });
+  const settings = definitionSettingsOf(writer.facts);
+  const note = noteText({ source, assigns: assigns.map((key) => toText(key) ?? key), settings });
   writer.scope.sources[0] = {
     name: "new",
     columns: newRow(trigger, assigns, `${timing} ${event}`),

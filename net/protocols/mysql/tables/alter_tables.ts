@@ -197,7 +197,7 @@ async function alterTable(
     if (statement.renamesTable) {
       await (isSwapped ? withoutDependents : withDependents)(run, work, { from: table, to: name });
     } else if (redefines && changes.some(({ kind }) => kind === "drop column")) {
-      await withoutDependents(run, work);
+      await withDependents(run, work);
     } else await work();
   }
   for (const each of conversions) if (!each.isEarly) await convertValues(run, name, each, isChecked);

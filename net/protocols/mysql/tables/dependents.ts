@@ -83,19 +83,19 @@ interface Renamed {
 }
 
 /**
- * Runs one statement that renames a table or column. SQLite rewrites the views and triggers to use the new name, unless
- * one of them is already invalid. They then keep their names, as in MySQL.
+ * Runs one statement that renames a table or column, or drops a column. SQLite rewrites the views and triggers to use a
+ * new name, unless one of them is or becomes invalid. They then keep their text, as in MySQL.
  */
 export async function withDependents(
   run: Run,
-  rename: () => Promise<unknown>,
+  work: () => Promise<unknown>,
   renamed?: Renamed,
 ): Promise<void> {
   try {
-    await rename();
+    await work();
   } catch (error) {
     if (!(error instanceof NodeError) || !/\berror in (?:view|trigger) /.test(error.message)) throw error;
-    await withoutDependents(run, rename, renamed);
+    await withoutDependents(run, work, renamed);
   }
 }
 

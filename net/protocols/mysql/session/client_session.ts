@@ -4,7 +4,8 @@ import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SpooledResult, SqlParameter } from "../../../../core/sql/values.ts";
 import type { RunOptions, Session } from "../../../server/sessions/session.ts";
 import type { Accounts } from "../accounts.ts";
-import { afterCreation, alterTables } from "../tables/alter_tables.ts";
+import { alterTables } from "../tables/alter_tables.ts";
+import { afterCreation } from "../tables/created_tables.ts";
 import {
   BEGIN,
   type ClientStatement,

@@ -2,13 +2,11 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_statements.ts";
-import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { Session } from "../../../server/sessions/session.ts";
-import type { Sql } from "../../../../core/service/sql.ts";
 import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
-import { type ClientStatement, only, RELEASE, SAVEPOINT, UNDO } from "../sql/client_statement.ts";
+import type { ClientStatement } from "../sql/client_statement.ts";
 import {
   columnNameOf,
   type PlannedStatement,
@@ -24,10 +22,10 @@ import { noteOf } from "../sql/definition/notes.ts";
 import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
 import { duplicateSearches, requireUniqueKeys } from "./added_keys.ts";
-import { onTemporary, type Run, type Value } from "./alter_temporary.ts";
-import { DEPENDENTS, uses, withDependents, withoutDependents } from "./dependents.ts";
-import { type ChangedTable, Retranslation } from "./retranslation.ts";
-import { TABLE_MARKER } from "../sql/table_facts.ts";
+import { onTemporary, type Run } from "./alter_temporary.ts";
+import { DEPENDENTS, withDependents, withoutDependents } from "./dependents.ts";
+import type { ChangedTable } from "./retranslation.ts";
+import { atomically } from "./schema_transaction.ts";
 import type { ServerFacts } from "../sql/translate.ts";
 
 const STATE = `SELECT s.type, s.name, s.sql, i."unique",
@@ -88,65 +86,6 @@ function newColumnOf(change: TableChange): string[] {
   if (change.kind !== "add column" && change.kind !== "change column") return [];
   const name = columnNameOf(change.column);
   return change.kind === "change column" && isSame(change.name, name) ? [] : [name];
-}
-
-/** An object that has followed a rename has double quotes, and has the former name only in its note. */
-const POSSIBLE_USERS =
-  `SELECT sql FROM sqlite_schema WHERE type IN ('view', 'trigger') AND tbl_name <> ?1 COLLATE NOCASE
-  AND instr(sql, '${TABLE_MARKER}') AND (instr(lower(sql), lower(?1)) OR instr(sql, '"'))`;
-
-/** Updates the views and triggers that were created before a table or view that they name, as happens in a dump. */
-export async function afterCreation(
-  session: Session,
-  name: string,
-  database: string,
-  signal: CancelSignal,
-  client: ServerFacts,
-): Promise<void> {
-  const users = await session.run(only(POSSIBLE_USERS), [name], signal, AS_ROWS);
-  if (!toRows<[string]>(users!.bytes).some(([sql]) => uses(sql, name))) return;
-  await atomically(
-    session,
-    database,
-    signal,
-    client,
-    (_, retranslation) => retranslation.ofDependents([{ name, isNew: true, newColumns: [] }]),
-  ).catch((error) => {
-    const { number, state, message } = failureOf(error);
-    throw new MysqlFailure(
-      number,
-      state,
-      `Created ${name}, but cannot update the views and triggers that use it: ${message}; create them again`,
-    );
-  });
-}
-
-async function atomically(
-  session: Session,
-  database: string,
-  signal: CancelSignal,
-  client: ServerFacts,
-  work: (run: Run, retranslation: Retranslation) => Promise<void>,
-): Promise<void> {
-  const run: Run = async (sql, parameters = []) => {
-    const fields = await session.run(only(sql), parameters, signal, AS_ROWS);
-    return fields === undefined ? [] : toRows<Value[]>(fields.bytes);
-  };
-  const query: Sql["query"] = async ({ sql, parameters = [] }) => ({
-    fields: (await session.run(only(sql), parameters, signal, AS_ROWS))!,
-    index: 0,
-    ageMs: 0,
-  });
-  const isInside = session.transaction.isBegun;
-  await run(isInside ? SAVEPOINT.text : "BEGIN IMMEDIATE");
-  try {
-    await work(run, new Retranslation(run, { query }, client, database));
-    await run(isInside ? RELEASE.text : "COMMIT");
-  } catch (error) {
-    if (isInside && !session.isAutocommit) await run(UNDO.text).then(() => run(RELEASE.text));
-    else if (!isInside && session.transaction.isBegun) await run("ROLLBACK");
-    throw error;
-  }
 }
 
 /**

@@ -286,6 +286,40 @@ const NEW_TYPES: readonly Case[] = [
   ["SELECT id FROM numbered", "1;2;3;4"],
 ];
 
+const KEY_TYPES: readonly Case[] = [
+  "CREATE TABLE tenths (a DECIMAL(6,1), UNIQUE KEY twice ((a * 2)))",
+  "INSERT INTO tenths VALUES (1)",
+  "ALTER TABLE tenths MODIFY a DECIMAL(8,3)",
+  ["INSERT INTO tenths VALUES (1.001)", 1062],
+  "INSERT INTO tenths VALUES (1.051)",
+  "ALTER TABLE tenths MODIFY a DECIMAL(9,3)",
+  ["INSERT INTO tenths VALUES (1.001)", 1062],
+  "ALTER TABLE tenths MODIFY a DOUBLE",
+  ["INSERT INTO tenths VALUES (1.001)", 1062],
+  "CREATE TABLE shout (s VARCHAR(5), UNIQUE KEY loud ((CONCAT(s, '!'))))",
+  "INSERT INTO shout VALUES ('a')",
+  "CREATE TABLE converted LIKE shout",
+  "ALTER TABLE shout MODIFY s VARCHAR(5) COLLATE utf8mb4_bin",
+  ["INSERT INTO shout VALUES ('A')", 1062],
+  "ALTER TABLE converted CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
+  "INSERT INTO converted VALUES ('a'), ('A')",
+];
+
+const STORED_VALUES: readonly Case[] = [
+  "CREATE TABLE spot (s VARCHAR(5), kept INT AS (LOCATE('x', s)) STORED, computed INT AS (LOCATE('x', s)))",
+  "INSERT INTO spot (s) VALUES ('aX')",
+  "ALTER TABLE spot CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
+  ["SELECT kept, computed FROM spot", "2,0"],
+  "CREATE TABLE mark (s VARCHAR(5), kept INT AS (LOCATE('x', s)) STORED)",
+  "INSERT INTO mark (s) VALUES ('aX')",
+  "ALTER TABLE mark MODIFY s VARCHAR(9) COLLATE utf8mb4_bin",
+  ["SELECT kept FROM mark", "2"],
+  "CREATE TABLE tag (a DECIMAL(4,1), label VARCHAR(9) AS (CONCAT(a, '!')) STORED)",
+  "INSERT INTO tag (a) VALUES (1.5)",
+  "ALTER TABLE tag MODIFY a DECIMAL(5,2)",
+  ["SELECT label FROM tag", "1.50!"],
+];
+
 const EXISTING_ROWS: readonly Case[] = [
   "CREATE TABLE digits (big VARCHAR(30), day VARCHAR(9), y VARCHAR(4), bits CHAR(1), amount VARCHAR(30))",
   "INSERT INTO digits VALUES ('9007199254740993.0', '000102', '0000', '1', '12345678901234567.12')",
@@ -378,6 +412,8 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
       await check(client, [["SELECT * FROM stars", "1,2,2026-01-02 03:00:00,3"]]);
     });
     await step("stored SQL follows new column types", () => check(client, NEW_TYPES));
+    await step("a functional key keeps its type", () => check(client, KEY_TYPES));
+    await step("a new collation keeps stored generated values", () => check(client, STORED_VALUES));
     await step("ALTER TABLE converts and fills existing rows exactly", () => check(client, EXISTING_ROWS));
     await step("unnamed constraints get MySQL's numbers", () => check(client, CONSTRAINT_NAMES));
     await step("a JSON column is shown without a collation, which MySQL would reject", async () => {

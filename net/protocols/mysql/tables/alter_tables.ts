@@ -62,15 +62,16 @@ export async function alterTables(
       const isSwapped = alterations.slice(at + 1).flatMap(({ changes }) => changes).some((change) =>
         change.kind === "rename table" && isSame(change.to, alteration.table ?? "")
       );
-      const name = await alterTable(runOnTable, alteration, database, isChecked, isSwapped);
-      if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
       const converts = alteration.changes.some(({ kind }) => kind === "convert");
       const columns = alteration.changes.flatMap((change) =>
         change.kind === "change column" ? [columnNameOf(change.column)] : []
       );
-      if (converts || columns.length > 0) {
-        await retranslation.ofExpressions(name, converts ? undefined : columns);
-      }
+      const former = !isTemporary && (converts || columns.length > 0)
+        ? await retranslation.formerTypes(alteration.table!)
+        : undefined;
+      const name = await alterTable(runOnTable, alteration, database, isChecked, isSwapped);
+      if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
+      if (former !== undefined) await retranslation.ofExpressions(name, former, columns, converts);
       const isNew = alteration.changes.some(({ kind }) => kind === "rename table");
       changed.push({ name, isNew, newColumns: alteration.changes.flatMap(newColumnOf) });
     }

@@ -18,15 +18,16 @@ import { hasMarker, isHidden } from "../sql/definition/marker.ts";
 import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
 import { noteOf, writtenSourceOf } from "../sql/definition/notes.ts";
 import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
-import type { TableChange } from "../sql/definition/table_change.ts";
+import type { KeyPart, TableChange } from "../sql/definition/table_change.ts";
 import { TableDraft } from "../sql/definition/table_draft.ts";
 import { columnText, type Part, tableText } from "../sql/definition/table_text.ts";
 import { CREATE_SCRATCH, SCRATCH } from "../sql/definition/trigger_guards.ts";
 import { inBackticks, toBinary } from "../sql/literals.ts";
 import { Script } from "../sql/script.ts";
 import { type ServerFacts, withFacts } from "../sql/sql_writer.ts";
-import { NO_TABLE, type TableFacts, TableNeeded } from "../sql/table_facts.ts";
+import { type Column, NO_TABLE, type TableFacts, TableNeeded } from "../sql/table_facts.ts";
 import type { Translated } from "../sql/translate.ts";
+import { type MysqlType, scaleOf } from "../values/types.ts";
 import type { Run } from "./alter_temporary.ts";
 import {
   type Dependent,
@@ -48,6 +49,13 @@ export interface ChangedTable {
   readonly newColumns: readonly string[];
 }
 
+/** The types in a table before it was altered. */
+interface FormerTypes {
+  readonly columns: readonly Column[];
+  /** The translations of the expressions in functional keys, by stored SQL. */
+  readonly keyParts: ReadonlyMap<string, KeyPart>;
+}
+
 /** Works inside the transaction that changed the tables. */
 export class Retranslation {
   readonly #run: Run;
@@ -63,12 +71,30 @@ export class Retranslation {
     [this.#run, this.#schema, this.#client, this.#database] = [run, schema, client, database];
   }
 
+  /** Call before the table changes, and pass the result to `ofExpressions`. */
+  async formerTypes(table: string): Promise<FormerTypes> {
+    this.#tables.clear();
+    const { schema, columns } = await factsOf(this.#schema, this.#database, table);
+    const keyParts = new Map<string, KeyPart>();
+    for (const { type, sql } of schema) {
+      if (type !== "index") continue;
+      for (const [stored, part] of await this.#keyPartsOf(table, sql)) keyParts.set(stored, part);
+    }
+    return { columns, keyParts };
+  }
+
   /**
    * Updates a table's checks, generated columns and functional keys.
-   * @param changed the columns that changed, or undefined if any may have
+   * @param changed the columns that were redefined
+   * @param converts whether CONVERT TO changed the collation of all text columns
    */
-  async ofExpressions(table: string, changed: readonly string[] | undefined): Promise<void> {
-    const isAffected = (sql: string): boolean => changed?.some((name) => mentions(sql, name)) ?? true;
+  async ofExpressions(
+    table: string,
+    former: FormerTypes,
+    changed: readonly string[],
+    converts: boolean,
+  ): Promise<void> {
+    const isAffected = (sql: string): boolean => converts || changed.some((name) => mentions(sql, name));
     this.#tables.clear();
     const { schema, columns } = await factsOf(this.#schema, this.#database, table);
     const draft = new TableDraft(table, tableText(schema[0]!.sql));
@@ -84,11 +110,18 @@ export class Retranslation {
       if (text === undefined || expressionOf(text).text === expressionOf(part.text).text) return part;
       return { ...part, text: text + part.text.slice(expressionOf(part.text).end) };
     };
+    const isRetyped = changed.some((name) => !isAlike(typeOf(former.columns, name), typeOf(columns, name)));
     for (const [at, column] of draft.columns.entries()) {
       const generated = `MODIFY ${inBackticks(column.name)} ${columns[at]!.declared} AS`;
       const parts = [...column.parts];
       for (const [place, part] of parts.entries()) {
-        if (part.kind === "GENERATED") parts[place] = await updated(part, generated);
+        if (part.kind === "GENERATED") {
+          const next = await updated(part, generated);
+          // MySQL keeps stored values if only collations change. SQLite can keep them only with the old SQL.
+          const keepsValues = !isRetyped &&
+            former.columns.some(({ generatedSql }) => generatedSql === columns[at]!.generatedSql);
+          if (!keepsValues || !await this.#changesStoredValues(table, part, next)) parts[place] = next;
+        }
         if (part.kind === "CHECK" && !isOfType(column, part)) parts[place] = await updated(part, "ADD CHECK");
       }
       draft.columns[at] = { ...column, parts };
@@ -101,17 +134,44 @@ export class Retranslation {
     const definition = draft.finish();
     if (definition !== undefined) await this.#run(REDEFINE_TABLE, definition);
     for (const index of schema) {
-      if (index.type === "index" && isAffected(index.sql)) await this.#ofIndex(table, index);
+      if (index.type === "index" && isAffected(index.sql)) {
+        await this.#ofIndex(table, index, former, converts);
+      }
     }
   }
 
-  async #ofIndex(table: string, { name, sql }: TableFacts["schema"][number]): Promise<void> {
-    let own = sql;
+  /** Whether the new definition of a generated column would change a stored value. */
+  async #changesStoredValues(table: string, old: Part, next: Part): Promise<boolean> {
+    const { text, end } = expressionOf(old.text);
+    if (next === old || !/\bSTORED\b/i.test(old.text.slice(end))) return false;
+    const differs = `${expressionOf(next.text).text} COLLATE BINARY IS NOT ${text}`;
+    return (await this.#run(`SELECT 1 FROM main.${inBackticks(table)} WHERE ${differs} LIMIT 1`)).length > 0;
+  }
+
+  /** Translates the expressions of an index again, and returns them by stored SQL. */
+  async #keyPartsOf(table: string, sql: string): Promise<ReadonlyMap<string, KeyPart>> {
+    const parts = new Map<string, KeyPart>();
     for (const { text } of keyPartsOf(sql)) {
-      const old = text.startsWith("(") ? expressionOf(text).text : "";
-      const source = noteOf(old.slice(1, -1))?.source;
+      const stored = text.startsWith("(") ? expressionOf(text).text : "";
+      const source = noteOf(stored.slice(1, -1))?.source;
       const change = source === undefined ? undefined : await this.#changeOf(table, `ADD KEY ((${source}))`);
-      if (change?.kind === "add key") own = own.replace(old, () => change.key.columns[0]!.text);
+      if (change?.kind === "add key") parts.set(stored, change.key.columns[0]!);
+    }
+    return parts;
+  }
+
+  async #ofIndex(
+    table: string,
+    { name, sql }: TableFacts["schema"][number],
+    former: FormerTypes,
+    converts: boolean,
+  ): Promise<void> {
+    let own = sql;
+    for (const [stored, next] of await this.#keyPartsOf(table, sql)) {
+      const old = former.keyParts.get(stored);
+      if (old === undefined || keepsKeyType(stored, old, next, converts)) {
+        own = own.replace(stored, () => next.text);
+      }
     }
     if (own === sql) return;
     await this.#run(`DROP INDEX main.${inBackticks(name)}`);
@@ -234,6 +294,28 @@ export class Retranslation {
       throw error;
     }
   }
+}
+
+/**
+ * Whether a new translation has the key's type. In MySQL, a functional key is a hidden column, which keeps the type that
+ * it was created with. Only CONVERT TO changes its collation.
+ */
+function keepsKeyType(stored: string, old: KeyPart, next: KeyPart, converts: boolean): boolean {
+  const collationOf = ({ type }: KeyPart): string => type?.kind === "text" ? type.collation : "";
+  // If the stored SQL is not the former translation, it may have been kept from a still earlier type.
+  return stored === old.text && isAlike(old.type, next.type) &&
+    (converts || collationOf(old) === collationOf(next));
+}
+
+/** Whether two types are known, and differ only in range, length or collation. */
+function isAlike(one: MysqlType | undefined, other: MysqlType | undefined): boolean {
+  if (one === undefined || other === undefined) return false;
+  const kindOf = ({ kind }: MysqlType): string => kind === "integer" ? "decimal" : kind;
+  return kindOf(one) === kindOf(other) && scaleOf(one) === scaleOf(other);
+}
+
+function typeOf(columns: readonly Column[], name: string): MysqlType | undefined {
+  return columns.find((column) => isSame(column.name, name))?.type;
 }
 
 function splitAfter(sql: string, keyword: string): readonly [head: string, rest: string] {

@@ -1,3 +1,4 @@
+import type { MysqlType } from "../../values/types.ts";
 import type { DeclaredCollation } from "./collations.ts";
 
 /** One change made by ALTER TABLE. SQL fragments use SQLite syntax, and names are unquoted. */
@@ -63,10 +64,12 @@ export interface NewKey {
   readonly note?: string;
 }
 
-interface KeyPart {
+export interface KeyPart {
   /** Undefined if this part of the key is an expression rather than a column. */
   readonly column: string | undefined;
   readonly text: string;
+  /** The type of an expression. */
+  readonly type?: MysqlType | undefined;
 }
 
 export interface TableAlteration {

@@ -21,7 +21,7 @@ import { cast } from "../expressions/conversions.ts";
 import { asRead } from "../expressions/session_zone.ts";
 import { ColumnValues } from "./stored_values.ts";
 import { hasRowChecks } from "./row_checks.ts";
-import { constraintText, keyColumnText, keyNote, requireTemporaryKeys } from "./keys.ts";
+import { constraintText, keyNote, keyPartOf, requireTemporaryKeys } from "./keys.ts";
 import { commentOf } from "./definitions.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
@@ -196,10 +196,10 @@ export function newKey(writer: SqlWriter, key: KeyDefinition, condition = ""): N
   return {
     isUnique: kind === "UNIQUE",
     name: name && nameText(name),
-    columns: columns.map((column) => ({
-      column: column.column && nameText(column.column),
-      text: text(keyColumnText(writer, column)),
-    })),
+    columns: columns.map((column) => {
+      const { sql, type } = keyPartOf(writer, column);
+      return { column: column.column && nameText(column.column), text: text(sql), type };
+    }),
     condition: text(condition),
     note: keyNote(key),
   };

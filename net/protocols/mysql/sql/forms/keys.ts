@@ -1,5 +1,6 @@
 /** Translates table keys into separate indexes. */
 import { MysqlFailure } from "../../failure.ts";
+import type { MysqlType } from "../../values/types.ts";
 import type { KeyColumn, KeyDefinition } from "../grammar/key_definition.ts";
 import { prefixComment, prefixesOf, prefixIndex } from "../definition/prefix_keys.ts";
 import type { ColumnText } from "../definition/table_text.ts";
@@ -16,23 +17,31 @@ import { optionsNote } from "../definition/notes.ts";
 
 /** Returns a column list such as `a, b DESC`. */
 export function keyColumnsText(writer: SqlWriter, columns: readonly KeyColumn[]): string {
-  return columns.map((column) => keyColumnText(writer, column)).join(", ");
+  return columns.map((column) => keyPartOf(writer, column).sql).join(", ");
 }
 
-export function keyColumnText(writer: SqlWriter, { column, length, rest }: KeyColumn): string {
+/** Translates one part of a key. Only an expression has a type. */
+export function keyPartOf(
+  writer: SqlWriter,
+  { column, length, rest }: KeyColumn,
+): { readonly sql: string; readonly type?: MysqlType } {
   if (column !== undefined) {
     const order = writer.verbatim(rest);
-    if (length === undefined) return asName(column.text) + order;
-    return `${asName(column.text)} ${prefixComment(Number(length.inner[0]!.text))} ${order.trim() || "ASC"}`;
+    if (length === undefined) return { sql: asName(column.text) + order };
+    const prefix = prefixComment(Number(length.inner[0]!.text));
+    return { sql: `${asName(column.text)} ${prefix} ${order.trim() || "ASC"}` };
   }
-  if (writer.isSqliteDialect) return writer.value(rest).sql;
+  if (writer.isSqliteDialect) return { sql: writer.value(rest).sql };
   const [{ expression, direction }] = writer.parser.orderings(rest) as readonly [Ordering];
   const source = rest[0]!.kind === "group" && rest.length === (direction === "" ? 1 : 2)
     ? rest[0]!.inner
     : undefined;
   const value = compile(writer, expression);
   const { sql } = value.extracted ?? groupKey(writer, value);
-  return `(${source === undefined ? sql : noted(writer, source, sql)})${direction}`;
+  return {
+    sql: `(${source === undefined ? sql : noted(writer, source, sql)})${direction}`,
+    type: value.type,
+  };
 }
 
 /**

@@ -38,6 +38,8 @@ export async function searchCanary(
   if (plan !== undefined) {
     const seed = await failingSeed(canary, [`--from=${from}`, `--count=${SAME_PLAN_SEEDS_MAX}`], plan);
     if (seed !== undefined) return { seed, found: canary.name, plan };
+    if (plan.clusters !== undefined) scenario ??= "fleet";
+    if (plan.serial !== undefined) scenario ??= "serial";
   }
   const option = scenario === undefined ? [] : [`--${scenario}`];
   const seed = await failingSeed(canary, [...option, `--from=${from}`, `--count=${SEEDS_MAX}`]);

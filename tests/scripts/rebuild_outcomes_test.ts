@@ -14,7 +14,15 @@ const CASES = rotating("rebuild cases", Object.entries(REBUILD_CASES), 8);
 /** These entry points have rules of their own, which `rebuilds_test.ts` covers. */
 const OTHER_RULES = ["mysql", "load-new", "local-migrate", "local-module"];
 /** The writer knows neither how many rows an earlier batch added to a copy, nor that it saved a child table. */
-const NEED_ONE_BATCH = ["transformed_and_added", "restored_children"];
+const NEED_ONE_BATCH = ["transformed_and_added", "filtered_transformed_and_added", "restored_children"];
+/** A connection continues after an error, and these scripts then delete rows explicitly. */
+const DELETE_EXPLICITLY = [
+  "temporary_back",
+  "filtered_replace_back",
+  "rebuilt_then_replace",
+  "rebuilt_then_reseeded",
+  "partly_others_later",
+];
 const ONE_TRANSACTION = ["batch", "line", "migrate", "module", "load-existing"];
 
 async function start() {
@@ -62,8 +70,7 @@ Deno.test("every entry point leaves the intended rows, or fails with the rows in
           await shop.state(),
           `${name}, ${entry}, ${isAtomic ? "" : "not "}atomic: ${error}`,
         ];
-        // The connection continued after the error, and these scripts then delete the rows explicitly.
-        if (!isAtomic && /^(temporary|filtered_replace)_back$/.test(name) && error !== undefined) continue;
+        if (!isAtomic && DELETE_EXPLICITLY.includes(name) && error !== undefined) continue;
         // Rows with new keys cannot be told from unrelated ones when the DROP TABLE is a whole transaction.
         if (!isAtomic && name === "new_keys") continue;
         if (error === undefined) equal(state, intended, where);

@@ -32,6 +32,8 @@ export interface RebuildCase {
 const create = (name: string): string =>
   `CREATE TABLE ${name} (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL, email TEXT)`;
 const copy = (name: string): string => `INSERT INTO ${name} SELECT * FROM author`;
+const transform = (name: string): string =>
+  `INSERT INTO ${name} SELECT id, hex(name), hex(email) FROM author`;
 const rename = (name: string): string => `ALTER TABLE ${name} RENAME TO author`;
 const same = (name: string): string => `INSERT INTO ${name} VALUES (1, 'Ann', 'new1'), (2, 'Bob', 'new2')`;
 const others = (name: string): string => `INSERT INTO ${name} VALUES (1, 'Cy', 'c@x'), (2, 'Di', 'd@x')`;
@@ -91,13 +93,24 @@ const REBUILDS: Readonly<Record<string, RebuildCase>> = {
     "DROP /* old */ TABLE 'author'",
     rename("n"),
   ]),
-  transformed: keeps(swap("n", "INSERT INTO n SELECT id, hex(name), hex(email) FROM author")),
-  transformed_and_added: keeps(
-    swap(
-      "n",
-      "INSERT INTO n SELECT id, hex(name), hex(email) FROM author",
-      "INSERT INTO n VALUES (9, 'z', 'z')",
-    ),
+  transformed: keeps(swap("n", transform("n"))),
+  transformed_and_added: keeps(swap("n", transform("n"), "INSERT INTO n VALUES (9, 'z', 'z')")),
+  filtered_transformed_and_added: drops(
+    swap("n", `${transform("n")} WHERE id = 1`, "INSERT INTO n VALUES (9, 'z', 'z')"),
+    "1:1:a1 2:1:a2 / 1",
+  ),
+  joined: keeps(
+    swap("n", "INSERT INTO n SELECT a.id, hex(name), line FROM author a, log"),
+    ["INSERT INTO log VALUES ('default')"],
+  ),
+  twice_with_seed: keeps([
+    ...swap("n", copy("n")),
+    "INSERT INTO author VALUES (9, 'z', 'z')",
+    ...swap("n", "INSERT INTO n SELECT id, replace(name, 'A', 'X'), replace(email, 'A', 'X') FROM author"),
+  ]),
+  counted_then_filtered: drops(
+    [...swap("n", copy("n")), COUNT_BOOKS, ...swap("n", `${copy("n")} WHERE id = 1`)],
+    "1:1:a1 2:1:a2 / 1",
   ),
   subqueries: keeps(swap(
     "fixed",
@@ -133,6 +146,22 @@ const REBUILDS: Readonly<Record<string, RebuildCase>> = {
     ...drops([...swap("n", `${copy("n")} WHERE id = 1`), COUNT_BOOKS], "1:1:a1 2:1:a2 / 1"),
     fails: true,
   },
+  rebuilt_then_upsert: keeps([
+    ...swap("n", copy("n")),
+    "INSERT INTO author VALUES (2, 'Bo', 'bo@x') ON CONFLICT DO UPDATE SET name = 'Bo', email = 'bo@x'",
+  ]),
+  rebuilt_then_replace: drops(
+    [...swap("n", copy("n")), "REPLACE INTO author VALUES (2, 'Di', 'd@x')"],
+    "1:1:a1 2:1:a2 / 1",
+  ),
+  rebuilt_then_reseeded: drops(
+    [
+      ...swap("n", copy("n")),
+      "DELETE FROM author WHERE id = 2",
+      "INSERT INTO author VALUES (2, 'Di', 'd@x')",
+    ],
+    "1:1:a1 2:1:a2 / 1",
+  ),
   rebuilt_then_book: drops([...swap("n", copy("n")), NEW_BOOK], "1:1:a1 2:1:a2 3:2:b1 4:1:c1 / 1"),
   rows_then_book: {
     ...drops([...swap("n", same("n")), NEW_BOOK], "1:1:a1 2:1:a2 3:2:b1 4:1:c1 / 1"),
@@ -175,6 +204,13 @@ const REPLACEMENTS: Readonly<Record<string, RebuildCase>> = {
   partly_others: {
     ...drops(
       swap("n", `${copy("n")} WHERE id = 2`, "INSERT INTO n VALUES (1, 'Cy', 'c@x')"),
+      "3:2:b1 / null",
+    ),
+    fails: true,
+  },
+  partly_others_later: {
+    ...drops(
+      [...swap("n", `${copy("n")} WHERE id = 2`), "REPLACE INTO author VALUES (1, 'Cy', 'c@x')"],
       "3:2:b1 / null",
     ),
     fails: true,

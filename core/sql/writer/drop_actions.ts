@@ -67,9 +67,15 @@ export class DropActions {
     return !this.#runner.hasDeferredViolations();
   }
 
-  /** Counts the rows that referred to the dropped table, or only those that have a parent again. */
-  countRows(drop: PostponedDrop, reference: Reference, which: "all" | "with_parent" = "all"): number {
-    const where = whereOf(reference) + (which === "all" ? "" : ` AND NOT (${isOrphan(reference)})`);
+  /** Counts the rows that referred to the dropped table, or only those that now have or lack a parent. */
+  countRows(
+    drop: PostponedDrop,
+    reference: Reference,
+    which: "all" | "with_parent" | "without_parent" = "all",
+  ): number {
+    const orphan = isOrphan(reference);
+    const filters = { all: "1", with_parent: `NOT (${orphan})`, without_parent: orphan };
+    const where = `${whereOf(reference)} AND ${filters[which]}`;
     const sql = `SELECT CAST(count(*) AS TEXT) FROM ${childOf(reference)} WHERE ${where}`;
     return Number(this.#catalog.query(sql, [this.#parents.oldKeysOf(drop.name)])[0]?.[0]);
   }

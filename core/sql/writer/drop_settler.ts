@@ -1,5 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
-import { type DroppedParent, outcomeOf } from "../../sql_text/rebuilds/dropped_parent.ts";
+import { type DroppedParent, type Outcome, outcomeOf } from "../../sql_text/rebuilds/dropped_parent.ts";
 import type { Lineage } from "../../sql_text/rebuilds/lineage.ts";
 import { keyOf, nameOf, type TableCatalog, type TableKey } from "../../sql_text/rebuilds/table_catalog.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
@@ -21,7 +21,7 @@ export interface PostponedDrop extends DroppedParent {
   /**
    * - `open`: the outcome is not known yet.
    * - `kept`: the table is back, so only the rows whose parent it lacks will get their action.
-   * - `superseded`: it was back, and has been dropped again.
+   * - `superseded`: it was back, and has since been dropped again, or been changed while no row lacked its parent.
    * - `acted`: a statement needed the actions to have run.
    */
   readonly phase: "open" | "kept" | "superseded" | "acted";
@@ -29,6 +29,8 @@ export interface PostponedDrop extends DroppedParent {
   readonly isSeen: boolean;
   /** Whether referring rows were inserted or changed while the outcome was open. */
   readonly isWritten?: boolean;
+  /** Whether rows from the old table may have been overwritten before the rebuild was complete. */
+  readonly isOverwritten?: boolean;
   readonly removed?: readonly RemovedRows[];
 }
 
@@ -64,6 +66,11 @@ export class DropSettler {
     dropped?: "successor" | "other_parent",
   ): PostponedDrop {
     if (drop.phase === "acted" || drop.phase === "superseded") return drop;
+    if (dropped === "successor" || overwritesCopy(drop, compiled, lineage)) {
+      // A complete rebuild changes no referring row, so this statement is judged by itself.
+      if (this.#isComplete(drop, lineage())) return { ...drop, phase: "superseded", isSeen: false };
+      drop = { ...drop, isOverwritten: true };
+    }
     const own = writesTo(drop, compiled);
     const inserts = own.some(({ event }) => event === "INSERT");
     const { readsRows, leaksRows, readsCopy } = drop.phase === "kept" && drop.isSeen
@@ -98,7 +105,7 @@ export class DropSettler {
    * @throws NodeError, SqliteError
    */
   settle(drop: PostponedDrop, lineage: Lineage): void {
-    const outcome = drop.phase === "superseded" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage);
+    const outcome = this.#outcomeOf(drop, lineage);
     const wantsRows = outcome === "rebuilt" || (outcome === "missing" && drop.wasCopied);
     if (drop.phase === "acted") {
       const lost = drop.removed?.find((rows) => !this.#actions.areBack(rows, outcome === "missing"));
@@ -109,7 +116,7 @@ export class DropSettler {
     }
     // `RebuiltParents` applies the actions for the missing parents, or fails if the whole table is missing. With
     // new keys, every row lacks its parent unless the script has changed its reference.
-    if (wantsRows || (outcome === "unrelated" && drop.looksRebuilt)) return;
+    if (wantsRows || ((outcome === "unrelated" || outcome === "empty") && drop.looksRebuilt)) return;
     if (outcome === "unclear" || drop.phase === "kept") this.#requireNoHeirs(drop, lineage);
     this.#act(drop, lineage);
   }
@@ -122,7 +129,7 @@ export class DropSettler {
 
   /** Whether later statements could still change what happens to the referring rows. */
   isUndecided(drop: PostponedDrop, lineage: Lineage): boolean {
-    const outcome = outcomeOf(drop, this.#catalog, lineage);
+    const outcome = this.#outcomeOf(drop, lineage);
     if (outcome === "rebuilt" || outcome === "replaced" || (outcome === "unrelated" && !drop.wasCopied)) {
       return false;
     }
@@ -137,6 +144,17 @@ export class DropSettler {
       drop,
       "a statement after the DROP TABLE used referring rows that its ON DELETE actions change",
     );
+  }
+
+  #outcomeOf(drop: PostponedDrop, lineage: Lineage): Outcome {
+    return drop.phase === "superseded" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage);
+  }
+
+  /** Whether the old rows are back, and every referring row has its parent among them. */
+  #isComplete(drop: PostponedDrop, lineage: Lineage): boolean {
+    return this.#outcomeOf(drop, lineage) === "rebuilt" &&
+      referencesTo(this.#catalog.query, drop.name)
+        .every((reference) => this.#actions.countRows(drop, reference, "without_parent") === 0);
   }
 
   #useOf(
@@ -181,6 +199,18 @@ export class DropSettler {
       throw failure(drop, `${rows} to keys that now have different values, which may be different rows`);
     }
   }
+}
+
+/** Whether this is the first statement that can remove or replace copied rows in the table that has taken the name. */
+function overwritesCopy(
+  { name, id, looksRebuilt, isOverwritten }: PostponedDrop,
+  { sql, facts }: CompiledStatement,
+  lineage: () => Lineage,
+): boolean {
+  if (!looksRebuilt || isOverwritten || facts.changesSchema) return false;
+  const onlyInserts = facts.writes.every(({ event }) => event === "INSERT") && !/\bREPLACE\b/i.test(sql);
+  return !onlyInserts && facts.writes.some(({ table }) => foldCase(table) === name) &&
+    lineage().sourcesOf(keyOf("main", name)).has(id);
 }
 
 /** Returns the statement's changes to referring rows, except the actions that refilling the table could cause. */

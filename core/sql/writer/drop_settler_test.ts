@@ -84,6 +84,23 @@ Deno.test("a column that has one value, or repeats the key, does not make rows t
   }
 });
 
+Deno.test("a column named true hides no rows from the decision", async () => {
+  const setup = ["author", "book"].map((table) => `ALTER TABLE ${table} ADD "true"`);
+  for (const name of ["rows_other_name", "archive_reset"]) {
+    const { script, intended } = REBUILD_CASES[name]!;
+    using shop = await open(setup);
+    shop.database.batch(script);
+    equal(await shop.value(), intended, name);
+  }
+});
+
+Deno.test("emptying a rebuilt table with foreign keys off runs no action", async () => {
+  using shop = await open();
+  const script = [...REBUILD_CASES.filtered!.script, "PRAGMA foreign_keys = OFF", "DELETE FROM author"];
+  equal(errorOf(() => shop.database.batch(script)).code, "constraint_failed");
+  equal(await shop.value(), KEPT);
+});
+
 Deno.test("a reset from seed tables that inserts the referring rows again has each of them once", async () => {
   using shop = await open([
     "DELETE FROM note",

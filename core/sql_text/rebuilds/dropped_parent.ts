@@ -124,7 +124,8 @@ export function outcomeOf(drop: DroppedParent, catalog: TableCatalog, lineage: L
   const { verdict, sharedKeys, changedKeys } = sample.compare(table, key);
   if (sources.has(id)) {
     // A copy may have lost some rows, and received others with their keys.
-    const addedRows = Math.max(0, catalog.countOf(table) - sample.rowCount);
+    const oldKeysMax = sharedKeys + sample.rowCount - sample.size;
+    const addedRows = Math.max(0, catalog.countOf(table) - oldKeysMax);
     const otherRows = lineage.rowsUnrelatedTo(table, new Set([id, ...children])) - addedRows;
     return changedKeys > 0 && changedKeys <= otherRows ? "unclear" : "rebuilt";
   }

@@ -142,13 +142,15 @@ export class Lineage {
     for (const [table, tables] of flow?.fills ?? []) {
       const origin = lineage.#originOf(table);
       const from = Array.from(tables, (each) => lineage.#originOf(each));
-      const suppliers = from.map(({ id, sources }) => [id, ...sources]);
+      // The rowid tells whose row it is, even if other tables supply some of its values.
+      const keyed = [...tables].filter((each) => flow?.rowids.get(table)?.has(each));
+      const suppliers = (keyed.length > 0 ? keyed.map((each) => lineage.#originOf(each)) : from).map(idsOf);
       // Only a copy can bring unrelated rows along. The original's own rows are what the copy is compared with.
-      const inherited = from.flatMap(({ sources, inserts }) => sources.size > 0 ? [...inserts.values()] : []);
+      const inherited = from.flatMap((each) => each.sources.size > 0 ? insertsThrough(each) : []);
       const own = table === target ? [{ suppliers, rows: insertedRows }] : [];
       lineage = lineage.#with(table, {
         ...origin,
-        sources: new Set([...origin.sources, ...suppliers.flat()]),
+        sources: new Set([...origin.sources, ...from.flatMap(idsOf)]),
         inserts: withInserts(origin, [...inherited, ...own]),
       });
     }
@@ -169,6 +171,18 @@ export const NO_LINEAGE: Lineage = new Lineage(new Map(), new Map(), 0);
 
 function newOrigin(id: TableId): Origin {
   return { id, sources: new Set(), inserts: new Map() };
+}
+
+function idsOf({ id, sources }: Origin): TableId[] {
+  return [id, ...sources];
+}
+
+/** Returns a table's inserts as its copy receives them. Wherever the rows came from, they were this table's too. */
+function insertsThrough({ id, inserts }: Origin): Insert[] {
+  return Array.from(inserts.values(), ({ suppliers, rows }) => ({
+    suppliers: suppliers.length === 0 ? [[id]] : suppliers.map((ids) => [...new Set([...ids, id])]),
+    rows,
+  }));
 }
 
 function withInserts({ inserts }: Origin, more: readonly Insert[]): Map<string, Insert> {

@@ -17,6 +17,8 @@ export interface ProgramFlow {
   readonly reads: Tables;
   /** For each table that gets rows, the other tables that supply values. A filter or a count supplies none. */
   readonly fills: ReadonlyMap<string, Tables>;
+  /** For each table that gets rows, the tables that supply their rowids. */
+  readonly rowids: ReadonlyMap<string, Tables>;
 }
 
 /** @returns undefined for a b-tree that belongs to no user's table */
@@ -52,6 +54,7 @@ export function flowOf(program: readonly Instruction[], tableAt: TableAt): Progr
 class Tracer implements ProgramFlow {
   readonly reads = new Set<string>();
   readonly fills = new Map<string, Set<string>>();
+  readonly rowids = new Map<string, Tables>();
   readonly #tableAt: TableAt;
   readonly #cursors = new Map<number, Cursor>();
   /** Holds only the registers that have a table's values. */
@@ -128,6 +131,7 @@ class Tracer implements ProgramFlow {
       case "SorterData":
         return this.#write(p2, this.#rowOf(p1));
       case "Insert":
+        this.#noteRowid(p1, this.#read(p3));
         return this.#store(p1, union(this.#read(p2), this.#read(p3)));
       case "IdxInsert":
       case "SorterInsert":
@@ -206,6 +210,12 @@ class Tracer implements ProgramFlow {
     if (cursor?.kind === "record") return this.#read(cursor.register);
     if (cursor?.kind === "transient") return new Set(cursor.sources);
     return cursor?.table === undefined ? NONE : new Set([cursor.table]);
+  }
+
+  #noteRowid(number: number, tables: Tables): void {
+    const cursor = this.#cursors.get(number);
+    if (cursor?.kind !== "table" || cursor.table === undefined) return;
+    this.rowids.set(cursor.table, union(tables, this.rowids.get(cursor.table) ?? NONE));
   }
 
   #store(number: number, tables: Tables): void {

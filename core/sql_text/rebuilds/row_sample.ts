@@ -60,8 +60,9 @@ export class RowSample {
     const stride = Math.ceil(this.rowCount / ROWS_MAX) || 1;
     const keys = key.map(quotedName);
     const numbered = `SELECT ${keys}, row_number() OVER () - 1 AS walraft_row FROM ${quotedTable(table)}`;
+    // A column named "true" would hide the keyword.
     const where = stride === 1
-      ? "true"
+      ? "1"
       : `(${keys}) IN (SELECT ${keys} FROM (${numbered}) WHERE walraft_row % ${stride} = 0)`;
     const rows = toRows(catalog.rowsOf(`${this.#select(table, key)} WHERE ${where} LIMIT ${ROWS_MAX}`));
     this.#rows = new Map(rows);

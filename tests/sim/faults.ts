@@ -72,6 +72,20 @@ export class Faults {
     });
   }
 
+  /**
+   * Sometimes deposes a leader that begins to upload an archive file, which randomly timed faults rarely do.
+   * @returns whether it does
+   */
+  onUpload(slot: number): boolean {
+    const { deposeChance = 0 } = this.#plan;
+    if (this.#cluster.isHealthy || deposeChance === 0 || !this.#random.chance(deposeChance)) return false;
+    this.#after(0, () => {
+      const [leader] = this.#cluster.leaders;
+      if (!this.#isHealing && leader?.slot === slot) this.#inject("transfer", leader);
+    });
+    return true;
+  }
+
   /** Interrupts the leader within the next few steps, as one of its entries is being committed. */
   interruptLeader(): void {
     this.#after(this.#random.integer(0, 40), () => {

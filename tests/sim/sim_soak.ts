@@ -3,7 +3,7 @@ import { isRotating, rotatingSeeds } from "../support/rotation.ts";
 import { simulateClones } from "./clone_simulation.ts";
 import { simulateFleet, simulateFleets } from "./fleet_simulation.ts";
 import { STORE_FAULTS } from "./sim_store.ts";
-import { simulate, simulateAll } from "./simulation.ts";
+import { planOf, simulate, simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS, SICKNESSES } from "./swarm.ts";
 
 /** The seeds of a full run. A rotating run tries new ones. */
@@ -42,7 +42,6 @@ const FEATURES = [
   "archive_checked",
   "archive_resumed",
   "archive file removed",
-  "archive file of a deposed leader",
 ];
 
 /** How often these events must occur with the `--serial` seeds. */
@@ -73,6 +72,18 @@ Deno.test("simulate(): the seeds pass, and a full run reaches every feature (pro
   if (isRotating) return;
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
+});
+
+Deno.test("simulate(): the archive stays correct when files of deposed leaders arrive late", async () => {
+  const seeds = SEEDS.filter((seed) => planOf(seed).archive !== undefined && planOf(seed).machines > 1);
+  let lateFiles = 0;
+  for (const seed of seeds.slice(0, isRotating ? 1 : 4)) {
+    // Other faults would leave the leaders little time to upload.
+    const plan = { ...planOf(seed), deposeChance: 0.5, faultChance: 0, steps: 1_200 };
+    const { responses } = await simulate(seed, undefined, plan);
+    lateFiles += responses["archive file of a deposed leader"] ?? 0;
+  }
+  ok(lateFiles > 0, "No file of a deposed leader reached the store");
 });
 
 Deno.test("simulate(): transactions equal a serial run, and a full run has many concurrent ones", async () => {

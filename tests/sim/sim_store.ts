@@ -34,6 +34,8 @@ export class SimStore {
   readonly memory = new MemoryObjectStore();
   /** The active faults. */
   readonly faults: Set<StoreFault>;
+  /** Decides whether an upload takes as long as the slowest request. */
+  isUploadLate: (name: string, slot: number) => boolean = () => false;
   onPut: (name: string, bytes: Uint8Array, slot: number, cluster: string) => void = () => {};
   onRemove: (names: readonly string[], slot: number, cluster: string) => void = () => {};
   readonly #clock: Clock;
@@ -61,12 +63,14 @@ export class SimStore {
    */
   seenBy(cluster: string, slot: number, life: Life, clock: Clock): ObjectStore {
     const { memory } = this;
-    const ask = <T>(request: () => Promise<T>): Promise<T> => this.#ask(life, clock, request);
+    const ask = <T>(request: () => Promise<T>, isLate = false): Promise<T> =>
+      this.#ask(life, clock, request, isLate);
     return {
       name: memory.name,
       put: async (name, chunks) => {
         const body = await Array.fromAsync(chunks);
-        const put = (): Promise<boolean> => ask(() => this.#put(name, body, slot, cluster));
+        const put = (): Promise<boolean> =>
+          ask(() => this.#put(name, body, slot, cluster), this.isUploadLate(name, slot));
         const isNew = await put();
         if (!this.#hits("lost_answers")) return isNew;
         // After a lost response, an S3 client would retry and find that the object already exists.
@@ -101,7 +105,7 @@ export class SimStore {
     return this.memory.remove(names);
   }
 
-  async #ask<T>(life: Life, clock: Clock, send: () => Promise<T>): Promise<T> {
+  async #ask<T>(life: Life, clock: Clock, send: () => Promise<T>, isLate: boolean): Promise<T> {
     if (life.isOver) return new Promise(() => {});
     const restoreCount = this.#restoreCount;
     const request = (): Promise<T> =>
@@ -111,7 +115,7 @@ export class SimStore {
       // The client has timed out, but the request is still in flight.
       this.#way(this.#clock, SLOW_WAY_MS_MAX).then(request).catch(() => {});
     }
-    await this.#way(this.#clock);
+    await (isLate ? wait(this.#clock, SLOW_WAY_MS_MAX) : this.#way(this.#clock));
     const response = fails ? Promise.reject(failure("it did not respond")) : request();
     await response.catch(() => {});
     await this.#way(clock);
@@ -119,12 +123,16 @@ export class SimStore {
   }
 
   #way(clock: Clock, msMax = this.faults.has("slow_store") ? SLOW_WAY_MS_MAX : WAY_MS_MAX): Promise<void> {
-    return new Promise((resolve) => void clock.after(this.#random.integer(0, msMax), resolve));
+    return wait(clock, this.#random.integer(0, msMax));
   }
 
   #hits(fault: StoreFault): boolean {
     return this.faults.has(fault) && this.#random.chance(FAULT_CHANCE);
   }
+}
+
+function wait(clock: Clock, ms: Milliseconds): Promise<void> {
+  return new Promise((resolve) => void clock.after(ms, resolve));
 }
 
 function failure(reason: string): NodeError {

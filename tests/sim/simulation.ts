@@ -159,6 +159,7 @@ class Simulation {
   #watchStore(checker: ArchiveChecker): ArchiveChecker {
     const { store, clock } = this.#cluster;
     const isFile = (name: string): boolean => parseFileName(name) !== undefined;
+    store.isUploadLate = (name, slot) => isFile(name) && this.#faults.onUpload(slot);
     store.onPut = (name, bytes, slot) => {
       this.#note(`machine ${slot}: put ${name}`);
       const isDeposed = (this.#cluster.leaders[0]?.slot ?? slot) !== slot;

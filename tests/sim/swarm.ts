@@ -144,6 +144,8 @@ export interface Plan {
   readonly spillAfterBytes?: number;
   /** The probability that a fault or a cancellation interrupts the replication of those parts. */
   readonly interruptChance?: number;
+  /** The probability that a leader is deposed while it uploads an archive file. */
+  readonly deposeChance?: number;
   /** Whether write transactions may begin on a follower, which forwards them to the leader. */
   readonly hasRemoteTransactions: boolean;
   /** Whether executors may stall or crash. */

@@ -159,7 +159,7 @@ function withMistake(script: Script, random: SeededRandom): Script {
   const [line = "", next = "."] = script.slice(at);
   if (line.startsWith(".") || random.chance(0.75)) return script;
   const canJoin = !next.startsWith(".") && !(line + next).includes("TRIGGER");
-  return random.pick([
+  const mistaken = random.pick([
     script.slice(0, at + 1),
     [
       ...script.slice(0, at),
@@ -174,4 +174,6 @@ function withMistake(script: Script, random: SeededRandom): Script {
     script.toSpliced(at, 1),
     canJoin ? script.toSpliced(at, 2, `${line.slice(0, -1)}\n${next}`) : script,
   ]);
+  // A rebuild without its copy can fail on purpose where 0.7.0 ran it, so that line stays.
+  return line.startsWith("INSERT INTO rebuilt") ? script : mistaken;
 }

@@ -71,7 +71,7 @@ async function versionFrom([program, ...args]: readonly string[]): Promise<strin
   try {
     const { stdout, stderr } = await new Deno.Command(program!, { args, stdin: "null" }).output();
     const text = new TextDecoder();
-    // A build of rqlite without a version still prints those of its parts, such as go1.26.8.
+    // An unversioned rqlite build still prints Go's version, such as go1.26.8, which must not match.
     return /(?<![\w.])v?(\d+\.\d+\.\d+)/.exec(text.decode(stdout) + text.decode(stderr))?.[1];
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;

@@ -67,7 +67,7 @@ export class DropSettler {
   ): PostponedDrop {
     if (drop.phase === "acted" || drop.phase === "superseded") return drop;
     if (dropped === "successor" || overwritesCopy(drop, compiled, lineage)) {
-      // A complete rebuild changes no referring row, so this statement is judged by itself.
+      // A complete rebuild changes no referring row, so this statement runs as if there were no drop.
       if (this.#isComplete(drop, lineage())) return { ...drop, phase: "superseded", isSeen: false };
       drop = { ...drop, isOverwritten: true };
     }

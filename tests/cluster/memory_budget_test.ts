@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { processMemory } from "../../bench/support/process_memory.ts";
+import { childProcessIds, processMemory } from "../../bench/support/process_memory.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
 import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
@@ -74,13 +74,19 @@ Deno.test(
     await execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, e F32_BLOB(480))");
     await execute(`INSERT INTO doc SELECT i, ${vector("i")} FROM (${rows(20_000)})`);
     const { executorCount, statementBytes } = divideMemory(MEMORY_BYTES_MIN, 2);
-    let firstBytes: number | undefined;
+    // A slow search can start another executor, so each one's growth counts from when it is first seen.
+    const firstBytes = new Map<number, number>();
+    const growthOf = (processId: number): number => {
+      const { anonymous } = processMemory(processId);
+      if (!firstBytes.has(processId)) firstBytes.set(processId, anonymous);
+      return anonymous - firstBytes.get(processId)!;
+    };
     const search = async (index: number): Promise<void> => {
       const { body } = await node.query(`SELECT id FROM vector_top_k('near${index}', ${vector("0.5")}, 1)`);
       deepStrictEqual(body.rows, [[index + 1]]);
-      const { resident, anonymous } = processMemory(node.processId);
-      const grown = anonymous - (firstBytes ??= anonymous);
-      ok(grown < executorCount * statementBytes, `the node grew by ${grown} bytes`);
+      const grown = childProcessIds(node.processId).reduce((sum, id) => sum + growthOf(id), 0);
+      ok(grown < executorCount * statementBytes, `the executors grew by ${grown} bytes`);
+      const { resident } = processMemory(node.processId);
       ok(resident < MEMORY_BYTES_MIN, `the node uses ${resident} bytes`);
     };
     // Each index needs a copy of 10 MiB, and only two fit.

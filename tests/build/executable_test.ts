@@ -14,6 +14,7 @@ import {
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
+import { checkFirstStart } from "./first_start.ts";
 import { toolDirectory } from "./tool_directory.ts";
 
 const ENTRY = fileURLToPath(new URL("../../main.ts", import.meta.url));
@@ -130,6 +131,15 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
         assert.equal(code, 0, run);
       }
       assert.deepEqual([...Deno.readDirSync(executable.workDirectory)], []);
+    });
+
+    await test.step({
+      name: "a node that is the first run fits its memory budget",
+      ignore: Deno.build.os !== "linux",
+      fn: () => {
+        const XDG_CACHE_HOME = `${executable.env.XDG_CACHE_HOME}-empty`;
+        return checkFirstStart((args) => executable.command(args, { XDG_CACHE_HOME }));
+      },
     });
 
     await runNodes(test, executable);

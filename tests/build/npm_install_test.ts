@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";
+import { checkFirstStart } from "./first_start.ts";
 import { copyOfRepository, NewUser, run, until, versionOf } from "./new_user.ts";
 
 const WRITE = `
@@ -30,6 +31,17 @@ Deno.test(
       assert.deepEqual(outputs, [version, version]);
       const later = await run(walraft, ["--version"], { cwd: project, env: user.env });
       assert.deepEqual(later, { code: 0, out: version, err: "" });
+    });
+    await test.step("a node that is the first run fits its memory budget", async () => {
+      await Deno.remove(`${user.env.HOME}/.cache/walraft/deno_dir`, { recursive: true });
+      const options = {
+        cwd: project,
+        env: user.env,
+        clearEnv: true,
+        stdout: "piped",
+        stderr: "piped",
+      } as const;
+      await checkFirstStart((args) => new Deno.Command(walraft, { args, ...options }));
     });
     await test.step("a node serves the package's client and exits with its launcher", async () => {
       await Deno.writeTextFile(`${project}/write.mjs`, WRITE);

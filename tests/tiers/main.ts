@@ -59,6 +59,9 @@ async function bundledProgram(directory: string): Promise<string> {
   const { bundleProgram } = await import("../../net/cli/packaging/bundle_program.ts");
   await Deno.mkdir(directory);
   const { programName } = await bundleProgram(`${ROOT}main.ts`, directory);
+  // The launchers do this too, so that no node keeps the memory that analyzing the bundle takes.
+  const { runDeno } = await import("../../net/cli/packaging/run_deno.ts");
+  await runDeno(["cache", "--no-config", "--no-lock", `${directory}/${programName}`]);
   takeChildSeconds();
   return `${directory}/${programName}`;
 }

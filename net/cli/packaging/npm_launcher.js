@@ -260,7 +260,8 @@ const folder = cacheFolder();
 if (!fs.existsSync(LAUNCH)) build(folder);
 const launch = readLaunch();
 const deno = keepDeno(launch.deno, folder);
-const args = [...launch.args, path.join(PROGRAM, launch.program)];
+const program = path.join(PROGRAM, launch.program);
+const args = [...launch.args, program];
 const env = {
   ...process.env,
   WALRAFT_SELF_COMMAND: JSON.stringify([deno, ...args]),
@@ -271,6 +272,11 @@ const env = {
   DENO_NO_UPDATE_CHECK: "1",
 };
 args.push(...process.argv.slice(2));
+// A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
+if (process.argv[2] === "serve") {
+  const flags = ["--no-config", "--no-lock", "--no-remote", "--no-npm"];
+  spawnSync(deno, ["cache", ...flags, program], { env, stdio: "ignore" });
+}
 const execve =
   /** @type {{ execve?: (file: string, args: string[], env: object) => never }} */ (process).execve;
 if (execve === undefined) runAsChild(deno, args, env);

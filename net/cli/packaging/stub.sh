@@ -99,6 +99,10 @@ start() {
   export DENO_DIR="$home/deno_dir" DENO_NO_UPDATE_CHECK=1
   # Deno obeys these, but they are meant for other programs.
   unset NODE_OPTIONS DENO_V8_FLAGS OTEL_DENO COMPLETE
+  # A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
+  if [ "${1-}" = serve ]; then
+    "$home/deno" cache --no-config --no-lock --no-remote --no-npm "$home/$program" </dev/null >/dev/null 2>&1
+  fi
   exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm "$home/$program" "$@"
 }
 

@@ -111,6 +111,8 @@ export class ClientCluster {
         return Response.json(toErrorBody(new NodeError("bad_request", "Unknown", details)), { status: 400 });
       }
       const response = await this.runtime.fetch(url, init);
+      // The client probes a node during a long request, and that response is not JSON.
+      if (url.endsWith("/livez")) return response;
       const fields = Object.entries(await response.json()).filter(([name]) => !unknown.includes(name));
       return Response.json(Object.fromEntries(fields), response);
     };

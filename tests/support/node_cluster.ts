@@ -46,6 +46,9 @@ export function inlineWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["i
 const STEP_MS = 5;
 /** A wait fails after this many steps, which is ten simulated minutes. */
 const STEPS_MAX = 120_000;
+/** All the steps take less than a second, so the later ones pause in case the test is waiting for a real file. */
+const STEPS_BEFORE_PAUSES = 60_000;
+const STEPS_PER_PAUSE = 10;
 
 /** Pauses executors. After `hold` is called, they handle no further messages until `release` is called. */
 export class Gate {
@@ -310,6 +313,9 @@ export class NodeCluster {
   async until(condition: () => boolean, stepMs = STEP_MS): Promise<void> {
     for (let step = 0; !condition(); step++) {
       if (step === STEPS_MAX) throw new Error("The condition was not met");
+      if (step > STEPS_BEFORE_PAUSES && step % STEPS_PER_PAUSE === 0) {
+        await new Promise((resolve) => setTimeout(resolve, 1));
+      }
       await this.advance(stepMs, stepMs);
     }
   }

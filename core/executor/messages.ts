@@ -25,7 +25,7 @@ import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } fr
 import type { CommitJob, WriteJob } from "../sql/writer/writer_session.ts";
 import type { PartsSummary } from "./process/transaction_parts.ts";
 import type { Tally } from "../sql/statistics/tally.ts";
-import type { DropEffect } from "../sql/writer/drop_effects.ts";
+import type { DropEffect } from "../sql/rebuilds/drop_effects.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;
 

@@ -10,7 +10,14 @@ const ROOT = new URL("../../", import.meta.url);
  * Each directory is checked separately, because a single `node:` import makes Node's globals visible to every
  * file in the check.
  */
-const PURE_DIRECTORIES = ["core/base", "core/sql_text", "core/raft", "core/codec", "core/archive/ltx"];
+const PURE_DIRECTORIES = [
+  "core/base",
+  "core/sql_text",
+  "core/sql/rebuilds/evidence",
+  "core/raft",
+  "core/codec",
+  "core/archive/ltx",
+];
 
 let isPure = true;
 for (const directory of PURE_DIRECTORIES) {

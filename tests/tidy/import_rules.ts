@@ -24,6 +24,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/log/": "core/codec/ type:core/raft/",
   "core/pages/": STORAGE,
   "core/sql/": STORAGE,
+  "core/sql/rebuilds/evidence/": "",
   "core/archive/": `${STORAGE} type:core/service/`,
   "core/executor/": `${SQL} core/archive/files/ core/archive/ltx/`,
   "core/service/": "type:core/executor/ type:core/sql/ type:core/pages/ type:core/raft/",
@@ -39,7 +40,8 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/protocols/*/": SERVER,
   "net/server/": "core/ net/common/",
   "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",
-  "net/client/": "net/common/ core/sql/procedures/built_in/ type:core/sql/values.ts",
+  "net/client/":
+    "net/common/ core/sql/procedures/built_in/ core/sql/rebuilds/evidence/ type:core/sql/values.ts",
   "net/client/native/":
     "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
   "net/console/": "net/common/ net/client/",
@@ -58,6 +60,7 @@ const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "core/raft/": /^$/,
   "core/sql/": /^node:(zlib|buffer|crypto)$|quickjs|trace-mapping/,
   "core/sql/procedures/built_in/cron_times.ts": /^npm:croner@/,
+  "core/sql/rebuilds/evidence/": /^$/,
   "core/sql/wasm/": /^node:(zlib|buffer|crypto|fs|url)$|^(wa-|@)sqlite/,
   "core/sql/procedures/script_file.ts": /^node:(fs|url)$|quickjs/,
   "core/host/": /^node:/,

@@ -11,7 +11,7 @@ import { rejected } from "../sql_errors.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { ClientState, SqlParameters } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
-import { type Expectation, NO_REBUILDS, Rebuilds, type RebuildState } from "./rebuilds.ts";
+import { type Expectation, NO_REBUILDS, Rebuilds, type RebuildState } from "../rebuilds/rebuilds.ts";
 
 /** A no-op statement. It replaces a client's `PRAGMA foreign_keys` after `obey` has applied the setting. */
 const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";

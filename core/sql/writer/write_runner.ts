@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { isCall } from "../../sql_text/call_statement.ts";
-import { hasRebuildMark } from "../../sql_text/copied_tables.ts";
-import { hasEvidence } from "../../sql_text/rebuilds/filled_tables.ts";
+import { hasRebuildMark } from "../rebuilds/evidence/copied_tables.ts";
+import { hasEvidence } from "../rebuilds/evidence/filled_tables.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";

@@ -19,7 +19,7 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts
 import { canRunInline } from "../policy/inline_program.ts";
 import { type CancelFlag, finishing, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
-import { type DropEffect, withDropWarnings } from "./drop_effects.ts";
+import { type DropEffect, withDropWarnings } from "../rebuilds/drop_effects.ts";
 import { ExpiredEntries } from "./expired_entries.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage, SpilledPages } from "./wal_memory.ts";

@@ -1,9 +1,9 @@
 import type { DatabaseSync } from "node:sqlite";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { Control } from "../../../core/sql_text/control.ts";
-import { CopiedTables, droppedTableOf } from "../../../core/sql_text/copied_tables.ts";
+import { CopiedTables, droppedTableOf } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
-import { RebuiltParents } from "../../../core/sql/writer/rebuilt_parents.ts";
+import { RebuiltParents } from "../../../core/sql/rebuilds/rebuilt_parents.ts";
 import { type Sqlite, textQueryOf } from "../../client/native/native_sqlite.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";

@@ -1,4 +1,4 @@
-import type { Explain } from "../../../core/sql_text/rebuilds/table_catalog.ts";
+import type { Explain } from "../../../core/sql/rebuilds/evidence/table_catalog.ts";
 import type { TextQuery } from "../../../core/sql_text/table_references.ts";
 
 /**

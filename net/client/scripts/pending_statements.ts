@@ -1,6 +1,6 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type Control, opens } from "../../../core/sql_text/control.ts";
-import { droppedTableOf, hasRebuildMark } from "../../../core/sql_text/copied_tables.ts";
+import { droppedTableOf, hasRebuildMark } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 import type { SqlStatement } from "../values/row_types.ts";

@@ -1,7 +1,7 @@
 import { type Control, opens } from "../../../core/sql_text/control.ts";
-import { CopiedTables } from "../../../core/sql_text/copied_tables.ts";
+import { CopiedTables } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { DEFER_FOREIGN_KEYS, REQUIRE_SETTLED } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { FilledTables } from "../../../core/sql_text/rebuilds/filled_tables.ts";
+import { FilledTables } from "../../../core/sql/rebuilds/evidence/filled_tables.ts";
 import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { Database } from "../database.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";

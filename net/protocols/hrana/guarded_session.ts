@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { droppedTableOf, withRebuildMark } from "../../../core/sql_text/copied_tables.ts";
-import { withEvidence } from "../../../core/sql_text/rebuilds/filled_tables.ts";
+import { droppedTableOf, withRebuildMark } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
+import { withEvidence } from "../../../core/sql/rebuilds/evidence/filled_tables.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";

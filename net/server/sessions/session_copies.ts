@@ -1,6 +1,6 @@
 import { andThen, catching, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
-import { copiedBy, CopiedTables } from "../../../core/sql_text/copied_tables.ts";
-import { FilledTables } from "../../../core/sql_text/rebuilds/filled_tables.ts";
+import { copiedBy, CopiedTables } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
+import { FilledTables } from "../../../core/sql/rebuilds/evidence/filled_tables.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 

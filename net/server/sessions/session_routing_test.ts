@@ -1,6 +1,6 @@
 /** Tests which request a session sends for each statement. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { hasRebuildMark } from "../../../core/sql_text/copied_tables.ts";
+import { hasRebuildMark } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { listingOptimize } from "../../../core/sql_text/pragma.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";

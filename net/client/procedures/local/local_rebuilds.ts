@@ -1,5 +1,5 @@
 import { NodeError } from "../../../../core/base/errors.ts";
-import { CopiedTables, droppedTableOf } from "../../../../core/sql_text/copied_tables.ts";
+import { CopiedTables, droppedTableOf } from "../../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import {
   childOf,
   findReferringTable,
@@ -7,20 +7,20 @@ import {
   referencesTo,
   type TextQuery,
 } from "../../../../core/sql_text/table_references.ts";
-import { CopyFinder } from "../../../../core/sql_text/rebuilds/copy_finder.ts";
+import { CopyFinder } from "../../../../core/sql/rebuilds/evidence/copy_finder.ts";
 import {
   type DroppedParent,
   examineDrop,
   outcomeOf,
-} from "../../../../core/sql_text/rebuilds/dropped_parent.ts";
-import { evidenceOf } from "../../../../core/sql_text/rebuilds/filled_tables.ts";
-import { type Lineage, NO_LINEAGE } from "../../../../core/sql_text/rebuilds/lineage.ts";
+} from "../../../../core/sql/rebuilds/evidence/dropped_parent.ts";
+import { evidenceOf } from "../../../../core/sql/rebuilds/evidence/filled_tables.ts";
+import { type Lineage, NO_LINEAGE } from "../../../../core/sql/rebuilds/evidence/lineage.ts";
 import {
   type Explain,
   keyOf,
   TableCatalog,
   type TableKey,
-} from "../../../../core/sql_text/rebuilds/table_catalog.ts";
+} from "../../../../core/sql/rebuilds/evidence/table_catalog.ts";
 import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { schemaStatementOf } from "../../../../core/sql_text/temporary_names.ts";

@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
-import { comparedColumns } from "../../sql_text/rebuilds/row_sample.ts";
-import { keyOf, quotedTable, type TableCatalog } from "../../sql_text/rebuilds/table_catalog.ts";
+import { comparedColumns } from "./evidence/row_sample.ts";
+import { keyOf, quotedTable, type TableCatalog } from "./evidence/table_catalog.ts";
 import {
   actionOf,
   childOf,

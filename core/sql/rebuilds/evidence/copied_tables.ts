@@ -1,15 +1,15 @@
 /**
  * Recognizes SQL that reads like a table rebuild: a DROP TABLE after a statement that copies the table. In the writer,
- * this can make a transaction fail, but `rebuilds/` decides which rows survive.
+ * this can make a transaction fail, but `dropped_parent.ts` decides which rows survive.
  */
-import { type Control, parseControl } from "./control.ts";
+import { type Control, parseControl } from "../../../sql_text/control.ts";
 import { copySourcesOf } from "./copy_sources.ts";
 import { namesakesReadBy, throughViews, wasCopiedByRow } from "./hidden_copies.ts";
-import { SavepointStack } from "./savepoint_stack.ts";
-import { startOfStatement } from "./sql_tokens.ts";
-import { keywordOf } from "./statements.ts";
-import type { TextQuery } from "./table_references.ts";
-import { schemaStatementOf } from "./temporary_names.ts";
+import { SavepointStack } from "../../../sql_text/savepoint_stack.ts";
+import { startOfStatement } from "../../../sql_text/sql_tokens.ts";
+import { keywordOf } from "../../../sql_text/statements.ts";
+import type { TextQuery } from "../../../sql_text/table_references.ts";
+import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
 
 /**
  * Marks a DROP TABLE whose script copied the table, possibly in an earlier transaction, which the writer cannot

@@ -1,5 +1,5 @@
 /** Compares the rows of two tables key by key, whatever their columns are called. */
-import { quotedName } from "../table_references.ts";
+import { quotedName } from "../../../sql_text/table_references.ts";
 import { quotedTable, type TableCatalog, type TableKey } from "./table_catalog.ts";
 
 /** These limits keep a sample under 7 MB. A larger table is sampled evenly. */

@@ -1,7 +1,12 @@
 /** Finds the copies of a table that the text of the statements does not show. */
 import { copySourcesOf } from "./copy_sources.ts";
-import { columnsOf, findReferringTable, quotedName, type TextQuery } from "./table_references.ts";
-import { tableUsesOf } from "./table_uses.ts";
+import {
+  columnsOf,
+  findReferringTable,
+  quotedName,
+  type TextQuery,
+} from "../../../sql_text/table_references.ts";
+import { tableUsesOf } from "../../../sql_text/table_uses.ts";
 
 const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
 const ANY_VIEW = `${VIEW} UNION ALL ${VIEW.replace("sqlite_", "sqlite_temp_")}`;

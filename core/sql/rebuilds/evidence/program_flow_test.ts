@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { explainIn, type Sqlite, textQueryOf } from "../../../net/client/native/native_sqlite.ts";
+import { explainIn, type Sqlite, textQueryOf } from "../../../../net/client/native/native_sqlite.ts";
 import { nameOf, TableCatalog } from "./table_catalog.ts";
 
 function open() {

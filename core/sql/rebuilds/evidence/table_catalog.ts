@@ -1,5 +1,5 @@
-import { foldCase } from "../sql_tokens.ts";
-import { quotedName, type TextQuery } from "../table_references.ts";
+import { foldCase } from "../../../sql_text/sql_tokens.ts";
+import { quotedName, type TextQuery } from "../../../sql_text/table_references.ts";
 import { flowOf, type Instruction, type ProgramFlow } from "./program_flow.ts";
 
 /** `main.` or `temp.`, followed by the name in lowercase. */

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { withRebuildMark } from "../../sql_text/copied_tables.ts";
+import { withRebuildMark } from "./evidence/copied_tables.ts";
 import { modeStatement } from "../../sql_text/foreign_keys_switch.ts";
 import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 

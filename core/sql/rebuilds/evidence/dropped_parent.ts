@@ -1,10 +1,10 @@
 /**
- * Decides what a DROP TABLE meant, from where the table's rows went and what takes its place. `README.md` has the
+ * Decides what a DROP TABLE meant, from where the table's rows went and what takes its place. `../README.md` has the
  * rules. The writer and `local()` share them.
  */
-import { isNamedAfter, wasCopiedByRow } from "../hidden_copies.ts";
-import { foldCase } from "../sql_tokens.ts";
-import { isResolved, referencesTo } from "../table_references.ts";
+import { isNamedAfter, wasCopiedByRow } from "./hidden_copies.ts";
+import { foldCase } from "../../../sql_text/sql_tokens.ts";
+import { isResolved, referencesTo } from "../../../sql_text/table_references.ts";
 import type { CopyFinder } from "./copy_finder.ts";
 import type { ScriptEvidence } from "./filled_tables.ts";
 import type { Lineage, TableId } from "./lineage.ts";

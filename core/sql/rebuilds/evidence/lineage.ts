@@ -1,4 +1,4 @@
-import { schemaStatementOf } from "../temporary_names.ts";
+import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
 import type { ProgramFlow } from "./program_flow.ts";
 import { keyOf, nameOf, type TableCatalog, type TableKey } from "./table_catalog.ts";
 

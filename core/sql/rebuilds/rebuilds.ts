@@ -1,11 +1,11 @@
 import { parseControl } from "../../sql_text/control.ts";
-import { CopiedTables, droppedTableOf, hasRebuildMark } from "../../sql_text/copied_tables.ts";
+import { CopiedTables, droppedTableOf, hasRebuildMark } from "./evidence/copied_tables.ts";
 import { REQUIRE_SETTLED } from "../../sql_text/foreign_keys_switch.ts";
-import { CopyFinder } from "../../sql_text/rebuilds/copy_finder.ts";
-import { examineDrop } from "../../sql_text/rebuilds/dropped_parent.ts";
-import { evidenceOf } from "../../sql_text/rebuilds/filled_tables.ts";
-import { type Lineage, NO_LINEAGE } from "../../sql_text/rebuilds/lineage.ts";
-import { keyOf, TableCatalog, type TableKey } from "../../sql_text/rebuilds/table_catalog.ts";
+import { CopyFinder } from "./evidence/copy_finder.ts";
+import { examineDrop } from "./evidence/dropped_parent.ts";
+import { evidenceOf } from "./evidence/filled_tables.ts";
+import { type Lineage, NO_LINEAGE } from "./evidence/lineage.ts";
+import { keyOf, TableCatalog, type TableKey } from "./evidence/table_catalog.ts";
 import { SavepointStack } from "../../sql_text/savepoint_stack.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { keywordOf } from "../../sql_text/statements.ts";

@@ -2,10 +2,10 @@
  * Tells the writer which tables a script or connection filled in its earlier transactions. The evidence travels as a
  * comment in DROP TABLE, so earlier releases ignore it.
  */
-import { copiedBy, droppedTableOf } from "../copied_tables.ts";
-import { startOfStatement } from "../sql_tokens.ts";
-import { schemaStatementOf } from "../temporary_names.ts";
-import { TokenReader } from "../token_reader.ts";
+import { copiedBy, droppedTableOf } from "./copied_tables.ts";
+import { startOfStatement } from "../../../sql_text/sql_tokens.ts";
+import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
+import { TokenReader } from "../../../sql_text/token_reader.ts";
 
 /** All names are in lowercase. A table is in both lists if it received rows of both kinds. */
 export interface ScriptEvidence {

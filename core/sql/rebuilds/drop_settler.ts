@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
-import { type DroppedParent, type Outcome, outcomeOf } from "../../sql_text/rebuilds/dropped_parent.ts";
-import type { Lineage } from "../../sql_text/rebuilds/lineage.ts";
-import { keyOf, nameOf, type TableCatalog, type TableKey } from "../../sql_text/rebuilds/table_catalog.ts";
+import { type DroppedParent, type Outcome, outcomeOf } from "./evidence/dropped_parent.ts";
+import type { Lineage } from "./evidence/lineage.ts";
+import { keyOf, nameOf, type TableCatalog, type TableKey } from "./evidence/table_catalog.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { type Reference, referencesTo } from "../../sql_text/table_references.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
@@ -43,7 +43,7 @@ interface Use {
 
 const NO_USE: Use = { readsRows: false, leaksRows: false, readsCopy: false };
 
-/** Settles the foreign key actions of postponed drops, as `sql_text/rebuilds/README.md` describes. */
+/** Settles the foreign key actions of postponed drops, as `README.md` describes. */
 export class DropSettler {
   readonly #catalog: TableCatalog;
   readonly #actions: DropActions;

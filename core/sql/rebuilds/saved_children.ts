@@ -1,5 +1,5 @@
-import { copiedBy } from "../../sql_text/copied_tables.ts";
-import { copySourcesOf } from "../../sql_text/copy_sources.ts";
+import { copiedBy } from "./evidence/copied_tables.ts";
+import { copySourcesOf } from "./evidence/copy_sources.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import {
   childOf,

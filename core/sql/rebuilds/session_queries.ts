@@ -1,6 +1,6 @@
-/** Adapts a session to the functions through which `sql_text` reads a database. */
-import type { Instruction } from "../../sql_text/rebuilds/program_flow.ts";
-import type { Explain } from "../../sql_text/rebuilds/table_catalog.ts";
+/** Adapts a session to the functions through which `evidence/` reads a database. */
+import type { Instruction } from "./evidence/program_flow.ts";
+import type { Explain } from "./evidence/table_catalog.ts";
 import type { TextQuery } from "../../sql_text/table_references.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import type { EngineStatement } from "../engine.ts";

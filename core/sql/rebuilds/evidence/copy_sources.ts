@@ -1,5 +1,5 @@
 /** Finds the tables whose rows an INSERT, CREATE TABLE … AS or CREATE VIEW statement takes. */
-import { TokenReader } from "./token_reader.ts";
+import { TokenReader } from "../../../sql_text/token_reader.ts";
 
 export interface CopySources {
   /** The table that an INSERT or REPLACE writes to. */

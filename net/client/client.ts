@@ -54,7 +54,7 @@ import {
   toTokenInfos,
 } from "./cluster/token_types.ts";
 import { toTraffic, type Traffic } from "./cluster/traffic_types.ts";
-import { toNodeUrl, Topology, trustedUrls } from "./calls/topology.ts";
+import { listUrls, toNodeUrl, Topology, trustedUrls } from "./calls/topology.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
 import {
   periodQuery,
@@ -134,7 +134,7 @@ export function clientDeps(
   pin?: Pin,
 ): ClientDeps {
   checkOptions("connect", options);
-  const list = (typeof urls === "string" ? urls.split(",") : urls).map((url) => toNodeUrl(url.trim()));
+  const list = listUrls(urls).map((url) => toNodeUrl(url));
   if (list.length === 0) throw invalidArgument("Cannot connect: no URL was given");
   const topology = new Topology(list);
   const runner = new CallRunner(topology, runtime, {

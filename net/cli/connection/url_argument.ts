@@ -1,4 +1,5 @@
 import type { Arguments, Command } from "../command.ts";
+import { listUrls } from "../../client/calls/topology.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 /** The optional first argument of every client command. Help pages omit it and show `--url` instead. */
@@ -98,13 +99,9 @@ export function isBareHost(word: string | undefined): boolean {
   return word !== undefined && !URLS.test(word);
 }
 
-/**
- * Splits a list of URLs. An entry without a scheme inherits the scheme of the first entry, as in
- * `https://a:1,b:1`. Throws UsageError.
- */
+/** Splits a list of URLs. Throws UsageError. */
 export function readUrls(text: string): string[] {
-  const parts = text.split(",").map((part) => part.trim()).filter((part) => part !== "");
-  if (parts.length === 0) throw new UsageError("Cannot connect: the URL is empty");
-  const scheme = /^\w+:\/\//.exec(parts[0] as string)?.[0] ?? "";
-  return parts.map((part) => part.includes("://") ? part : scheme + part);
+  const urls = listUrls(text);
+  if (urls.length === 0) throw new UsageError("Cannot connect: the URL is empty");
+  return urls;
 }

@@ -9,7 +9,7 @@ import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
 import { ClusterLink } from "./cluster_link.ts";
 import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
-import { isRedirect, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
+import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
@@ -75,8 +75,8 @@ interface Progress {
   hops: number;
   /** The nodes tried since the last backoff. */
   readonly tried: Set<string>;
-  /** The URLs that failed permanently. */
-  readonly unusable: Set<string>;
+  /** The URLs that failed permanently, with their errors. */
+  readonly unusable: Map<string, WalraftError>;
   attempts: number;
   /** Whether an earlier attempt may have committed. */
   mayHaveCommitted: boolean;
@@ -194,7 +194,7 @@ export class CallRunner {
       cluster: this.router.clusterOf(call),
       hops: 0,
       tried: new Set(),
-      unusable: new Set(),
+      unusable: new Map(),
       attempts: 0,
       mayHaveCommitted: false,
       token: undefined,
@@ -319,17 +319,22 @@ export class CallRunner {
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     if (signal.aborted) throw cancelled(progress);
     const namedNewLeader = this.#learnFrom(cluster, url, error);
-    if (error instanceof PermanentFailure) progress.unusable.add(url);
+    const isUnusable = isUnusableIn(cluster, url, error);
+    if (isUnusable) progress.unusable.set(url, error);
     if (cluster.topology.urls.every((each) => progress.unusable.has(each))) {
-      throw finalError(error, progress, error.message, "never");
+      throw finalError(
+        error,
+        progress,
+        error.message,
+        error instanceof PermanentFailure ? "never" : error.retry,
+      );
     }
     const nowMs = this.runtime.nowMs();
     const isOlder = isFromOlderNode(error);
     const freshNodes = this.#freshNodes(progress, nowMs);
-    const isLast = call.repeat === "if_unsent"
-      ? freshNodes === 0 || !isUnsent(error.cause, true)
-      : call.repeat === "never";
-    const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader, isOlder }, {
+    const missedNode = isUnsent(error.cause, true) || (isUnusable && !error.mayHaveCommitted);
+    const isLast = call.repeat === "if_unsent" ? freshNodes === 0 || !missedNode : call.repeat === "never";
+    const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader, isOlder, isUnusable }, {
       repeatable: call.repeat === "always",
       attempts: progress.attempts,
       attemptsMax: isLast ? 1 : this.#options.attemptsMax,
@@ -338,7 +343,12 @@ export class CallRunner {
       timeoutMs: call.timeoutMs,
       random: this.runtime.random(),
     });
-    if (!plan.again) throw finalError(error, progress, isOlder ? olderNode(url, error, call) : error.message);
+    if (!plan.again) {
+      // If the remaining nodes are down, the unusable one is what the user can fix.
+      const isUnreachable = error.code === "network_error" && !progress.mayHaveCommitted;
+      const [reported = error] = isUnreachable ? progress.unusable.values() : [];
+      throw finalError(reported, progress, isOlder ? olderNode(url, error, call) : reported.message);
+    }
     if (plan.pauseMs === 0) return;
     // After the backoff, every node may be tried again.
     progress.tried.clear();
@@ -351,7 +361,8 @@ export class CallRunner {
     // Without discovery, the client would keep returning to a node that is down or cut off from the leader.
     if (this.#isDiscoveryForbidden && error.retry !== "never") cluster.topology.moveToEnd(url);
     // Status 0 means that the node did not respond.
-    if (error.status === 0 || (isNodeSpecific(error.code) && !isHealthy(error.code))) {
+    const isDown = error.status === 0 || (isNodeSpecific(error.code) && !isHealthy(error.code));
+    if (isDown || isUnusableIn(cluster, url, error)) {
       cluster.topology.onFailure(url, this.runtime.nowMs());
     } else {
       cluster.topology.onResponse(url);
@@ -404,7 +415,8 @@ export class CallRunner {
         if (cluster.topology.leader !== undefined) return;
       } catch (error) {
         if (isWalraftError(error, "forbidden")) this.#isDiscoveryForbidden = true;
-        const isUnusable = error instanceof PermanentFailure || isRedirect(error as WalraftError);
+        const isUnusable = isUnusableIn(cluster, url, error as WalraftError) ||
+          isRedirect(error as WalraftError);
         if (isUnusable || isWalraftError(error, "network_error")) {
           cluster.topology.onFailure(url, this.runtime.nowMs());
         } else if ((error as WalraftError).retry === "never") return;
@@ -425,6 +437,10 @@ export class CallRunner {
     cluster.topology.onResponse(url);
     cluster.topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
   }
+}
+
+function isUnusableIn({ topology }: ClusterLink, url: string, error: WalraftError): boolean {
+  return isUnusableUrl(error, topology.seeds.includes(url));
 }
 
 function cancelled({ call, signal, mayHaveCommitted }: Progress): WalraftError {

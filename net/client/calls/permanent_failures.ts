@@ -1,8 +1,23 @@
-/** Recognizes the failures of `fetch` that a retry with the same URL cannot fix. */
+/** Recognizes the failures that a retry with the same URL cannot fix. */
 import { WalraftError } from "../walraft_error.ts";
 
 /** Only this URL is unusable, so the call may still try the others. */
 export class PermanentFailure extends WalraftError {}
+
+/**
+ * Whether the error shows that this URL serves no request until an operator acts, although other nodes may.
+ * @param isConfigured whether the application named the URL. If its URLs belong to two clusters, the client cannot
+ * know which one was meant, so the call fails.
+ */
+export function isUnusableUrl(error: WalraftError, isConfigured: boolean): boolean {
+  const { code, status, message, details: { field } } = error;
+  if (error instanceof PermanentFailure || code === "tls_error" || code === "origin_refused") return true;
+  if (error.mayHaveCommitted) return false;
+  if (code === "wrong_cluster") return !isConfigured;
+  // Another program responded. Status 413 concerns the request, not the URL.
+  if (code === "invalid_answer") return status >= 400 && status < 500 && status !== 413;
+  return code === "bad_request" && (field === "host" || message.includes("this port requires TLS"));
+}
 
 /** The messages with which runtimes reject a request before sending it. */
 const REJECTIONS: readonly RegExp[] = [

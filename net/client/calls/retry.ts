@@ -12,6 +12,8 @@ export interface FailedAttempt {
   readonly namedNewLeader: boolean;
   /** Whether the node is too old to recognize the request. See `isFromOlderNode`. */
   readonly isOlder?: boolean;
+  /** Whether the call will not try this URL again. See `isUnusableUrl`. */
+  readonly isUnusable?: boolean;
 }
 
 export interface RetryState {
@@ -41,10 +43,7 @@ export type RetryPlan =
  */
 const NODE_SPECIFIC_CODES: ReadonlySet<string> = new Set([
   "network_error",
-  "tls_error",
-  "origin_refused",
   "invalid_answer",
-  "invalid_argument",
   "not_leader",
   "stopping",
   "index_not_reached",
@@ -99,22 +98,18 @@ export function pauseMs(attempts: number, random: number): number {
   return Math.round(whole / 2 + whole / 2 * random);
 }
 
-/**
- * Errors that a retry on the same node cannot fix. Expired history never comes back, and certificate and
- * origin errors must be fixed by an operator.
- */
-const PERSISTENT_CODES: ReadonlySet<string> = new Set(["view_expired", "tls_error", "origin_refused"]);
-
 export function planRetry(failed: FailedAttempt, state: RetryState): RetryPlan {
-  const { isOlder = false } = failed;
-  if ((isOlder || PERSISTENT_CODES.has(failed.code)) && state.freshNodes === 0) {
+  const { isOlder = false, isUnusable = false } = failed;
+  // Expired history never comes back, so a retry on the same node cannot succeed.
+  if ((isOlder || failed.code === "view_expired") && state.freshNodes === 0) {
     return { again: false, reason: "not_safe" };
   }
-  const safe = isOlder || failed.retry === "safe" || (failed.retry === "with_key" && state.repeatable);
+  const needsOtherNode = isOlder || isUnusable;
+  const safe = failed.retry === "with_key" ? state.repeatable : failed.retry === "safe" || needsOtherNode;
   if (!safe) return { again: false, reason: "not_safe" };
   if (state.attempts >= state.attemptsMax) return { again: false, reason: "attempts" };
   const immediately = state.freshNodes > 0 &&
-    (isOlder || failed.namedNewLeader || isNodeSpecific(failed.code));
+    (needsOtherNode || failed.namedNewLeader || isNodeSpecific(failed.code));
   const pause = immediately ? 0 : pauseMs(state.attempts, state.random);
   if (state.elapsedMs + pause >= state.timeoutMs) return { again: false, reason: "time" };
   return { again: true, pauseMs: pause };

@@ -5,6 +5,7 @@ import { invalidArgument } from "../walraft_error.ts";
 const NODES_MAX = 64;
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
+const SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 
 interface Node {
   readonly url: string;
@@ -16,6 +17,17 @@ interface Node {
 }
 
 /**
+ * Returns the entries of a URL list, for the client and the CLI. An entry without a scheme inherits the scheme of the
+ * first entry, as in `https://a:1,b:1`.
+ */
+export function listUrls(urls: string | readonly string[]): string[] {
+  const parts = typeof urls === "string" ? urls.split(",") : urls;
+  const entries = parts.map((part) => part.trim()).filter((part) => part !== "");
+  const scheme = SCHEME.exec(entries[0] ?? "")?.[0] ?? "";
+  return entries.map((entry) => SCHEME.test(entry) ? entry : scheme + entry);
+}
+
+/**
  * Normalizes `HOST:PORT` or a URL to an absolute URL without a trailing slash. An address without a scheme
  * inherits the scheme of `schemeOf`.
  */
@@ -23,7 +35,7 @@ export function toNodeUrl(address: string, schemeOf = "http://"): string {
   const scheme = schemeOf.startsWith("https:") ? "https://" : "http://";
   let url: URL;
   try {
-    url = new URL(/^[a-z][a-z0-9+.-]*:\/\//i.test(address) ? address : scheme + address);
+    url = new URL(SCHEME.test(address) ? address : scheme + address);
   } catch (cause) {
     throw invalidArgument(
       `Cannot use ${JSON.stringify(address)} as the address of a node: it is not a URL`,

@@ -6,14 +6,16 @@ import { fileURLToPath } from "node:url";
 import { repositoryFiles } from "../tidy/repository_files.ts";
 import { childSeconds } from "./cpu_time.ts";
 import { type Job, jobsOf, selectFiles, SelectionError } from "./jobs.ts";
+import { Progress } from "./progress.ts";
 import { replayCommand } from "./report.ts";
 import { type JobResult, runJob, type RunOptions, stopJobs, takeChildSeconds } from "./run_job.ts";
-import { type Tier, TIERS } from "./tiers.ts";
+import { OTHER_TIERS, type Tier, TIERS } from "./tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Each job needs over 1 GB of memory, and more than eight would not shorten the longest one. */
 const WORKERS = Math.min(availableParallelism(), 8);
 const SLOWEST_SHOWN = 10;
+const PROGRESS_MS = 8_000;
 
 /**
  * Runs one job per core. One more worker uses the CPU time that those leave idle while they wait for nodes. If there
@@ -24,9 +26,12 @@ async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobRes
   const background = jobs.filter((job) => job.isBackground);
   const spare = background.length > 0 ? background : foreground;
   const results: JobResult[] = [];
+  const progress = new Progress(jobs, options, console.log);
+  const timer = setInterval(() => progress.printTotals(performance.now() / 1_000), PROGRESS_MS);
   const work = async (next: () => Job | undefined): Promise<void> => {
     for (let job = next(); job !== undefined; job = next()) {
-      const result = await runJob(job, options);
+      const result = await runJob(job, options, progress.follow(job));
+      progress.onEnd(job);
       results.push(result);
       printJob(result, `${results.length}/${jobs.length}`);
     }
@@ -35,6 +40,7 @@ async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobRes
     ...Array.from({ length: WORKERS }, () => work(() => foreground.shift() ?? background.shift())),
     work(() => spare.shift()),
   ]);
+  clearInterval(timer);
   return results;
 }
 
@@ -114,6 +120,11 @@ try {
   Deno.exit(2);
 }
 
+const isFirstTier = paths.length === 0 && (tier ?? "first") === "first";
+if (isFirstTier) {
+  console.log(`Running the first tier: ${files.length} files, in about two minutes on two cores`);
+}
+
 const scratch = await Deno.makeTempDir({ prefix: "walraft-tests-" });
 addEventListener("unload", () => {
   stopJobs();
@@ -126,5 +137,6 @@ const isBundled = bundle ?? (tier === "ci" || tier === "full");
 const program = isBundled ? await bundledProgram(`${scratch}/program`) : undefined;
 const options = { scratch, rotation, filter, program };
 const results = await runAll(jobsOf(files, WORKERS, rotation), options);
-if (times || paths.length === 0) printCpuTimes(results, times ? Infinity : SLOWEST_SHOWN);
+if (times || tier !== undefined) printCpuTimes(results, times ? Infinity : SLOWEST_SHOWN);
+if (isFirstTier) console.log(`\n${OTHER_TIERS}`);
 Deno.exit(printSummary(results, options) ? 0 : 1);

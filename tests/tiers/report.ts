@@ -9,6 +9,11 @@ export interface TestResult {
   readonly outcome: "passed" | "failed" | "skipped";
 }
 
+export interface ReplayOptions {
+  readonly rotation?: string | undefined;
+  readonly program?: string | undefined;
+}
+
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", apos: "'", gt: ">", lt: "<", quot: '"' };
 const TEST_CASE = /<testcase name="([^"]*)" classname="([^"]*)" time="([\d.]+)"[^>]*>(.*?)<\/testcase>/gs;
 
@@ -34,8 +39,8 @@ export function parseReport(xml: string): TestResult[] {
  */
 export function replayCommand(
   job: Job,
-  test: TestResult | undefined,
-  { rotation, program }: { readonly rotation?: string | undefined; readonly program?: string | undefined },
+  test: Pick<TestResult, "name" | "file"> | undefined,
+  { rotation, program }: ReplayOptions,
 ): string {
   const files = test !== undefined && job.files.includes(test.file) ? [test.file] : job.files;
   return [

@@ -12,6 +12,7 @@ const ROOT = new URL("../../", import.meta.url);
  * background job gets little CPU time until the others have finished, so its limit covers a whole full run.
  */
 const JOB_MINUTES_MAX = { ordinary: 60, background: 170 };
+const FOLLOW_MS = 250;
 
 /** Nodes in one thread make much short-lived garbage. These flags save about a fifth of their CPU time. */
 const IN_PROCESS_V8_FLAGS =
@@ -49,7 +50,11 @@ export function takeChildSeconds(): number {
   return countedSeconds - before;
 }
 
-export async function runJob(job: Job, options: RunOptions): Promise<JobResult> {
+export async function runJob(
+  job: Job,
+  options: RunOptions,
+  onOutput: (chunk: string) => void,
+): Promise<JobResult> {
   const { scratch, rotation, filter } = options;
   const startMs = performance.now();
   const directory = await Deno.makeTempDir({ dir: scratch, prefix: "job-" });
@@ -83,6 +88,7 @@ export async function runJob(job: Job, options: RunOptions): Promise<JobResult> 
     stdio: ["ignore", descriptor, descriptor],
   });
   running.add(child);
+  const stopFollowing = followFile(log, onOutput);
   let failure: string | undefined;
   const minutesMax = JOB_MINUTES_MAX[job.isBackground ? "background" : "ordinary"];
   const timer = setTimeout(() => {
@@ -94,6 +100,7 @@ export async function runJob(job: Job, options: RunOptions): Promise<JobResult> 
   clearTimeout(timer);
   running.delete(child);
   closeSync(descriptor);
+  stopFollowing();
   const tests = parseReport(await textOf(report)).filter(({ name }) => name !== MARK);
   if (code !== 0) failure ??= `exited with ${signal ?? `code ${code}`}`;
   else if (tests.length === 0 && filter === undefined) failure = "has no tests";
@@ -102,6 +109,24 @@ export async function runJob(job: Job, options: RunOptions): Promise<JobResult> 
     ? secondsByFile(await textOf(marks))
     : new Map([[job.name, cpuSeconds]]);
   return { job, tests, failure, output: await textOf(log), seconds, cpuSeconds, cpuSecondsByFile };
+}
+
+/** Passes on the text that is appended to a file. Returns a function that reads the rest and stops. */
+function followFile(path: string, onText: (text: string) => void): () => void {
+  const file = Deno.openSync(path);
+  const decoder = new TextDecoder();
+  const buffer = new Uint8Array(64 * 1024);
+  const read = (): void => {
+    for (let count = file.readSync(buffer); count !== null; count = file.readSync(buffer)) {
+      onText(decoder.decode(buffer.subarray(0, count), { stream: true }));
+    }
+  };
+  const timer = setInterval(read, FOLLOW_MS);
+  return () => {
+    clearInterval(timer);
+    read();
+    file.close();
+  };
 }
 
 async function textOf(path: string): Promise<string> {

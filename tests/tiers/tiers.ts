@@ -3,6 +3,10 @@
 export const TIERS = ["first", "ci", "full"] as const;
 export type Tier = typeof TIERS[number];
 
+export const OTHER_TIERS: string = "The first tier omits the slower tests. To run them:\n" +
+  "  deno task test core/node   # every test in one directory or file\n" +
+  "  .ci/run                    # everything that a change must pass";
+
 export interface Placement {
   readonly tier: Tier;
   /**
@@ -78,7 +82,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^core\/group\/(branches\/(branch_maker|templates)|fleet\/roll_call)_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, FIRST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
-  [/^tests\/(releases|scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
+  [/^tests\/(guards|releases|scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
 ];
 
 /** These files run a second time, with two serving processes per node. A rotating run selects two of them. */

@@ -9,6 +9,12 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "core/group/concurrent": ["core/sql/journal", "net/server/sessions/concurrent_test.ts"],
   "core/group/fleet": ["core/node/fleet"],
   "core/archive": [],
+  "core/sql/writer": [],
+  "core/executor/spool": [],
+  "net/cli/backup": [],
+  "net/client/calls": [],
+  "net/server/relay": [],
+  "net/protocols/mysql/session": [],
 };
 
 /** Returns the test files and directories that must catch a bug in this source file. */

@@ -5,10 +5,12 @@
 import { type AnyNode, type Expression, parse } from "acorn";
 import { stripTypeScriptTypes } from "node:module";
 import { editedSource, type SourceEdit } from "../support/source_edit.ts";
+import type { LineRange } from "./changed_lines.ts";
 
 export interface Edit {
   readonly file: string;
   readonly line: number;
+  readonly lastLine: number;
   readonly description: string;
   /** The range that `wrap` surrounds. */
   readonly start: number;
@@ -17,7 +19,7 @@ export interface Edit {
   readonly wrap: (id: number) => readonly [string, string];
 }
 
-type Found = Omit<Edit, "file" | "line">;
+type Found = Omit<Edit, "file" | "line" | "lastLine">;
 
 const EXITS = /^(Throw|Return|Continue|Break)Statement$/;
 const CHECK = /^(await )?[\w.#?]*\b(require|check|confirm|verify|ensure|reject|refuse|throwIf|sync)\w*\(/;
@@ -54,6 +56,11 @@ export function guardEdits(file: string, source: string, withStatements: boolean
     return operands(value, value.operator).map(force(value.operator === "&&"));
   };
   return [...nodesOf(parseSource(source), withStatements)].flatMap(editsOf).map(located(file, source));
+}
+
+/** Whether one of the edit's lines is in one of the ranges. */
+export function isWithin({ line, lastLine }: Edit, ranges: readonly LineRange[]): boolean {
+  return ranges.some(({ first, last }) => first <= lastLine && line <= last);
 }
 
 /** Converts a replaced passage to an edit. The passage must be inside the body of a function. */
@@ -132,5 +139,6 @@ function rangeOf({ start, end }: AnyNode): { start: number; end: number } {
 }
 
 function located(file: string, source: string): (found: Found) => Edit {
-  return (found) => ({ ...found, file, line: source.slice(0, found.start).split("\n").length });
+  const lineAt = (offset: number): number => source.slice(0, offset).split("\n").length;
+  return (found) => ({ ...found, file, line: lineAt(found.start), lastLine: lineAt(found.end) });
 }

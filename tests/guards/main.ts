@@ -4,14 +4,17 @@ import { existsSync } from "node:fs";
 import type { SourceEdit } from "../support/source_edit.ts";
 import { repositoryFiles } from "../tidy/repository_files.ts";
 import { NEARBY_TESTS, nearbyTests } from "./areas.ts";
-import { type Edit, guardEdits, plantedEdit, withSwitches } from "./edits.ts";
+import { changedLines, type LineRange } from "./changed_lines.ts";
+import { type Edit, guardEdits, isWithin, plantedEdit, withSwitches } from "./edits.ts";
 import { TrialProcess } from "./trial_process.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 /** An edited test hangs if it takes this many times longer than it did unedited, after a fixed allowance. */
 const HANG = { factor: 5, allowanceMs: 8_000 };
+const SOURCE = /(?<!_test|_soak)\.ts$/;
 
 interface Options {
+  readonly since?: string;
   readonly statements?: true;
   readonly planted?: string;
   readonly tests?: string[];
@@ -28,7 +31,8 @@ interface MeasuredTest {
 
 const command = new Command("deno task guards")
   .description("Removes each guard in the given files and directories, and runs the nearby tests.")
-  .argument("[paths...]", "default: every directory in areas.ts")
+  .argument("[paths...]", "default: every directory in areas.ts, or core and net with --since")
+  .option("--since <commit>", "only the guards on lines that changed since this commit")
   .option("--statements", "also remove every other call and assignment")
   .option("--planted <file>", "try the edits in this JSON list of {file, find, replace} instead")
   .option("--tests <paths...>", "run these tests instead of the nearby ones")
@@ -49,9 +53,27 @@ function findEdits(): Edit[] {
     const planted: SourceEdit[] = JSON.parse(Deno.readTextFileSync(options.planted));
     return planted.map((edit) => plantedEdit(files.get(edit.file) ?? "", edit));
   }
-  const paths = command.args.length > 0 ? command.args : Object.keys(NEARBY_TESTS);
-  return filesIn(paths, /(?<!_test|_soak)\.ts$/)
-    .flatMap((file) => guardEdits(file, files.get(file) ?? "", options.statements === true));
+  const { since, statements = false } = options;
+  const empty = command.args.find((path) => filesIn([path], SOURCE).length === 0);
+  if (empty !== undefined) {
+    command.error(`Found no source in ${empty}; give a path from the repository's root`);
+  }
+  const defaults = since === undefined ? Object.keys(NEARBY_TESTS) : ["core", "net"];
+  const sources = filesIn(command.args.length > 0 ? command.args : defaults, SOURCE);
+  const editsOf = (file: string): Edit[] => guardEdits(file, files.get(file) ?? "", statements);
+  if (since === undefined) return sources.flatMap(editsOf);
+  return [...changedSince(since)].filter(([file]) => sources.includes(file))
+    .flatMap(([file, ranges]) => editsOf(file).filter((edit) => isWithin(edit, ranges)));
+}
+
+function changedSince(commit: string): Map<string, LineRange[]> {
+  try {
+    return changedLines(commit);
+  } catch (error) {
+    return command.error(
+      `Cannot compare with ${commit}: ${(error as Error).message}; pass a commit to --since`,
+    );
+  }
 }
 
 /** Names each edit without its line number, so that the name survives changes elsewhere in the file. */

@@ -4,6 +4,7 @@
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { skipsTests } from "../tests/support/installed_program.ts";
 import { STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
 import { isLitestreamMissing } from "../tests/support/litestream.ts";
 import { isMinioMissing } from "../tests/support/minio.ts";
@@ -116,7 +117,7 @@ smokeTest("cluster_bench: the dqlite baseline runs if it is installed", async ()
   const { lines } = await runBench({ ...SMOKE, only: /^dqlite\// });
   deepStrictEqual(lines.map(({ connections }) => connections), [...SMOKE.connections, ...SMOKE.connections]);
   for (const line of lines) ok(line.operations > 0, JSON.stringify(line));
-}, !await isOnPath("dqlite-demo"));
+}, !await isOnPath("dqlite-demo") && skipsTests("dqlite-demo is not installed"));
 
 // The restore scenario needs Litestream, and has its own test below.
 for (const { name } of SCENARIOS.filter(({ name }) => name !== "restore")) {

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { basename } from "node:path";
+import { skipsTests } from "../support/installed_program.ts";
 import project from "../../deno.json" with { type: "json" };
 import { TSC } from "../../net/cli/packaging/build_package.ts";
 import { programVersion } from "../../core/host/program_version.ts";
@@ -68,13 +69,12 @@ async function run(command: string, args: readonly string[], cwd = "."): Promise
   return printed ?? "";
 }
 
-/** Returns the first program that is installed. If there is none, prints a skip notice and returns undefined. */
+/** Returns the first program that is installed. Returns undefined if the tests that need one are skipped. */
 async function find(...programs: readonly string[]): Promise<string | undefined> {
   for (const program of programs) {
     if (await run(program, ["--version"]).then(() => true, () => false)) return program;
   }
-  console.error(`SKIPPED: ${programs.join(" or ")} is not installed`);
-  return undefined;
+  return skipsTests(`${programs.join(" or ")} is not installed`) ? undefined : programs[0];
 }
 
 const npm = await find("npm");

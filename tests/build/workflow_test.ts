@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { isMissing } from "../support/installed_program.ts";
 
 const ignore = await isMissing("actionlint", {
-  installer: "micromamba",
   command: "micromamba install -c conda-forge actionlint",
   version: /\d+\.\d+/,
 });

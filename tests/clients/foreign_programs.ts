@@ -2,6 +2,7 @@
  * Runs external programs for the client tests, and prints a notice when a test is skipped because a program
  * is missing.
  */
+import { skipsTests } from "../support/installed_program.ts";
 import { sharedDirectory } from "../support/shared_directory.ts";
 
 /** Java programs exit too soon to benefit from the optimizing compiler. */
@@ -19,14 +20,13 @@ export async function run(program: string, ...args: readonly string[]): Promise<
 /** Version arguments for programs that do not support `--version`. */
 const VERSION_ARGUMENTS: Readonly<Record<string, string>> = { go: "version", haproxy: "-v" };
 
-/** Returns whether the program is installed, and prints a skip notice if not. */
+/** Returns whether to run the tests that need the program. See `skipsTests`. */
 export async function hasProgram(program: string, debianPackage: string): Promise<boolean> {
   try {
     await run(program, VERSION_ARGUMENTS[program] ?? "--version");
     return true;
   } catch {
-    console.error(`SKIPPED: ${program} is not installed; run "apt-get install ${debianPackage}"`);
-    return false;
+    return !skipsTests(`${program} is not installed; run "apt-get install ${debianPackage}"`);
   }
 }
 
@@ -47,7 +47,7 @@ async function createEnvironment(
 
 /**
  * Installs packages into a virtual environment and returns its interpreter. On failure, prints the reason and
- * returns undefined.
+ * returns undefined, or throws in CI.
  */
 export function installPython(...packages: readonly string[]): Promise<string | undefined> {
   return installWith("python3", ...packages);
@@ -59,7 +59,7 @@ export async function installWith(base: string, ...packages: readonly string[]):
   try {
     return `${await sharedDirectory(name, (empty) => createEnvironment(base, empty, packages))}/bin/python`;
   } catch (error) {
-    console.error(`SKIPPED: ${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`);
+    if (!skipsTests(`${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`)) throw error;
     return undefined;
   }
 }

@@ -26,7 +26,7 @@ function untilClosed(clients: readonly PacketClient[]): Promise<void> {
 
 Deno.test({
   name: "clients leave an isolated node",
-  ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
+  ignore: !await hasProgram("haproxy", "haproxy"),
   async fn(test) {
     await using cluster = await ProcessCluster.serving("mysql");
     const [node, ...others] = [cluster.nodes[0]!, cluster.nodes[1]!, cluster.nodes[2]!];

@@ -1,4 +1,5 @@
 /** Downloads the JDBC drivers and compiles the Java programs of this directory, once per test run. */
+import { skipsTests } from "../support/installed_program.ts";
 import { sharedDirectory } from "../support/shared_directory.ts";
 import { run } from "./foreign_programs.ts";
 
@@ -25,14 +26,14 @@ function compilePrograms(directory: string): Promise<string> {
 
 /**
  * Returns a class path with the programs and both drivers. The URL's scheme selects the driver. If the drivers
- * cannot be downloaded, prints the reason and returns undefined.
+ * cannot be downloaded, prints the reason and returns undefined, or throws in CI.
  */
 export async function installJdbc(): Promise<string | undefined> {
   let drivers: string;
   try {
     drivers = await sharedDirectory("jdbc-drivers", downloadDrivers);
   } catch (error) {
-    console.error(`SKIPPED: JDBC needs a JDK, mvn and Maven Central: ${String(error).slice(0, 300)}`);
+    if (!skipsTests(`JDBC needs a JDK, mvn and Maven Central: ${String(error).slice(0, 300)}`)) throw error;
     return undefined;
   }
   return `${await sharedDirectory("jdbc-programs", compilePrograms)}:${drivers}/*`;

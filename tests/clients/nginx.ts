@@ -4,7 +4,6 @@ import { eventually } from "../cluster/process_cluster.ts";
 import { isMissing } from "../support/installed_program.ts";
 
 export const LACKS_NGINX: boolean = await isMissing("nginx", {
-  installer: "apt-get",
   command: "apt-get install nginx",
 });
 

@@ -18,7 +18,6 @@ const read = (path: string): string => Deno.readTextFileSync(new URL(path, impor
 Deno.test({
   name: "the Python guide's drivers keep values exact, migrate, and continue after a leader kill",
   ignore: await isMissing("python3.13", {
-    installer: "micromamba",
     command: "micromamba create -p DIR -c conda-forge python=3.13",
     version: /Python 3\.13/,
   }),

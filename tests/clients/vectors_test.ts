@@ -229,7 +229,7 @@ Deno.test("clients search vectors on three nodes with tokens", async (test) => {
 
   await test.step({
     name: "@libsql/client through a failover",
-    ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
+    ignore: !await hasProgram("haproxy", "haproxy"),
     fn: async () => {
       await using proxy = await startProxy(cluster);
       const url = `://127.0.0.1:${proxy.httpPort}${path}`;

@@ -6,7 +6,7 @@ import { eventually, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const MIB = 1024 * 1024;
-const ignore = await isMissing("promtool", { installer: "apt-get", command: "apt-get install prometheus" });
+const ignore = await isMissing("promtool", { command: "apt-get install prometheus" });
 
 async function promtool(args: string[], input: string): Promise<void> {
   const child = new Deno.Command("promtool", { args, stdin: "piped", stdout: "piped", stderr: "piped" })

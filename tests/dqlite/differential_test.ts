@@ -3,6 +3,7 @@
  * counters and errors. Set `DQLITE_SEEDS` to run more seeds.
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { skipsTests } from "../support/installed_program.ts";
 import { isOnPath, ServerProcesses } from "../../bench/baselines/server_processes.ts";
 import { DQLITE } from "../../bench/baselines/wire_systems.ts";
 import { eventually } from "../cluster/process_cluster.ts";
@@ -13,8 +14,8 @@ import { WireNode } from "./wire_node.ts";
 
 const SEEDS = Number(Deno.env.get("DQLITE_SEEDS") ?? 6);
 
-const hasDqlite = await isOnPath("dqlite-demo");
-if (!hasDqlite) console.error('SKIPPED: dqlite-demo is not installed; run "apt-get install go-dqlite"');
+const hasDqlite = await isOnPath("dqlite-demo") ||
+  !skipsTests('dqlite-demo is not installed; run "apt-get install go-dqlite"');
 
 async function open(port: number, name: string): Promise<WireClient & Disposable> {
   const client = await WireClient.connect(port);

@@ -3,6 +3,7 @@
  * skipped with a notice if the programs are not installed.
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { skipsTests } from "../support/installed_program.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { connect } from "../../net/client/mod.ts";
 import { TestAuthority } from "../support/certificates.ts";
@@ -34,8 +35,7 @@ async function isInstalled(program: string): Promise<boolean> {
     await run(program, ["--help"]);
     return true;
   } catch {
-    console.error(`SKIPPED: ${program} is not installed; run "apt-get install go-dqlite"`);
-    return false;
+    return !skipsTests(`${program} is not installed; run "apt-get install go-dqlite"`);
   }
 }
 

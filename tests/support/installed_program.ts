@@ -1,8 +1,7 @@
-/** Detects external programs that tests need. `.ci/run` installs them where possible. */
+/** Detects external programs that tests need. `.ci/run` installs them. */
 
 /** How `.ci/run` installs a program. */
 export interface Installation {
-  readonly installer: "micromamba" | "go" | "apt-get";
   /** The command for a manual installation. */
   readonly command: string;
   /** If set, the program counts as installed only if its `--version` output matches. */
@@ -10,20 +9,19 @@ export interface Installation {
 }
 
 /**
- * Returns whether to skip the tests that need the program. Prints a notice if the program is missing. If this
- * is a CI run and the program's installer is available, the tests are never skipped. A missing program then
- * makes them fail.
+ * Reports that a program is missing or could not be installed, and returns whether to skip its tests. CI never skips
+ * them, so that they fail.
  */
-export async function isMissing(
-  program: string,
-  { installer, command, version }: Installation,
-): Promise<boolean> {
+export function skipsTests(reason: string): boolean {
+  const isSkipped = Deno.env.get("CI") !== "true";
+  console.error(`${isSkipped ? "SKIPPED" : "MISSING"}: ${reason}`);
+  return isSkipped;
+}
+
+/** Returns whether to skip the tests that need the program. See `skipsTests`. */
+export async function isMissing(program: string, { command, version }: Installation): Promise<boolean> {
   if (await canStart(program, version)) return false;
-  const isFault = Deno.env.get("CI") === "true" && await canStart(installer);
-  console.error(
-    `${isFault ? "MISSING" : "SKIPPED"}: ${program} is not installed; install it with "${command}"`,
-  );
-  return !isFault;
+  return skipsTests(`${program} is not installed; install it with "${command}"`);
 }
 
 async function canStart(program: string, version?: RegExp): Promise<boolean> {

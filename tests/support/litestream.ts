@@ -3,7 +3,6 @@ import { isMissing } from "./installed_program.ts";
 
 /** Pass this as a test's `ignore` option. */
 export const isLitestreamMissing: boolean = await isMissing("litestream", {
-  installer: "go",
   command: "go install github.com/benbjohnson/litestream/cmd/litestream@v0.5.18",
 });
 

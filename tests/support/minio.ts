@@ -5,7 +5,6 @@ import { isMissing } from "./installed_program.ts";
 
 /** Pass this as a test's `ignore` option. */
 export const isMinioMissing: boolean = await isMissing("minio", {
-  installer: "micromamba",
   command: "micromamba create -p DIR -c conda-forge minio-server",
 });
 

@@ -5,7 +5,6 @@ import { isMissing } from "./installed_program.ts";
 
 /** Pass this as a test's `ignore` option. */
 export const isSeaweedMissing: boolean = await isMissing("weed", {
-  installer: "micromamba",
   command: "micromamba create -p DIR -c conda-forge seaweedfs",
 });
 

@@ -14,7 +14,6 @@ import { dumpDatabase } from "./dump_database.ts";
 const ENCODINGS = ["UTF-8", "UTF-16le", "UTF-16be"] as const;
 const SEEDS = Number(Deno.env.get("DUMP_SEEDS") ?? 6);
 const LACKS_SHELL = await isMissing("sqlite3", {
-  installer: "apt-get",
   command: "apt-get install sqlite3",
   version: /^3/,
 });

@@ -23,14 +23,14 @@ function runScript(name: string, ...variables: string[]): Promise<string> {
 
 Deno.test("Kubernetes accepts the generated manifest, and creates its pods", {
   ignore: !isLinuxX64 ||
-    await isMissing("kube-apiserver", { installer: "micromamba", command, version: /Kubernetes/ }),
+    await isMissing("kube-apiserver", { command, version: /Kubernetes/ }),
 }, async () => {
   match(await runScript("kubernetes.sh", `WALRAFT=${await sharedExecutable()}`), /^ok kubernetes$/m);
 });
 
 Deno.test("the linux-arm64 build keeps its rows across a crash, under emulation", {
   ignore: !isLinuxX64 ||
-    await isMissing("qemu-aarch64-static", { installer: "apt-get", command, version: /qemu/ }),
+    await isMissing("qemu-aarch64-static", { command, version: /qemu/ }),
 }, async () => {
   const directory = await sharedDirectory("arm64", async (empty) => {
     const result = await runDeno([

@@ -28,7 +28,7 @@ const VICTIMS = [
   "follower",
 ];
 const WRITE_PAUSE_MS = 100;
-const lacksDqlite = await isMissing("dqlite", { installer: "apt-get", command: "apt-get install go-dqlite" });
+const lacksDqlite = await isMissing("dqlite", { command: "apt-get install go-dqlite" });
 
 interface Connection {
   /** Inserts the row. An odd number uses a transaction, if the client has them. */

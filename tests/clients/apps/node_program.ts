@@ -4,17 +4,17 @@
  */
 import { fail } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { skipsTests } from "../../support/installed_program.ts";
 
 const ROOT = fileURLToPath(new URL("../../../data/apps/", import.meta.url));
 const NODE_VERSION_MIN = 22;
 
-/** Returns whether the installed Node is recent enough, and prints a skip notice if not. */
+/** Returns whether to run the tests that need a recent Node. See `skipsTests`. */
 export async function hasNode(): Promise<boolean> {
   const { stdout } = await new Deno.Command("node", { args: ["--version"] }).output();
   const [, version = "0"] = /v(\d+)/.exec(new TextDecoder().decode(stdout)) ?? [];
   if (Number(version) >= NODE_VERSION_MIN) return true;
-  console.error(`SKIPPED: needs Node ${NODE_VERSION_MIN} on the PATH, but found ${version}`);
-  return false;
+  return !skipsTests(`needs Node ${NODE_VERSION_MIN} on the PATH, but found ${version}`);
 }
 
 export function appDirectory(name: string): string {

@@ -5,12 +5,10 @@ import { DOCUMENTED } from "./documented.ts";
 import { CONCURRENCY_ROW } from "./schedules.ts";
 
 const isMysqlMissing = await isMissing("mysqld", {
-  installer: "micromamba",
   command: "micromamba create -p DIR -c conda-forge 'mysql-server=8.*'",
   version: / Ver 8\./,
 });
 const isMariadbMissing = await isMissing("mariadbd", {
-  installer: "apt-get",
   command: "apt-get install mariadb-server-core",
   version: /MariaDB/,
 });

@@ -7,8 +7,8 @@ import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
 import { writeColumn, writeEof } from "./packets/result_columns.ts";
 import { NULL_VALUE } from "./packets/result_writer.ts";
-import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
-import type { SqlParameter } from "../../../core/sql/values.ts";
+import { ClientSession, type ClientSessionDeps } from "./session/client_session.ts";
+import type { Invocation, Result } from "./session/sqlite_runner.ts";
 import { hasOnlyAscii } from "./packets/result_text.ts";
 import { requireSameEncoding } from "./sql/setting_effects.ts";
 import { BEGIN, type ClientStatement, toStatement } from "./sql/client_statement.ts";
@@ -78,7 +78,7 @@ export class Commands {
           if (command === Command.query) await this.#query(textOf(reader), reply, signal);
           else await this.#execute(reader, reply, signal);
         } finally {
-          this.#session.releaseSpooled();
+          this.#session.runner.releaseSpooled();
         }
         return !this.#session.isReleased;
       case Command.prepare:
@@ -126,9 +126,9 @@ export class Commands {
     return failureOf(this.#session.transactions.hasCommitted ? afterCommits(error) : error);
   }
 
-  /** See `ClientSession.cancelWrite`. */
+  /** See `SqliteRunner.cancelWrite`. */
   async cancelWrite(): Promise<void> {
-    await this.#session.cancelWrite();
+    await this.#session.runner.cancelWrite();
   }
 
   async close(): Promise<void> {
@@ -156,7 +156,7 @@ export class Commands {
 
   /** Resets the session to its state after login, keeping the user and the database. */
   async #reset(): Promise<void> {
-    const { database } = this.#session;
+    const { database } = this.#session.transactions;
     await this.#session.close();
     this.#session = this.#open();
     this.#kept.clear();
@@ -165,8 +165,8 @@ export class Commands {
   }
 
   async #prepare(text: string, reply: Reply): Promise<void> {
-    const prepared = new PreparedStatement(text, this.#session);
-    const { statement } = await this.#session.knownTables.withTables(() => prepared.plan([]));
+    const prepared = new PreparedStatement(text, this.#session.facts);
+    const { statement } = await this.#session.facts.knownTables.withTables(() => prepared.plan([]));
     const columns = await this.#session.resultColumnsOf(statement);
     const id = this.#prepared.add(prepared, statement.parameterCount);
     await reply.packets((writer, number) =>
@@ -179,29 +179,29 @@ export class Commands {
     const { statement: prepared, values } = this.#prepared.execution(reader);
     const translate = (): ClientStatement => prepared.plan(values).statement;
     const response = andThen(
-      session.knownTables.withTables(() => prepared.plan(values)),
-      (plan) => this.#run(plan, translate, values, "mysql_prepared", signal),
+      session.facts.knownTables.withTables(() => prepared.plan(values)),
+      (plan) => this.#run(plan, translate, { values, format: "mysql_prepared", signal }),
     );
     return andThen(response, (result) => this.#send(result, reply, signal, true, true));
   }
 
   #query(text: string, reply: Reply, signal: CancelSignal): MaybePromise<void> {
     const session = this.#session;
-    const translated = session.knownTables.withTables(() =>
+    const translated = session.facts.knownTables.withTables(() =>
       session.controlStatements.translate(text) ?? session.pointReads.translate(text) ??
         session.literalStatements.translate(text)
     );
     return andThen(translated, (reused) => {
       if (reused === undefined) return this.#queryScript(text, reply, signal);
-      const translate = (): ClientStatement => toStatement(new Script(text, session).next()!);
-      const response = this.#run(reused.plan, translate, reused.values, "mysql", signal);
+      const translate = (): ClientStatement => toStatement(new Script(text, session.facts).next()!);
+      const response = this.#run(reused.plan, translate, { values: reused.values, format: "mysql", signal });
       return andThen(response, (result) => this.#send(result, reply, signal, true));
     });
   }
 
   async #queryScript(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
     const session = this.#session;
-    const script = new Script(text, session);
+    const script = new Script(text, session.facts);
     // mysqldump emits statements that consist only of a comment.
     if (!script.hasNext) return await reply.done(session.transactions.status);
     try {
@@ -223,7 +223,7 @@ export class Commands {
   ): Promise<void> {
     const session = this.#session;
     while (script.hasNext && !session.isReleased) {
-      const translated = (await session.knownTables.withTables(() => script.next()))!;
+      const translated = (await session.facts.knownTables.withTables(() => script.next()))!;
       const isLast = !script.hasNext;
       if (!isLast && !this.#allowsMultiStatements) {
         throw syntaxFailure(
@@ -237,8 +237,9 @@ export class Commands {
         ? BEGIN
         : { ...statement, kind: "write" } as const;
       session.transactions.endsInRequest = isLast ? undefined : () => endsInRequest(first, script.rest());
-      const plan = runPlanOf(statement, session);
-      const result = await this.#run(plan, () => toStatement(script.again()), [], "mysql", signal);
+      const plan = runPlanOf(statement, session.facts);
+      const call: Invocation = { values: [], format: "mysql", signal };
+      const result = await this.#run(plan, () => toStatement(script.again()), call);
       // USE and LOCK TABLES switch to another session.
       const endsScope = isLast || session.isReleased || scope !== session.transactions.session.script;
       if (mayShareTables && endsScope) await scope.end();
@@ -248,19 +249,14 @@ export class Commands {
     }
   }
 
-  #run(
-    plan: RunPlan,
-    translate: () => ClientStatement,
-    values: readonly SqlParameter[],
-    format: string,
-    signal: CancelSignal,
-  ): MaybePromise<Result> {
+  #run(plan: RunPlan, translate: () => ClientStatement, call: Invocation): MaybePromise<Result> {
     const { statement } = plan;
-    return andThen(this.#session.run(plan, translate, values, format, signal), (result) => {
+    return andThen(this.#session.run(plan, translate, call), (result) => {
       // A write has already taken effect, so it must not fail here.
       const isQuery = statement.kind === "read" || statement.command === "EXECUTE";
       if ("bytes" in result && isQuery && result.spooled === undefined) {
-        requireSameEncoding(this.#session, () => hasOnlyAscii(result.bytes, format === "mysql_prepared"));
+        const isPrepared = call.format === "mysql_prepared";
+        requireSameEncoding(this.#session.facts, () => hasOnlyAscii(result.bytes, isPrepared));
       }
       return result;
     });
@@ -277,7 +273,8 @@ export class Commands {
     if (!("bytes" in result)) return reply.done(status, result);
     if (result.spooled !== undefined) {
       const { node, memory: { responses } } = this.#deps;
-      const requireEncoding = (isAscii: () => boolean): void => requireSameEncoding(this.#session, isAscii);
+      const requireEncoding = (isAscii: () => boolean): void =>
+        requireSameEncoding(this.#session.facts, isAscii);
       const onPart = (): void => this.#session.transactions.noteSpooledPart(result.database);
       const deps = { node, responses, signal, reply, status, isPrepared, requireEncoding, onPart };
       return sendSpooledRows(result, result.spooled, deps);

@@ -110,9 +110,9 @@ export class CompatibilitySettings {
       : remote[name] as Compatibility[Name] ?? undefined;
   }
 
-  /** Returns a number that increases whenever a setting changes, or NaN for another cluster's database. */
-  versionOf(database: string): number {
-    return this.remote?.get(database) === undefined ? this.#version : NaN;
+  /** Returns a number that increases whenever a setting changes, or undefined for another cluster's database. */
+  versionOf(database: string): number | undefined {
+    return this.remote?.get(database) === undefined ? this.#version : undefined;
   }
 
   #own<Name extends keyof Compatibility>(

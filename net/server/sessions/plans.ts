@@ -40,15 +40,15 @@ export function plannedByText<Plan extends object>(decide: (sql: string) => Plan
 }
 
 export interface Versioned {
-  /** Increases whenever a decision could change. It is NaN or undefined while changes cannot be tracked. */
-  readonly version?: number;
+  /** Increases whenever a decision could change. It is undefined while changes cannot be tracked. */
+  readonly version?: number | undefined;
 }
 
 /** One statement's plan on one connection. */
 export class VersionedPlan<Plan extends object> {
   readonly #source: Versioned;
   #kept: Plan | undefined;
-  #version = NaN;
+  #version: number | undefined;
 
   constructor(source: Versioned) {
     this.#source = source;
@@ -56,9 +56,10 @@ export class VersionedPlan<Plan extends object> {
 
   /** @param isStillValid if the version has changed, a test that is cheaper than `decide` */
   get(decide: () => Plan, isStillValid?: (plan: Plan) => boolean): Plan {
-    const { version = NaN } = this.#source;
+    const { version } = this.#source;
+    const isCurrent = version !== undefined && version === this.#version;
     let plan = this.#kept;
-    if (plan === undefined || (version !== this.#version && isStillValid?.(plan) !== true)) plan = decide();
+    if (plan === undefined || (!isCurrent && isStillValid?.(plan) !== true)) plan = decide();
     else if (isChecking) this.#check(plan, version, decide);
     this.#version = version;
     return this.#kept = plan;
@@ -73,13 +74,13 @@ export class VersionedPlan<Plan extends object> {
     this.#kept = undefined;
   }
 
-  #check(plan: Plan, version: number, decide: () => Plan): void {
+  #check(plan: Plan, version: number | undefined, decide: () => Plan): void {
     let decided: string;
     try {
       decided = describe(decide());
     } catch (error) {
       // Something that the plan depends on may have expired during the check.
-      if (this.#source.version !== version) return;
+      if (version === undefined || this.#source.version !== version) return;
       decided = String(error);
     }
     requireSame(describe(plan), decided);

@@ -4,7 +4,7 @@ import { checkPlans, PLANNED_LENGTH_MAX, plannedByText, VersionedPlan } from "./
 import { plannedStatementsOf } from "./statement_plan.ts";
 
 Deno.test("a plan is reused while its version holds, or while it is still valid", () => {
-  const source = { version: 1 };
+  const source: { version: number | undefined } = { version: 1 };
   const plan = new VersionedPlan(source);
   const decide = () => ({});
   const first = plan.get(decide);
@@ -14,7 +14,7 @@ Deno.test("a plan is reused while its version holds, or while it is still valid"
   source.version = 3;
   const second = plan.get(decide, () => false);
   notStrictEqual(second, first);
-  source.version = NaN;
+  source.version = undefined;
   notStrictEqual(plan.get(decide), plan.get(decide));
 });
 

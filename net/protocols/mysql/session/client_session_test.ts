@@ -40,10 +40,14 @@ Deno.test("a transaction's short query returns synchronously, and still checks t
       snapshotIsolation,
     });
     const prepare = async (sql: string, ...values: number[]) => {
-      const prepared = new PreparedStatement(sql, session);
-      const plan = await cluster.finish(session.knownTables.withTables(() => prepared.plan(values)));
+      const prepared = new PreparedStatement(sql, session.facts);
+      const plan = await cluster.finish(session.facts.knownTables.withTables(() => prepared.plan(values)));
       return () =>
-        session.run(plan, () => plan.statement, values, "mysql_prepared", new AbortController().signal);
+        session.run(plan, () => plan.statement, {
+          values,
+          format: "mysql_prepared",
+          signal: new AbortController().signal,
+        });
     };
     const [begin, query] = [await prepare("BEGIN"), await prepare("SELECT v FROM t WHERE id = ?", 1)];
     await cluster.finish(begin());

@@ -130,7 +130,7 @@ function snapshotHandlers(
     snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs, from) => {
       featureGate.requireFence(from);
       const begin = (index: LogIndex) =>
-        snapshots.begin(member, index, versions.lacksGatedEntries(member, from.version));
+        snapshots.begin(member, index, versions.lacks(member, "gated_entries", from.version));
       if (hasForgotten) requireMember(driver, member);
       if (hasForgotten && driver.leader === 0) {
         // Without a leader, any node may send the snapshot, because an election may need the caller's vote.

@@ -1,3 +1,4 @@
+import type { PeerFeature } from "../base/peer_features.ts";
 import { trustedStatement, trustedWrite } from "./default_caller.ts";
 import { callText } from "../sql_text/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
@@ -647,8 +648,9 @@ export class Node implements NodeService {
     return this.member.isReady;
   }
 
-  isUpgraded(version?: number): boolean {
-    return this.#group.versions.haveSqlAdditions(this.#group.driver.leader !== 0, version);
+  supports(feature: PeerFeature): boolean {
+    // A node that has never connected is not the leader, and reports its version before it receives a statement.
+    return this.#group.versions.supports(feature, { ignoresUnknown: this.#group.driver.leader !== 0 });
   }
 
   metrics(): Promise<Metric[]> {

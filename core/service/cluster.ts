@@ -1,3 +1,4 @@
+import type { PeerFeature } from "../base/peer_features.ts";
 import type { DiskUsage } from "../base/resources/disk_usage.ts";
 import type { RefusedStatement } from "../executor/scheduling/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
@@ -8,11 +9,8 @@ export interface Cluster {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   isReady(): boolean;
-  /**
-   * Whether all nodes support a peer protocol version, and so have its SQL functions and collations.
-   * @param version defaults to 7, the version of release 0.4
-   */
-  isUpgraded(version?: number): boolean;
+  /** Whether every node that could run a statement supports the feature. */
+  supports(feature: PeerFeature): boolean;
   /** Returns the client addresses (`HOST:PORT`) of the current members, from local state. */
   httpAddresses(): readonly string[];
   /** Returns this node's weight and failure domain, from local state. */

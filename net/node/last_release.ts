@@ -9,8 +9,11 @@ import type { NodeService } from "../../core/service/node_service.ts";
 import type { CompatibilityChange } from "../common/compatibility_table.ts";
 import { TABLE_MARKER } from "../protocols/mysql/sql/table_facts.ts";
 
-/** Each release, with the first peer protocol version that it lacks. */
-const LACKED_VERSIONS = [["0.2", 5], ["0.3", 7], ["0.4", 8]] as const;
+/** Each release, with a peer feature that the next release added. */
+const LACKED_FEATURES = [["0.2", "system_tables"], ["0.3", "typed_expressions"], [
+  "0.4",
+  "extended_functions",
+]] as const;
 /** The fixed size of the `executors` file up to release 0.3. Later releases size it as needed, but never shrink it. */
 const FIXED_EXECUTORS_BYTES = 512;
 /** The first MySQL statement waits for the search, so it covers only this many databases. */
@@ -40,7 +43,7 @@ export function hasRun04(disk: Disk): boolean {
  */
 export async function lastRelease(node: NodeService, isFrom04: boolean): Promise<CompatibilityChange> {
   // In a rolling upgrade, the other nodes still run that release.
-  const [running] = LACKED_VERSIONS.find(([, version]) => !node.isUpgraded(version)) ?? [];
+  const [running] = LACKED_FEATURES.find(([, feature]) => !node.supports(feature)) ?? [];
   if (running !== undefined) return { release: running };
   const trace = isFrom04 ? "0.4" : await newestTrace(node);
   if (trace === "0.4") return { release: trace };

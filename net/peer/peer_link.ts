@@ -1,9 +1,9 @@
 import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import { hasFeature } from "../../core/base/peer_features.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
 import { encodeMessage, isBulk, isKnownTo, messageBytes } from "./wire/message_codec.ts";
-import { URGENT_SINCE } from "./wire/version.ts";
 import { WireError } from "./wire/wire_error.ts";
 import { CallClient } from "./call_client.ts";
 import type { TransportContext } from "./context.ts";
@@ -49,7 +49,7 @@ export class PeerLink {
     this.#raft = this.#channel("raft", this.#raftQueue, {
       onFrame: rejectFrame,
       onUp: (version) => {
-        if (version >= URGENT_SINCE) this.#dialUrgent();
+        if (hasFeature(version, "urgent_channel")) this.#dialUrgent();
         context.member?.onConnected(address.id, version);
       },
       onDown: () => {

@@ -368,7 +368,7 @@ export class FakeNodeService implements NodeService {
     return CLUSTER.members.map(({ httpAddress }) => httpAddress);
   }
 
-  isUpgraded(): boolean {
+  supports(): boolean {
     return true;
   }
 

@@ -64,7 +64,7 @@ export class WriterFixture {
     quarantine: { admit: () => false, exonerate: () => {} },
     nextBatchNumber: () => ++this.#batchNumber,
     commits: this.commits,
-    versions: { keyTable: undefined, mayOmitResponse: true, partsRejection: () => undefined },
+    versions: { keyTable: undefined, supports: () => true, rejection: () => undefined },
     events: { event: () => {} },
     largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
     systemTables: {

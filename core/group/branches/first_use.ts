@@ -21,7 +21,7 @@ import { type BranchMaker, failureOf } from "./branch_maker.ts";
 
 interface FirstUseDeps extends Pick<GroupOptions, "clock" | "events" | "log" | "pool" | "store"> {
   readonly driver: Pick<Driver, "role" | "term">;
-  readonly versions: Pick<MemberVersions, "firstUseRejection">;
+  readonly versions: Pick<MemberVersions, "rejection">;
   readonly writes: Pick<WritePath, "catalog" | "changeSettings" | "templateCopy">;
   readonly systemTables: Pick<SystemTableList, "areInUse" | "outsideCarryOver">;
   readonly branches: Pick<BranchMaker, "make">;
@@ -146,7 +146,9 @@ export class FirstUse {
     if (store.findAtTip(from) === undefined) {
       throw failure(request, "database_not_found", "the template does not exist; deploy a module to it");
     }
-    const rejection = versions.firstUseRejection();
+    const rejection = versions.rejection("recorded_drops", "automatically created databases", {
+      ignoresUnknown: true,
+    });
     if (rejection !== undefined) throw failure(request, "statement_refused", rejection);
   }
 

@@ -1,10 +1,11 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import { lacksFeature } from "../../base/peer_features.ts";
 import type { Caller } from "../../base/ports.ts";
 import { isNewKind } from "../../pages/entry_body.ts";
 import { EntryType, type Message } from "../../raft/message.ts";
 import type { GroupOptions } from "../group_options.ts";
-import { KNOWS_FLEETS, type MemberVersions, READS_GATED_ENTRIES } from "./member_versions.ts";
+import type { MemberVersions } from "./member_versions.ts";
 
 interface FeatureGateDeps
   extends Pick<GroupOptions, "log" | "store" | "clock" | "events" | "onGatedEntries" | "onFleet"> {
@@ -41,7 +42,7 @@ export class FeatureGate {
   }
 
   get areReadByAll(): boolean {
-    return this.#deps.versions.featureGateRejection(this.areInLog) === undefined;
+    return this.#deps.versions.supports("gated_entries", { ignoresUnknown: this.areInLog });
   }
 
   /**
@@ -50,23 +51,25 @@ export class FeatureGate {
    * @throws NodeError naming a node that might be too old to read the entry
    */
   requireSupportOnAllNodes(attempt: string): void {
-    const rejection = this.#deps.versions.featureGateRejection(this.areInLog);
+    const rejection = this.#deps.versions.rejection("gated_entries", "rollbacks and branches", {
+      ignoresUnknown: this.areInLog,
+    });
     if (rejection !== undefined) throw new NodeError("statement_refused", `${attempt}: ${rejection}`);
   }
 
   /** Whether the log has an entry that the node is too old to read. */
   blocks(id: NodeId): boolean {
-    return (this.areInLog && this.#deps.versions.lacksGatedEntries(id)) || this.#lacksFence(id);
+    return (this.areInLog && this.#deps.versions.lacks(id, "gated_entries")) || this.#lacksFence(id);
   }
 
   /** An older node would serve the databases that have moved, so it receives no data from a cluster in a fleet. */
   #lacksFence(id: NodeId): boolean {
-    return this.#deps.store.placements.membership() !== undefined && this.#deps.versions.lacksFleets(id);
+    return this.#deps.store.placements.membership() !== undefined && this.#deps.versions.lacks(id, "fleets");
   }
 
   /** @throws NodeError if the cluster belongs to a fleet, and the caller is too old for that */
-  requireFence({ version = KNOWS_FLEETS }: Caller): void {
-    if (version >= KNOWS_FLEETS || this.#deps.store.placements.membership() === undefined) return;
+  requireFence({ version }: Caller): void {
+    if (!lacksFeature(version, "fleets") || this.#deps.store.placements.membership() === undefined) return;
     throw new NodeError(
       "membership_change_refused",
       "Cannot send data to a node with an older version of walraft: the cluster belongs to a fleet. Upgrade that node",
@@ -74,8 +77,8 @@ export class FeatureGate {
   }
 
   /** @throws NodeError if the joining node is too old to read the log */
-  requireAdmission({ version = READS_GATED_ENTRIES }: Caller): void {
-    if (version >= READS_GATED_ENTRIES || !this.areInLog) return;
+  requireAdmission({ version }: Caller): void {
+    if (!lacksFeature(version, "gated_entries") || !this.areInLog) return;
     throw new NodeError(
       "membership_change_refused",
       "Cannot add a node with an older version of walraft: the Raft log contains a rollback or a branch that this " +
@@ -95,7 +98,7 @@ export class FeatureGate {
       this.heldBack.add(message.to);
       return true;
     }
-    if (message.kind !== "append" || !versions.lacksGatedEntries(message.to)) return false;
+    if (message.kind !== "append" || !versions.lacks(message.to, "gated_entries")) return false;
     const entry = message.entries.find(({ type, data }) => type === EntryType.data && isNewKind(data));
     if (entry === undefined) return false;
     if (!this.heldBack.has(message.to)) {

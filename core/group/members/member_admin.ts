@@ -43,7 +43,7 @@ interface MemberAdminDeps extends
   readonly peers: Pick<PeerHealth, "isUnfit">;
   readonly known: Pick<KnownMembers, "current" | "forked">;
   readonly writes: Pick<WritePath, "barrier" | "gate" | "isHeld" | "hasLongWrite">;
-  readonly versions: Pick<MemberVersions, "readCertificates">;
+  readonly versions: Pick<MemberVersions, "supports">;
   readonly featureGate: Pick<FeatureGate, "heldBack" | "blocks">;
 }
 
@@ -168,7 +168,7 @@ export class MemberAdmin {
    */
   #readable(member: NewMember): NewMember {
     const { certificateName: _certificate, nameAddress: _name, ...readable } = member;
-    return this.#deps.versions.readCertificates ? member : readable;
+    return this.#deps.versions.supports("certificate_names", { ignoresUnknown: true }) ? member : readable;
   }
 
   async #handOffLeadership(id: NodeId, deadlineMs: Milliseconds): Promise<void> {

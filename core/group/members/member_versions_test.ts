@@ -45,7 +45,7 @@ Deno.test("the idempotency key table is hidden only while every node supports th
 
 Deno.test("a node uses new SQL functions only while no older node is connected", async () => {
   const cluster = await NodeCluster.start(3);
-  const upgraded = () => [1, 2].map((id) => cluster.node(id).isUpgraded());
+  const upgraded = () => [1, 2].map((id) => cluster.node(id).supports("typed_expressions"));
   const restart = async (version: number | undefined) => {
     if (version === undefined) cluster.network.versions.delete(3);
     else cluster.network.versions.set(3, version);
@@ -60,7 +60,7 @@ Deno.test("a node uses new SQL functions only while no older node is connected",
   // A node that stays down could be older, but it cannot run statements while another node leads.
   for (const id of [1, 2, 3]) cluster.crash(id);
   await cluster.boot(1);
-  ok(!cluster.node(1).isUpgraded());
+  ok(!cluster.node(1).supports("typed_expressions"));
   await cluster.boot(2);
   await cluster.until(() => [1, 2].every((id) => cluster.node(id).isReady()));
   deepStrictEqual(upgraded(), [true, true]);
@@ -96,14 +96,26 @@ Deno.test("node and certificate names enter the membership only once every node 
   await cluster.close();
 });
 
-Deno.test("version7Rejection() names the node that is older or has not connected", () => {
+Deno.test("rejection() names the node that is older or has not connected", () => {
   const versions = new MemberVersions();
   versions.setOthers([2, 3]);
   versions.recordContact(2, 7);
-  match(versions.version7Rejection("cron timers")!, /^node 3 may run an older version .* no cron timers/);
-  deepStrictEqual(versions.version7Rejection("cron timers", true), undefined);
+  match(
+    versions.rejection("module_contract_2", "cron timers", { ignoresUnknown: false })!,
+    /^node 3 may run an older version .* no cron timers/,
+  );
+  deepStrictEqual(
+    versions.rejection("module_contract_2", "cron timers", { ignoresUnknown: true }),
+    undefined,
+  );
   versions.recordContact(3, 6);
-  match(versions.version7Rejection("cron timers", true)!, /^node 3 runs an older version .* version 7\)/);
+  match(
+    versions.rejection("module_contract_2", "cron timers", { ignoresUnknown: true })!,
+    /^node 3 runs an older version .* version 7\)/,
+  );
   versions.recordContact(3, 7);
-  deepStrictEqual(versions.version7Rejection("cron timers"), undefined);
+  deepStrictEqual(
+    versions.rejection("module_contract_2", "cron timers", { ignoresUnknown: false }),
+    undefined,
+  );
 });

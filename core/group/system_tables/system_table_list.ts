@@ -42,7 +42,7 @@ const FIRST_TIDY_MS = 60_000;
 const TIDIED_MAX = 1_000;
 
 interface SystemTableListDeps extends ModuleCodeDeps {
-  readonly versions: Pick<MemberVersions, "systemTablesRejection" | "version7Rejection">;
+  readonly versions: Pick<MemberVersions, "rejection">;
   /**
    * On the leader, writes to the settings database (creating it if needed) or to an upload that will replace
    * it.
@@ -121,17 +121,17 @@ export class SystemTableList {
     if (database === SETTINGS_DATABASE) {
       return `the database ${SETTINGS_DATABASE} is reserved for the cluster's settings`;
     }
-    return this.#deps.versions.systemTablesRejection(this.areInUse);
+    return this.#deps.versions.rejection("system_tables", "procedures", { ignoresUnknown: this.areInUse });
   }
 
   /** Returns the reasons why a module with contract 2 may not be deployed now, or undefined if it may. */
   moduleRejection(): ModuleRejection | undefined {
     const { versions } = this.#deps;
     const features = "user argument, internal procedures, input schemas, ProcedureError or cron timers";
-    const ifFirst = versions.version7Rejection(features);
+    const ifFirst = versions.rejection("module_contract_2", features, { ignoresUnknown: false });
     return ifFirst === undefined
       ? undefined
-      : { ifFirst, ifInUse: versions.version7Rejection(features, true) };
+      : { ifFirst, ifInUse: versions.rejection("module_contract_2", features, { ignoresUnknown: true }) };
   }
 
   /**

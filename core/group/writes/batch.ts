@@ -291,7 +291,9 @@ function toWriteJob(
   const runMsMax = Math.min(LIMITS.adminRequestMsMax, deadlineMs - nowMs);
   const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };
   if (idempotencyKey === undefined) return data;
-  return { ...data, idempotencyKey, keyTable: versions.keyTable, mayOmitResponse: versions.mayOmitResponse };
+  // An older node that is down now would only reject the retry.
+  const mayOmitResponse = versions.supports("omitted_responses", { ignoresUnknown: true });
+  return { ...data, idempotencyKey, keyTable: versions.keyTable, mayOmitResponse };
 }
 
 /** Reports the slow writes of a finished batch to the server log. */

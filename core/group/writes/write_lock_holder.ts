@@ -53,7 +53,7 @@ export interface WriterDeps {
   readonly events: EventSink;
   readonly endOfTurn: EndOfTurn;
   readonly commits: Pick<CommitQueue, "add">;
-  readonly versions: Pick<MemberVersions, "keyTable" | "mayOmitResponse" | "partsRejection">;
+  readonly versions: Pick<MemberVersions, "keyTable" | "supports" | "rejection">;
   readonly largeCommits: Pick<LargeCommits, "enter" | "leave" | "requireSpaceOnOthers">;
   readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota" | "requireFit">;
   readonly systemTables: Pick<SystemTableList, "rejection" | "moduleRejection" | "add" | "addFrom" | "keep">;

@@ -75,7 +75,7 @@ export class Announcements {
       : undefined;
     for (const { id: to } of members) {
       const shouldReceive = news !== undefined && spares.includes(to);
-      if (to === id || !(shouldReceive || versions.lacksAddresses(to))) continue;
+      if (to === id || !(shouldReceive || versions.lacks(to, "address_in_handshake"))) continue;
       calls.to(to, "introduce", { id, raftAddress, ...(shouldReceive ? { news } : {}) }).catch(() => {});
     }
   }

@@ -7,12 +7,11 @@ import {
   type ErrorRecord,
 } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { hasFeature } from "../../../core/base/peer_features.ts";
 import { ControlReader, encodeControl } from "./control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, FRAME_REST_BYTES_MIN, FrameKind } from "./frame.ts";
 import { WireError } from "./wire_error.ts";
 
-/** The first protocol version whose failures carry every detail. */
-const DETAILED_SINCE = 8;
 const METHOD_LENGTH_MAX = 64;
 /** Longer failure messages are truncated. Messages can be long because SQLite errors may quote the statement. */
 const FAILURE_MESSAGE_LENGTH_MAX = 16 * 1024;
@@ -61,7 +60,7 @@ export function encodeResponse(id: number, body: Uint8Array): EncodedFrame {
 /** @param version the connection's protocol version */
 export function encodeFailure(id: number, error: ErrorRecord, version: number): EncodedFrame {
   const head = [id, error.code, error.message.slice(0, FAILURE_MESSAGE_LENGTH_MAX)];
-  if (version >= DETAILED_SINCE) {
+  if (hasFeature(version, "detailed_failures")) {
     return encodeFrame(FrameKind.detailed_failure, encodeControl([...head, JSON.stringify(error.details)]));
   }
   const { field, limit, sqlite_code, statement_index, leader } = error.details;

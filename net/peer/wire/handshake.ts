@@ -12,6 +12,7 @@
  */
 import { assert } from "../../../core/base/assert.ts";
 import type { NodeId } from "../../../core/base/ids.ts";
+import { lacksFeature, PEER_FEATURES } from "../../../core/base/peer_features.ts";
 import {
   carriesMessages,
   type Challenge,
@@ -33,7 +34,7 @@ import {
 import { type EncodedFrame, type Frame, FRAME_HEAD_BYTES, FRAME_REST_BYTES_MIN, FrameKind } from "./frame.ts";
 import { makeProof, proofsEqual } from "./proof.ts";
 import { deriveKeys, KeyExchange, type SessionKeys } from "./session_keys.ts";
-import { commonVersion, SEALED_SINCE, SPOKEN_VERSIONS, type VersionRange } from "./version.ts";
+import { commonVersion, SPOKEN_VERSIONS, type VersionRange } from "./version.ts";
 import { WireError } from "./wire_error.ts";
 
 export interface Identity {
@@ -320,7 +321,7 @@ function versionsOf(
   hasSecret: boolean,
 ): VersionRange {
   if (!hasSecret || allowOldMembers) return versions;
-  return { min: Math.max(versions.min, SEALED_SINCE), max: versions.max };
+  return { min: Math.max(versions.min, PEER_FEATURES.encrypted_connections.since), max: versions.max };
 }
 
 function agreeOnKeys(
@@ -330,7 +331,7 @@ function agreeOnKeys(
   peerKey: Uint8Array,
   proof: Uint8Array,
 ): SessionKeys | undefined {
-  if (secret === undefined || version < SEALED_SINCE) return undefined;
+  if (secret === undefined || lacksFeature(version, "encrypted_connections")) return undefined;
   return deriveKeys(exchange.sharedWith(peerKey), secret, proof);
 }
 

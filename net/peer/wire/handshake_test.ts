@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import fc from "fast-check";
+import { PEER_FEATURES } from "../../../core/base/peer_features.ts";
 import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { readFrames } from "./frame_reader.ts";
 import {
@@ -12,7 +13,7 @@ import {
   type Opening,
 } from "./handshake.ts";
 import { decodeChallenge, encodeAccept, encodeChallenge, HELLO_FRAME_BYTES_MAX } from "./hello.ts";
-import { SEALED_SINCE, SPOKEN_VERSIONS } from "./version.ts";
+import { SPOKEN_VERSIONS } from "./version.ts";
 
 const dialler: DiallerOptions = {
   identity: { clusterId: "blue", nodeId: 1 },
@@ -226,7 +227,10 @@ Deno.test("DiallerHandshake rejects a reflection of its own proof", () => {
 Deno.test("DiallerHandshake with a secret rejects a challenge for a version without encryption", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   const { send } = new ListenerHandshake(withSecret).onFrame(receive(assertSent(one.start().send)));
-  const older = encodeChallenge({ ...decodeChallenge(receive(assertSent(send))), version: SEALED_SINCE - 1 });
+  const older = encodeChallenge({
+    ...decodeChallenge(receive(assertSent(send))),
+    version: PEER_FEATURES.encrypted_connections.since - 1,
+  });
   throws(() => one.onFrame(receive(older)), { code: "version" });
 });
 

@@ -1,6 +1,7 @@
 /** Encodes Raft messages (`core/raft/message.ts`) as frames and decodes them. */
 import { assert } from "../../../core/base/assert.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { hasFeature, lacksFeature } from "../../../core/base/peer_features.ts";
 import type {
   AppendMessage,
   AppendReply,
@@ -18,12 +19,10 @@ import type {
 } from "../../../core/raft/message.ts";
 import { ControlReader, type ControlValue, encodeControl } from "./control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, FrameKind } from "./frame.ts";
-import { PATCHES_SINCE, SPOKEN_VERSIONS } from "./version.ts";
+import { SPOKEN_VERSIONS } from "./version.ts";
 import { WireError } from "./wire_error.ts";
 
 const U32_MAX = 0xffff_ffff;
-/** The first protocol version in which heartbeats and their replies carry `leaseMs`. */
-const LEASE_VERSION = 2;
 const ENTRY_TYPE_MAX = 2;
 /** The entry type that stands for a data entry whose body is a patch. */
 const PATCH_TYPE = 3;
@@ -51,7 +50,7 @@ export function isBulk(message: Message): boolean {
 
 /** Whether a peer of this version can decode the message. If not, the message must be dropped. */
 export function isKnownTo({ kind }: Message, version: number): boolean {
-  return version >= PATCHES_SINCE || FrameKind[kind] <= FrameKind.snapshot;
+  return hasFeature(version, "page_patches") || FrameKind[kind] <= FrameKind.snapshot;
 }
 
 /** @param version the negotiated protocol version. Fields that this version does not support are omitted. */
@@ -98,9 +97,9 @@ function encodeFields(message: Message, version: number): EncodedFields {
   }
 }
 
-/** Versions before LEASE_VERSION have no lease field, so they neither request nor grant a lease. */
+/** Older versions have no lease field, so they neither request nor grant a lease. */
 function leaseFields({ leaseMs }: HeartbeatMessage | HeartbeatReply, version: number): number[] {
-  return version < LEASE_VERSION ? [] : [leaseMs];
+  return lacksFeature(version, "leader_leases") ? [] : [leaseMs];
 }
 
 function encodeAppend(message: AppendMessage, version: number): EncodedFields {
@@ -116,7 +115,9 @@ function encodeAppend(message: AppendMessage, version: number): EncodedFields {
   for (const entry of message.entries) {
     index += 1;
     assert(entry.index === index, () => `Cannot encode entry ${entry.index}: expected entry ${index}`);
-    const patch = version < PATCHES_SINCE ? undefined : message.patches?.[index - message.previousIndex - 1];
+    const patch = lacksFeature(version, "page_patches")
+      ? undefined
+      : message.patches?.[index - message.previousIndex - 1];
     const body = patch ?? entry.data;
     fields.push(entry.term, patch === undefined ? entry.type : PATCH_TYPE, entry.hash, body.byteLength);
     if (body.byteLength > 0) bodies.push(body);
@@ -210,7 +211,10 @@ function decodeAppend(frame: Frame, version: number): AppendMessage {
   let offset = 0;
   for (let number = 1; number <= entryCount; number++) {
     const term = reader.unsigned("entry term");
-    const type = reader.unsigned("entry type", version < PATCHES_SINCE ? ENTRY_TYPE_MAX : PATCH_TYPE);
+    const type = reader.unsigned(
+      "entry type",
+      lacksFeature(version, "page_patches") ? ENTRY_TYPE_MAX : PATCH_TYPE,
+    );
     const hash = reader.unsigned("entry hash", U32_MAX);
     const end = offset + reader.unsigned("entry length", LIMITS.peerFrameBytesMax);
     const index = previousIndex + number;
@@ -278,7 +282,7 @@ function decodeHeartbeatReply(reader: ControlReader, base: Base, version: number
 }
 
 function decodeLease(reader: ControlReader, version: number): number {
-  return version < LEASE_VERSION ? 0 : reader.unsigned("leaseMs");
+  return lacksFeature(version, "leader_leases") ? 0 : reader.unsigned("leaseMs");
 }
 
 function decodeVote(reader: ControlReader, base: Base): VoteMessage {

@@ -13,10 +13,6 @@ import { WITH_ACTIONS } from "../../server/sessions/foreign_key_setting.ts";
 import { type RunOptions, Session, type SessionOptions } from "../../server/sessions/session.ts";
 import type { ForeignKeySwitches, LostSetting, SwitchOwner } from "./foreign_key_switches.ts";
 
-/** The first peer protocol version whose nodes know native clients and the mode `guarded`. */
-export const GUARDS_FOREIGN_KEYS = 8;
-/** The first version whose nodes know that the guard for Python and Go is narrower. */
-export const GUARDS_ONLY_DROP = 9;
 const MAY_WRITE = /^(?:write|call|begin|begin_immediate|savepoint)$/;
 /** A lone CREATE may be the first step of a rebuild whose other statements follow on new streams. */
 const USES_OFF = /^(?:INSERT|REPLACE|UPDATE|DELETE|DROP)$/;
@@ -143,7 +139,7 @@ export class GuardedSession extends Session {
 
   /** An older leader ignores the guard, so a write is safe only if the database has no foreign key actions. */
   async #requireGuard(): Promise<void> {
-    if (this.#node.isUpgraded(GUARDS_FOREIGN_KEYS)) return;
+    if (this.#node.supports("foreign_key_guard")) return;
     const { fields } = await this.#node.query({
       ...AS_ROWS,
       database: this.#database,

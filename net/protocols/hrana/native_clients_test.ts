@@ -1,5 +1,6 @@
 import { doesNotMatch, match } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { hasFeature } from "../../../core/base/peer_features.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import { request } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -216,7 +217,7 @@ Deno.test("a DROP does not end the guard of an OFF inside its transaction", asyn
 
 Deno.test("with a 0.4 leader, a follower keeps the setting or rejects the write", async () => {
   const { cluster, direct } = await start();
-  cluster.node(2).isUpgraded = (version = 7) => version <= 7;
+  cluster.node(2).supports = (feature) => hasFeature(7, feature);
   cluster.node(1).handleForwarded(
     "hrana",
     () => Promise.reject(new Error("The leader would lose the setting")),

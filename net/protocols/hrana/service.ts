@@ -19,10 +19,10 @@ import { HranaFailure } from "./errors.ts";
 import { FleetStreams } from "./fleet_streams.ts";
 import { ClosingStreams } from "./closing_streams.ts";
 import { ForeignKeySwitches, type SwitchOwner } from "./foreign_key_switches.ts";
-import { GuardedSession, GUARDS_FOREIGN_KEYS, GUARDS_ONLY_DROP } from "./guarded_session.ts";
+import { GuardedSession } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { revivedState, StreamLost } from "./lost_streams.ts";
-import { MOVES_EMPTY_TRANSACTIONS, REVIVES_STREAMS, type StreamState } from "./stream_state.ts";
+import type { StreamState } from "./stream_state.ts";
 import { streamExpired, StreamTable } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 import { Drain } from "../../server/waits/drain.ts";
@@ -160,7 +160,7 @@ export class HranaService {
       const revived = revivedMessage(message, error);
       if (revived === undefined) throw error;
       // An older leader would ignore the state.
-      const mayForward = this.#node.isUpgraded(REVIVES_STREAMS);
+      const mayForward = this.#node.supports("revived_streams");
       return await (mayForward ? this.#route(revived, signal) : this.#respond(revived, signal));
     }
   }
@@ -216,8 +216,8 @@ export class HranaService {
    */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
     // An older leader would lose a native client's foreign key setting, but accepts it with each forwarded statement.
-    const version = message.native?.driver ? GUARDS_ONLY_DROP : GUARDS_FOREIGN_KEYS;
-    if (message.native && this.#node.isUpgraded() && !this.#node.isUpgraded(version)) {
+    const guard = message.native?.driver ? "drop_only_guard" : "foreign_key_guard";
+    if (message.native && this.#node.supports("forwarded_foreign_keys") && !this.#node.supports(guard)) {
       return false;
     }
     return this.#needsLeader(requestsOf(message)) &&
@@ -234,7 +234,7 @@ export class HranaService {
     const passed = { protocol: HRANA, body: UTF8.encode(text) };
     const response = await this.#node.forward(to, passed, forwardingMs(message, text));
     if (signal.aborted) await this.#closeForwarded(message, response);
-    const mayLackDescriptions = onlyDescribes(message) && !this.#node.isUpgraded();
+    const mayLackDescriptions = onlyDescribes(message) && !this.#node.supports("hrana_descriptions");
     return mayLackDescriptions ? await this.#describeRejected(message, response, signal) : [response];
   }
 
@@ -340,8 +340,8 @@ export class HranaService {
   ): Promise<Json> {
     const [node, owner] = [this.#node, ownerOf(message)];
     const changeIndex = (): LogIndex => node.changeIndex(message.database);
-    const revives = node.isUpgraded(REVIVES_STREAMS);
-    const mayMove = message.fleet !== undefined && node.isUpgraded(MOVES_EMPTY_TRANSACTIONS);
+    const revives = node.supports("revived_streams");
+    const mayMove = message.fleet !== undefined && node.supports("moved_empty_transactions");
     // A former leader gives the stream up, so that the request revives it on the new leader.
     if (baton !== undefined && revives && this.#needsLeader(requestsOf(message))) {
       this.#streams.releaseIdle(baton, owner);

@@ -526,7 +526,7 @@ Deno.test("HranaService describes transaction control itself if an older leader 
   const message = "SQLite error: the transaction is ended by the calls for it, not by COMMIT";
   const follower = cluster.node(2);
   const forward = follower.forward.bind(follower);
-  follower.isUpgraded = () => false;
+  follower.supports = () => false;
   follower.forward = async (to, passed, timeoutMs) => {
     const { requests } = JSON.parse(new TextDecoder().decode(passed.body)).request;
     const response = JSON.parse(new TextDecoder().decode(await forward(to, passed, timeoutMs)));

@@ -5,10 +5,6 @@
 import { z } from "zod";
 import type { SessionState } from "../../server/sessions/session.ts";
 
-/** The first peer protocol version whose nodes accept a baton with state, and a message with `revived`. */
-export const REVIVES_STREAMS = 9;
-/** The first version whose nodes accept `transaction.isEmpty`. */
-export const MOVES_EMPTY_TRANSACTIONS = 10;
 /** Every request and response repeats the baton. A stream with more state cannot be revived. */
 export const STATE_LENGTH_MAX = 4_096;
 

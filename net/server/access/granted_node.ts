@@ -59,7 +59,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   nodeId: "nothing",
   clusterId: "nothing",
   isReady: "nothing",
-  isUpgraded: "nothing",
+  supports: "nothing",
   runsHere: "nothing",
   httpAddresses: "nothing",
   traits: "nothing",

@@ -154,9 +154,7 @@ function translatorOf(node: WireNode["node"], variables: Map<string, string>) {
   const tables = new KnownTables(node);
   const facts: ServerFacts = {
     database: "shop",
-    isUpgraded: true,
-    hasVersion8: true,
-    hasVersion11: true,
+    supports: () => true,
     countsFound: false,
     variable: (name) => variables.get(name),
     fact: () => undefined,

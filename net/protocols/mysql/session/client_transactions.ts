@@ -40,7 +40,7 @@ import { TimeoutSetting } from "../../../server/sessions/timeout_setting.ts";
 const TIMEOUT = "walraft_statement_timeout";
 
 export interface ClientTransactionsDeps {
-  readonly node: Databases & Sql & Pick<Cluster, "isUpgraded"> & Fleet;
+  readonly node: Databases & Sql & Pick<Cluster, "supports"> & Fleet;
   readonly compatibility: CompatibilitySettings;
   readonly connectionId: number;
   readonly createDatabases: boolean;

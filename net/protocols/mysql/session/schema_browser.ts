@@ -36,7 +36,7 @@ interface Query extends Pick<Translated, "text" | "database"> {
 }
 
 interface SchemaBrowserOptions {
-  readonly node: Sql & Databases & Pick<Cluster, "isUpgraded"> & Pick<Fleet, "fleetView" | "hasFleetStore">;
+  readonly node: Sql & Databases & Pick<Cluster, "supports"> & Pick<Fleet, "fleetView" | "hasFleetStore">;
   readonly temporary: Pick<TemporaryTables, "has" | "node">;
   readonly accounts: Accounts;
   readonly connectionId: number;
@@ -189,8 +189,8 @@ export class SchemaBrowser {
       "$sizes",
       listsTables && hasSizes && schema === "main" ? await tableSizes(node, database, only) : {},
     );
-    const readsNotes = this.#options.node.isUpgraded(8);
-    const readsOrders = this.#options.node.isUpgraded(11);
+    const readsNotes = this.#options.node.supports("extended_functions");
+    const readsOrders = this.#options.node.supports("text_order");
     // A real database hides a system schema with the same name.
     const lists: SchemaFacts["lists"] = (schema, table) =>
       (schema === database.toLowerCase() || isRequested?.(schema, table) === true) &&

@@ -1,3 +1,4 @@
+import type { PeerFeature } from "../../../../core/base/peer_features.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Accounts } from "../accounts.ts";
 import { VERSION } from "../packets/protocol.ts";
@@ -61,7 +62,7 @@ export class SessionFacts implements ServerFacts {
   get version(): number | undefined {
     const { session, variables, database } = this.#transactions;
     // With version 11, a cluster also has all earlier features.
-    if (this.#snapshotTables !== undefined || !this.hasVersion11) return undefined;
+    if (this.#snapshotTables !== undefined || !this.supports("text_order")) return undefined;
     if (this.temporary.isInUse || !session.temporary.isEmpty) return undefined;
     const settings = this.#deps.compatibility.versionOf(database);
     if (settings === undefined) return undefined;
@@ -72,16 +73,8 @@ export class SessionFacts implements ServerFacts {
     return this.#deps.countsFound;
   }
 
-  get isUpgraded(): boolean {
-    return this.#deps.node.isUpgraded();
-  }
-
-  get hasVersion8(): boolean {
-    return this.#deps.node.isUpgraded(8);
-  }
-
-  get hasVersion11(): boolean {
-    return this.#deps.node.isUpgraded(11);
+  supports(feature: PeerFeature): boolean {
+    return this.#deps.node.supports(feature);
   }
 
   variable(name: string): string | number | undefined {

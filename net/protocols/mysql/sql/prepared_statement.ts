@@ -98,9 +98,7 @@ export class PreparedStatement {
     return {
       database: this.#database,
       countsFound: facts.countsFound,
-      isUpgraded: record("upgraded", () => facts.isUpgraded),
-      hasVersion8: record("version 8", () => facts.hasVersion8 === true),
-      hasVersion11: record("version 11", () => facts.hasVersion11 === true),
+      supports: (feature) => record(feature, () => facts.supports(feature)),
       variable: (name) => record(`@@${name}`, () => facts.variable(name)),
       fact: (name) => facts.fact(name),
       own: (name) => record(`@ ${name}`, () => facts.own(name)),

@@ -1,5 +1,6 @@
 /** Collects the SQLite statements for one MySQL statement, and holds the state that its translation needs. */
 import { LIMITS } from "../../../../core/base/limits.ts";
+import type { PeerFeature } from "../../../../core/base/peer_features.ts";
 import type { SqlParameter, SqlValue } from "../../../../core/sql/values.ts";
 import { isAtLeast, type KeptRelease, type Release } from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure, tooLong, unsupported } from "../failure.ts";
@@ -42,12 +43,8 @@ import { NO_TABLE, type TableFacts, TableNeeded, type UsedTable } from "./table_
 export interface ServerFacts extends Versioned {
   /** The client's current database. */
   readonly database: string;
-  /** Whether every node has the SQL functions of release 0.4. See `Context.isPortable`. */
-  readonly isUpgraded: boolean;
-  /** Whether every node supports peer protocol version 8, and so has the SQL functions of release 0.5. */
-  readonly hasVersion8?: boolean;
-  /** Whether every node supports peer protocol version 11, and so can sort in each `TextOrder`. */
-  readonly hasVersion11?: boolean;
+  /** Whether every node has the feature's SQL functions and collations. See `Context.isPortable`. */
+  supports(feature: PeerFeature): boolean;
   /** Whether an UPDATE also counts the rows that already have the new values. See `Capability.foundRows`. */
   readonly countsFound: boolean;
   /** Returns the value of `@@name`, or undefined for an unknown variable. */
@@ -189,7 +186,7 @@ export class SqlWriter implements Context {
   }
 
   get isPortable(): boolean {
-    return this.isDefinition || !this.facts.isUpgraded;
+    return this.isDefinition || !this.facts.supports("typed_expressions");
   }
 
   get isStrictMode(): boolean {

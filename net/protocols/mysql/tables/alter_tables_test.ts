@@ -20,7 +20,7 @@ const FACTS: ServerFacts = {
   own: () => null,
   lock: () => null,
   table: () => NO_TABLE,
-  isUpgraded: true,
+  supports: (feature) => feature === "typed_expressions",
   countsFound: false,
 };
 

@@ -283,7 +283,7 @@ export function translateAggregate(writer: SqlWriter, call: Call): Value {
     values,
     isDistinct,
     isTotal: !scope.hasGroupBy && !isDistinct && window === undefined,
-    mayStream: window === undefined && writer.facts.hasVersion8 === true,
+    mayStream: window === undefined && writer.facts.supports("extended_functions"),
     separator: separator && compile(writer, separator),
     over,
   });

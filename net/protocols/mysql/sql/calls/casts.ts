@@ -109,7 +109,8 @@ function toString(context: SqlWriter, given: Value, isBinary: boolean, size: str
     : { ...stringLiteral(context, "").type, coercibility: Coercibility.column, isAscii };
   const { sql, level = Level.atom, constant } = isBinary && !isGiven(string)
     ? cast(string, "BLOB", type)
-    : !isBinary && string.type.kind === "binary" && !context.isPortable && context.facts.hasVersion8
+    : !isBinary && string.type.kind === "binary" && !context.isPortable &&
+        context.facts.supports("extended_functions")
     ? added(type, "valid_text", string, Number(context.isStrictMode))
     : convert(context, string, type);
   const whole = { sql, type, level, ...constant === undefined ? {} : { constant } };

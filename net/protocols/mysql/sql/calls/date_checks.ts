@@ -24,7 +24,7 @@ const ARGUMENTS: ReadonlyMap<string, readonly (Validity | undefined)[]> = new Ma
 );
 
 const isChecked = (writer: SqlWriter): boolean =>
-  writer.isStrictWrite && !writer.isPortable && writer.facts.hasVersion8 === true;
+  writer.isStrictWrite && !writer.isPortable && writer.facts.supports("extended_functions");
 
 /** Checks the strings that a function reads as dates or times. */
 export function checkedArguments(

@@ -298,7 +298,8 @@ function strftime(context: Context, value: Value, { constant: format, type }: Va
 function parsed(context: Context, text: Value, format: Value): Value {
   const letters = format.constant;
   const { facts, isStrictWrite, isDefinition } = context;
-  const isChecked = isStrictWrite && !isDefinition && facts.hasVersion8 === true && appliesSettings(facts);
+  const isChecked = isStrictWrite && !isDefinition && facts.supports("extended_functions") &&
+    appliesSettings(facts);
   const name = isChecked ? "checked_str_to_date" : "str_to_date";
   if (typeof letters !== "string") return added(ASCII_TEXT, name, text, format);
   const type = temporal(kindOfFormat(letters), letters.includes("%f") ? 6 : 0);

@@ -27,7 +27,7 @@ export function translateMatch(
     throw unsupported("WITH QUERY EXPANSION (search again for the words of the best rows)");
   }
   const boolean = mode === "BOOLEAN MODE" ? SearchFlag.boolean : 0;
-  if (writer.facts.hasVersion8 !== true) {
+  if (!writer.facts.supports("extended_functions")) {
     return added(DOUBLE, "match_against", builtIn(TEXT, "concat_ws", "' '", ...texts), search, boolean);
   }
   const table = texts[0]!.column?.table;

@@ -340,7 +340,7 @@ function needsUnicode([subject, ...others]: readonly Value[]): boolean {
 
 /** Returns the type's order, unless the SQL may run where its collation does not exist. */
 function orderOf(context: Context, { order }: TextType): TextOrder | undefined {
-  return !context.isPortable && context.facts.hasVersion11 === true ? order : undefined;
+  return !context.isPortable && context.facts.supports("text_order") ? order : undefined;
 }
 
 function collationName(context: Context, type: TextType, foldsUnicode: boolean): string {

@@ -77,7 +77,7 @@ export interface Value {
 
 /** The circumstances in which an expression is translated. */
 export interface Context {
-  readonly facts: Pick<ServerFacts, "variable" | "hasVersion8" | "hasVersion11">;
+  readonly facts: Pick<ServerFacts, "variable" | "supports">;
   /** Whether a mode is set and applies. See `setting_effects.ts`. */
   hasMode(mode: EffectiveMode): boolean;
   /** Whether the SQL is stored in the schema, where it runs on behalf of every client. */
@@ -144,13 +144,13 @@ export function addedFor(
   setting: string,
   ...call: Parameters<typeof added>
 ): Value {
-  if (context.facts.hasVersion8 === true) return added(...call);
+  if (context.facts.supports("extended_functions")) return added(...call);
   throw unsupported(`${setting} while a node runs a release before 0.5`);
 }
 
 /** Whether the checks and the collation of release 0.5 apply. An upgraded cluster keeps its earlier behavior. */
 export function hasRules05(context: Context): boolean {
-  return !context.isPortable && context.facts.hasVersion8 === true && context.isAtLeast("0.5");
+  return !context.isPortable && context.facts.supports("extended_functions") && context.isAtLeast("0.5");
 }
 
 /** Returns the error for using one of walraft's functions in a schema. */

@@ -338,7 +338,9 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType, isMarked:
     case "ENUM": {
       const members = size === undefined ? "" : writer.verbatim(size.inner).trim();
       // An older node would mistake the addition for a member.
-      const invalid = isMarked && writer.facts.isUpgraded && members !== "" ? INVALID_MEMBER : "";
+      const invalid = isMarked && writer.facts.supports("typed_expressions") && members !== ""
+        ? INVALID_MEMBER
+        : "";
       return ["text", `CHECK (${column} IN (${members}${invalid}))`];
     }
     case "SET":

@@ -113,7 +113,7 @@ function traitsOf(
     key: (primary?.columns ?? []).map(({ column }) => plainName(column?.text ?? "").toLowerCase()),
     collation: optionsCollation(options) ?? markedCollation(hasView),
     // An older node would write values in other forms, so tables are marked only after the upgrade.
-    isMarked: writer.facts.isUpgraded && !writer.isSqliteDialect,
+    isMarked: writer.facts.supports("typed_expressions") && !writer.isSqliteDialect,
   };
 }
 

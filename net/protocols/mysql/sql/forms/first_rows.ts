@@ -52,7 +52,7 @@ export function firstRowsCondition(
   const { value: key } = query.keys[0]!;
   const { column, type } = key;
   const isServed = type.kind === "text" && type.collation === "insensitive" && type.members === undefined &&
-    column?.indexPrefixes?.[0] !== undefined && writer.facts.hasVersion11 === true && hasRules05(writer) &&
+    column?.indexPrefixes?.[0] !== undefined && writer.facts.supports("text_order") && hasRules05(writer) &&
     query.keys.every(({ value, direction }) =>
       (value.utc ?? value).column && /^(?: ASC| DESC)?$/.test(direction)
     );

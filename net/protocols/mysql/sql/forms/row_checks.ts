@@ -98,7 +98,8 @@ export function changesKey(target: Target, changes: readonly Change[], { parts }
 
 /** Whether the checks apply to a table. An upgraded cluster keeps its earlier behavior. */
 export function hasRowChecks(writer: SqlWriter, { columns, hasRowid }: TableFacts): boolean {
-  return hasRowid && columns[0]!.isMarked && !writer.isSqliteDialect && writer.facts.hasVersion8 === true &&
+  return hasRowid && columns[0]!.isMarked && !writer.isSqliteDialect &&
+    writer.facts.supports("extended_functions") &&
     writer.isAtLeast("0.5");
 }
 

@@ -110,7 +110,8 @@ export class ColumnValues {
     const { type } = this.#column;
     const isString = type.kind === "binary" || (type.kind === "text" && type.members === undefined);
     if (
-      isString && value.type.kind === "decimal" && !this.#writer.isPortable && this.#writer.facts.hasVersion8
+      isString && value.type.kind === "decimal" && !this.#writer.isPortable &&
+      this.#writer.facts.supports("extended_functions")
     ) {
       return unpadded(this.#writer, value);
     }

@@ -7,10 +7,10 @@ import { toError } from "../base/thrown.ts";
 import { DamageError } from "../log/corruption.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { EntryType } from "../raft/message.ts";
-import type { GroupOptions } from "./group_options.ts";
+import type { GroupContext } from "./group_context.ts";
 
-type ArchiveRecordDeps = Pick<
-  GroupOptions,
+export type ArchiveRecordDeps = Pick<
+  GroupContext,
   "clusterId" | "disk" | "clock" | "log" | "store" | "onFatal"
 >;
 

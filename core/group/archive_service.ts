@@ -6,14 +6,17 @@ import { Archiver } from "../archive/write/archiver.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { ArchiveStatus } from "../service/cluster.ts";
-import { ArchiveRecord } from "./archive_record.ts";
+import { ArchiveRecord, type ArchiveRecordDeps } from "./archive_record.ts";
 import type { ArchiveReport, ArchiveResponse, SharedHistory } from "./call_types.ts";
 import type { Driver } from "./driver.ts";
-import type { GroupOptions } from "./group_options.ts";
+import type { GroupContext } from "./group_context.ts";
 import type { KnownMembers } from "./members/known_members.ts";
 import type { ReadPath } from "./reads/read_path.ts";
 
-interface ArchiveServiceDeps extends GroupOptions {
+interface ArchiveServiceDeps
+  extends
+    ArchiveRecordDeps,
+    Pick<GroupContext, "archive" | "calls" | "changed" | "events" | "nodeId" | "pool"> {
   readonly driver: Pick<Driver, "role" | "leader">;
   readonly known: Pick<KnownMembers, "current">;
   readonly reads: Pick<ReadPath, "catchUp">;

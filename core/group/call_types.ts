@@ -5,7 +5,7 @@
 import type { Conflict } from "../archive/history/local_record.ts";
 import type { Epoch } from "../archive/history/own_history.ts";
 import type { Site } from "../archive/history/site.ts";
-import type { DatabaseId, LogIndex, NodeId, PageNumber } from "../base/ids.ts";
+import type { DatabaseId, LogIndex, NodeId, PageNumber, Term } from "../base/ids.ts";
 import type { CatalogDatabase } from "../pages/catalog.ts";
 import type { FleetChange } from "../pages/placements.ts";
 import type { SnapshotMetadata } from "../raft/message.ts";
@@ -117,4 +117,34 @@ export interface SnapshotPages {
   readonly pages: Uint8Array;
   /** CRC-32 of `pages`. */
   readonly checksum: number;
+}
+
+/** How well a node could lead. Higher is better. The values are part of the peer protocol. */
+export const FITNESS = {
+  /** The node cannot run SQL or cannot store its Raft log. */
+  unable: 0,
+  /** The node serves only reads, and writes that free disk space. */
+  diskFull: 1,
+  /** The node serves requests, but may soon be unable to. */
+  impaired: 2,
+  healthy: 3,
+} as const;
+
+export type Fitness = typeof FITNESS[keyof typeof FITNESS];
+
+/** Identifies the entry that a node's log holds at an index. */
+export interface LogMark {
+  readonly term: Term;
+  /** Running hash over all entries up to this one. */
+  readonly hash: number;
+  /** Whether the node knows that the entry is committed. */
+  readonly committed: boolean;
+}
+
+/** A node's response to `fleet_report`. */
+export interface FleetReport {
+  /** The name of the node's fleet store, or null if it has none. */
+  readonly store: string | null;
+  /** The node's published entry, or null unless it has passed the check and follows the log. */
+  readonly checked: { readonly index: LogIndex; readonly hash: number | null } | null;
 }

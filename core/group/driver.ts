@@ -5,13 +5,12 @@ import type { EventSink, Transport } from "../base/ports.ts";
 import { toError } from "../base/thrown.ts";
 import type { HardStateFile } from "../log/hard_state.ts";
 import type { Log } from "../log/log.ts";
-import { decodeEntryBody } from "../pages/entry_body.ts";
+import { decodeEntryBody, type EntryBody } from "../pages/entry_body.ts";
 import type { PageStore } from "../pages/page_store.ts";
 import { type Entry, EntryType, type Message, type SnapshotMetadata } from "../raft/message.ts";
 import type { Membership } from "../raft/membership.ts";
 import type { Fork, Output, ReadState, Role } from "../raft/output.ts";
-import type { PatchSender } from "./patches/patch_sender.ts";
-import type { DiskReserve } from "./storage/disk_reserve.ts";
+import type { DiskReserve } from "./disk_reserve.ts";
 import type { Raft } from "../raft/raft.ts";
 
 /** Receives the driver's events. The methods are called synchronously, in log order. */
@@ -49,7 +48,8 @@ interface DriverDeps {
   readonly events: EventSink;
   readonly reserve: DiskReserve;
   readonly listener: DriverListener;
-  readonly patches?: Pick<PatchSender, "beginDiffs" | "diff">;
+  /** See `PatchSender`. */
+  readonly patches?: { beginDiffs(): boolean; diff(entry: Entry, body: EntryBody): void };
 }
 
 /**

@@ -10,7 +10,7 @@ import { PageStore } from "../pages/page_store.ts";
 import { encodeMembership, type Membership } from "../raft/membership.ts";
 import { type Entry, EntryType, type Message } from "../raft/message.ts";
 import { Raft } from "../raft/raft.ts";
-import { DiskReserve } from "./storage/disk_reserve.ts";
+import { DiskReserve } from "./disk_reserve.ts";
 import { Driver } from "./driver.ts";
 
 const MEMBERSHIP: Membership = {

@@ -17,15 +17,15 @@ import type {
   BranchRequest,
   CopyState,
   FirstUseRequest,
+  Fitness,
+  FleetReport,
+  LogMark,
   RollbackNames,
   SnapshotOffer,
   SnapshotPages,
   SnapshotPagesRequest,
   SnapshotRequest,
 } from "./call_types.ts";
-import type { FleetReport } from "./fleet/startup_check.ts";
-import type { Fitness } from "./health/fitness.ts";
-import type { LogMark } from "./health/fork_verdict.ts";
 
 /**
  * The method names for a write. They share one handler. Each later name exists so that an

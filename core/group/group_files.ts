@@ -16,21 +16,12 @@ import { PageStore } from "../pages/page_store.ts";
 import { decodeMembership, EMPTY_MEMBERSHIP } from "../raft/membership.ts";
 import { EntryType } from "../raft/message.ts";
 import { Raft } from "../raft/raft.ts";
+import type { GroupFiles } from "./group_context.ts";
 import { noteLeases } from "./lease_note.ts";
 import { newestPublished, readCheckpoints, removeOrphans } from "./storage/checkpoints.ts";
 import { rejectCopiedFiles } from "./storage/own_files.ts";
 import { finishRenames, settleFileNames } from "./storage/file_names.ts";
 import { finishSnapshot, MANIFEST_PATH, removeManifest } from "./storage/snapshot_files.ts";
-
-/** A group's state on this node: its open files and the Raft core initialized from them. */
-export interface GroupFiles {
-  readonly raft: Raft;
-  readonly log: Log;
-  readonly hardState: HardStateFile;
-  readonly store: PageStore;
-  /** The pages that have not been archived yet. Omitted if there is no archive. */
-  readonly changed?: UnarchivedPages | undefined;
-}
 
 interface GroupFilesOptions {
   readonly groupId: GroupId;

@@ -80,7 +80,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     page: (request) => readPage(store, pool, request),
     archive: (report) => Promise.resolve(group.archive.accept(report)),
     ...snapshotHandlers(group),
-    ...fleetHandlers(group),
+    ...fleetHandlers(group.fleet, { ...group.options, writes }),
   };
 }
 

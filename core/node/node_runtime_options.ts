@@ -3,7 +3,7 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { CallOnce, HostUsage, Transport } from "../base/ports.ts";
 import type { StartExecutor } from "../executor/pool/slots.ts";
 import type { InlineWorkOptions } from "../executor/inline/local_executor.ts";
-import type { GroupFiles } from "../group/group_files.ts";
+import type { GroupFiles } from "../group/group_context.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { NodeIdentity } from "../log/node_identity.ts";
 

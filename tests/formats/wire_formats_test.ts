@@ -41,7 +41,7 @@ import {
   type PeerMethods,
 } from "../../core/node/calls/peer_calls.ts";
 import type { GroupMethods } from "../../core/group/group_calls.ts";
-import { FITNESS } from "../../core/group/health/fitness.ts";
+import { FITNESS } from "../../core/group/call_types.ts";
 import type { Message } from "../../core/raft/message.ts";
 import { addTally, newTally } from "../../core/sql/statistics/tally.ts";
 

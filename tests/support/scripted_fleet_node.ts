@@ -1,9 +1,9 @@
 /** The ports of `core/group/fleet` for one node, with real placements and databases but without Raft or SQLite. */
 import { Buffer } from "node:buffer";
 import { NodeError } from "../../core/base/errors.ts";
+import type { FleetReport } from "../../core/group/call_types.ts";
 import type { Completeness, FleetDeps } from "../../core/group/fleet/fleet_deps.ts";
 import { FleetStore, type OwnerRecord, StoreIncomplete } from "../../core/group/fleet/fleet_store.ts";
-import type { FleetReport } from "../../core/group/fleet/startup_check.ts";
 import type { Database, View } from "../../core/pages/database.ts";
 import { encodeFleet } from "../../core/pages/entry_body.ts";
 import type { FleetChange, FleetCluster, Placement, Roster } from "../../core/pages/placements.ts";

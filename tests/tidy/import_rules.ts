@@ -52,6 +52,20 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "main.ts": "core/host/ net/",
 };
 
+/**
+ * The parts of `core/group`, one layer per line. A part may import only from earlier parts, even for types. The
+ * unlisted top-level files assemble the group, and come last.
+ */
+const GROUP_ORDER = `
+  database_name.ts call_types.ts group_calls.ts final_call.ts disk_reserve.ts group_context.ts
+  driver.ts patches/ members/
+  reads/ live/
+  settings_reader.ts quotas/ system_tables/
+  concurrent/ writes/ timers/ holds/
+  storage/ branches/ health/
+  archive_record.ts archive_service.ts fleet/
+`.trim().split(/\s+/).map((part) => `core/group/${part}`);
+
 /** The packages that each directory may import. A directory without an entry may import any package. */
 const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "core/": /^(node:(zlib|buffer|crypto)|@msgpack\/msgpack)$/,
@@ -98,12 +112,27 @@ export function importRejection(from: string, specifier: string, typeOnly: boole
   }
   const to = resolvePath(from, specifier);
   if (isTest(to)) return `${from} is not a test and may not import the test file ${to}`;
+  if (area === "core/group/" && to.startsWith(area)) return groupOrderRejection(from, to);
   const allowed = `${matchOf(area, from)} core/base/ core/sql_text/ ${DIRECTORIES[area]}`.trim().split(" ");
   if (allowed.some((target) => matchOf(target, to) !== undefined)) return undefined;
   if (!allowed.some((target) => matchOf(target, `type:${to}`) !== undefined)) {
     return `${area} may not import ${to}; it may import ${allowed.join(", ")}`;
   }
   return typeOnly ? undefined : `${area} may import only types from ${to}; write "import type"`;
+}
+
+function groupOrderRejection(from: string, to: string): string | undefined {
+  const unlisted = [from, to].find((path) => groupRank(path) === Infinity && matchOf("core/group/*/", path));
+  if (unlisted !== undefined) {
+    return `add the directory of ${unlisted} to GROUP_ORDER in tests/tidy/import_rules.ts`;
+  }
+  if (groupRank(to) <= groupRank(from)) return undefined;
+  return `${from} may not import ${to}, which comes later in the group's order; declare the interface that it needs`;
+}
+
+function groupRank(path: string): number {
+  const rank = GROUP_ORDER.findIndex((part) => path.startsWith(part));
+  return rank < 0 ? Infinity : rank;
 }
 
 /** The prefix of `path` that the pattern matches. */

@@ -15,6 +15,16 @@ const doNow = ["TO", "DO"].join("");
 
 /** Code that each rule must reject. */
 const BROKEN: readonly RuleCase[] = [
+  ...["../writes/a.ts", "../group_options.ts", "../unlisted/a.ts"].map((path) => ({
+    rule: "import-direction",
+    file: "core/group/reads/a.ts",
+    source: `import type { A } from "${path}"; export type B = A;`,
+  })),
+  {
+    rule: "import-direction",
+    file: "core/group/unlisted/a.ts",
+    source: `import { a } from "../driver.ts"; a();`,
+  },
   { rule: "import-direction", file: "core/base/ids.ts", source: `import { a } from "../codec/a.ts"; a();` },
   {
     rule: "import-direction",

@@ -3,13 +3,13 @@ import { isDiskFull, NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Database } from "../../pages/database.ts";
 import type { CopyState } from "../call_types.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
 import { orderBranch, placeBranch, removeDraft } from "./branch_files.ts";
 
 interface BranchCopiesDeps
   extends
-    Pick<GroupOptions, "disk" | "clock" | "events" | "log" | "store" | "pool" | "logBytesMax" | "onFatal"> {
+    Pick<GroupContext, "disk" | "clock" | "events" | "log" | "store" | "pool" | "logBytesMax" | "onFatal"> {
   readonly checkpoints: Pick<Checkpoints, "alone">;
   /** Wakes waiting reads and writes. */
   readonly onPublished: (index: LogIndex) => void;

@@ -8,7 +8,7 @@ import { quorumValue } from "../../raft/quorum.ts";
 import type { RestoreAsOfResponse } from "../../service/databases.ts";
 import type { BranchRequest, CopyState } from "../call_types.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { ReadPath } from "../reads/read_path.ts";
@@ -18,7 +18,7 @@ import { CleanTemplates, type TemplateVersion } from "./clean_templates.ts";
 import { instantiate } from "./instantiate.ts";
 
 interface BranchMakerDeps
-  extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax" | "onFatal"> {
+  extends Pick<GroupContext, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax" | "onFatal"> {
   readonly driver: Driver;
   readonly writes: Pick<WritePath, "catalog" | "runStaged">;
   readonly featureGate: Pick<FeatureGate, "areReadByAll" | "requireSupportOnAllNodes">;

@@ -3,10 +3,10 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Database } from "../../pages/database.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
-interface CleanTemplatesDeps extends Pick<GroupOptions, "clock" | "store"> {
+interface CleanTemplatesDeps extends Pick<GroupContext, "clock" | "store"> {
   readonly driver: Pick<Driver, "term">;
   readonly writes: Pick<WritePath, "catalog">;
   /** Drops a staged database, unless the term has ended. */

@@ -13,13 +13,13 @@ import type { RestoreAsOfResponse } from "../../service/databases.ts";
 import { isUndoneName } from "../../service/undone_name.ts";
 import type { FirstUseRequest } from "../call_types.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import { type BranchMaker, failureOf } from "./branch_maker.ts";
 
-interface FirstUseDeps extends Pick<GroupOptions, "clock" | "events" | "log" | "pool" | "store"> {
+interface FirstUseDeps extends Pick<GroupContext, "clock" | "events" | "log" | "pool" | "store"> {
   readonly driver: Pick<Driver, "role" | "term">;
   readonly versions: Pick<MemberVersions, "rejection">;
   readonly writes: Pick<WritePath, "catalog" | "changeSettings" | "templateCopy">;

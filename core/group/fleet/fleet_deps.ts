@@ -6,11 +6,12 @@ import { clusterNamed, type FleetCluster, type FleetMembership } from "../../pag
 import type { ArchiveService } from "../archive_service.ts";
 import type { FirstUse } from "../branches/first_use.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { ConsumerRetirement } from "../holds/consumer_retirement.ts";
 import type { KnownMembers } from "../members/known_members.ts";
 import type { ReadPath } from "../reads/read_path.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { Checkpoints } from "../storage/checkpoints.ts";
+import type { SnapshotInstall } from "../storage/snapshot_install.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { FleetStore, OwnerRecord, Ownership, StoreIncomplete } from "./fleet_store.ts";
@@ -43,7 +44,7 @@ export interface Completeness {
 /** What the components in this directory need from their group. */
 export interface FleetDeps extends
   Pick<
-    GroupOptions,
+    GroupContext,
     "calls" | "clock" | "clusterId" | "events" | "log" | "nodeId" | "pool" | "random" | "reserve" | "store"
   > {
   readonly shared: FleetStore;
@@ -52,7 +53,7 @@ export interface FleetDeps extends
   readonly known: Pick<KnownMembers, "current" | "httpAddressOf" | "isSpare">;
   readonly reads: ReadPath;
   readonly writes: Pick<WritePath, "catalog" | "changeSettings" | "confirmTip">;
-  readonly storage: Pick<Storage, "checkpoints" | "install">;
+  readonly storage: { readonly checkpoints: Checkpoints; readonly install: SnapshotInstall };
   readonly systemTables: Pick<SystemTableList, "addFrom">;
   readonly retirement: Pick<ConsumerRetirement, "afterDrop">;
   readonly archive: Pick<ArchiveService, "archiver" | "otherOwner" | "status">;

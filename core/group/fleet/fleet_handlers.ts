@@ -2,36 +2,38 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { inRange } from "../../base/names/name_range.ts";
 import { sleepUntil } from "../../base/async/sleep.ts";
-import type { Group } from "../group.ts";
 import type { GroupHandlers } from "../group_calls.ts";
+import type { FleetDeps } from "./fleet_deps.ts";
 import type { GroupFleet } from "./group_fleet.ts";
 
 type FleetHandlers = Pick<GroupHandlers, Extract<keyof GroupHandlers, `fleet_${string}`>>;
 
-export function fleetHandlers(group: Group): FleetHandlers {
-  const { writes, options: { clock, nodeId, store } } = group;
+export function fleetHandlers(
+  fleet: GroupFleet | undefined,
+  { writes, clock, nodeId, store }: Pick<FleetDeps, "writes" | "clock" | "nodeId" | "store">,
+): FleetHandlers {
   const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
   const requireFleet = (): GroupFleet => {
-    if (group.fleet !== undefined) return group.fleet;
+    if (fleet !== undefined) return fleet;
     throw new NodeError("fleet_refused", `Cannot use a fleet: start node ${nodeId} with --fleet too`);
   };
   const runStep: FleetHandlers["fleet_step"] = async ({ step, request }, timeoutMs) =>
     await requireFleet().step(step, request, until(timeoutMs));
   return {
-    fleet_report: () => Promise.resolve(group.fleet?.report() ?? { store: null, checked: null }),
+    fleet_report: () => Promise.resolve(fleet?.report() ?? { store: null, checked: null }),
     fleet_step: runStep,
     fleet_step_since_0_8: runStep,
     async fleet_view(_request, timeoutMs) {
       await writes.confirmTip(until(timeoutMs));
-      return group.fleet?.view() ?? null;
+      return fleet?.view() ?? null;
     },
     async fleet_locate({ name }, timeoutMs) {
       const deadlineMs = until(timeoutMs);
       // Only the leader knows of a seal that waits for the write lock.
       await sleepUntil(clock, () => !store.placements.sealing.has(name), deadlineMs);
       await writes.confirmTip(deadlineMs);
-      if (group.fleet === undefined) return { state: "here" };
-      const { locator, owners } = group.fleet;
+      if (fleet === undefined) return { state: "here" };
+      const { locator, owners } = fleet;
       const location = await locator.locate(name, deadlineMs);
       if (location !== undefined) return location;
       await owners.catchUp(name, deadlineMs);

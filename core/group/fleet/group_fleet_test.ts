@@ -10,7 +10,6 @@ import {
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { FleetStep, FleetSteps } from "../../service/fleet.ts";
-import type { Group } from "../group.ts";
 import { fleetHandlers } from "./fleet_handlers.ts";
 import { GroupFleet } from "./group_fleet.ts";
 
@@ -41,7 +40,7 @@ async function start() {
 }
 
 function handlersOf({ deps }: ScriptedFleetNode, fleet?: GroupFleet) {
-  return fleetHandlers({ fleet, writes: deps.writes, options: deps } as unknown as Group);
+  return fleetHandlers(fleet, deps);
 }
 
 Deno.test("GroupFleet serves, changes and vouches for nothing before its check", async () => {

@@ -5,17 +5,10 @@ import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { FleetCluster, Roster } from "../../pages/placements.ts";
+import type { FleetReport } from "../call_types.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
 import { type MovedName, StoreIncomplete } from "./fleet_store.ts";
 import type { Owners } from "./owners.ts";
-
-/** A node's response to `fleet_report`. */
-export interface FleetReport {
-  /** The name of the node's fleet store, or null if it has none. */
-  readonly store: string | null;
-  /** The node's published entry, or null unless it has passed the check and follows the log. */
-  readonly checked: { readonly index: LogIndex; readonly hash: number | null } | null;
-}
 
 const RETRY_MS = 250;
 /** The time limit for a node's report, and for catching up with it. */

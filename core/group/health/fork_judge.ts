@@ -5,9 +5,10 @@ import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Fork } from "../../raft/output.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { LogMark } from "../call_types.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import {
   blockRestart,
   explainFork,
@@ -16,9 +17,9 @@ import {
   MAJORITY_LOST_ENTRIES,
   writeForkReport,
 } from "./fork_report.ts";
-import { contradicts, forkVerdict, isSame, type LogMark } from "./fork_verdict.ts";
+import { contradicts, forkVerdict, isSame } from "./fork_verdict.ts";
 
-interface ForkJudgeDeps extends Pick<GroupOptions, "disk" | "clock" | "events" | "nodeId" | "onFatal"> {
+interface ForkJudgeDeps extends Pick<GroupContext, "disk" | "clock" | "events" | "nodeId" | "onFatal"> {
   readonly raft: Pick<Raft, "membership">;
   readonly driver: Pick<Driver, "stop">;
   readonly log: Pick<Log, "lastIndex" | "termAt" | "hashAt">;

@@ -11,10 +11,10 @@ import { readNodeIdentity } from "../../log/node_identity.ts";
 import { chainHash } from "../../log/record.ts";
 import { decodeEntryBody } from "../../pages/entry_body.ts";
 import { type Entry, EntryType } from "../../raft/message.ts";
+import type { LogMark } from "../call_types.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import { ForkJudge } from "./fork_judge.ts";
 import { FORK_REPORT_PATH, readForkReport } from "./fork_report.ts";
-import type { LogMark } from "./fork_verdict.ts";
 
 const mark = (term: number, hash: number, committed = true): LogMark => ({ term, hash, committed });
 

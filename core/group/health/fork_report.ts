@@ -7,7 +7,8 @@ import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Disk } from "../../base/ports.ts";
 import { readWholeFile, replaceFile } from "../../log/replace_file.ts";
-import type { LogMark, LogMarks } from "./fork_verdict.ts";
+import type { LogMark } from "../call_types.ts";
+import type { LogMarks } from "./fork_verdict.ts";
 
 export const FORK_REPORT_PATH = "fork.json";
 const FORMAT_VERSION = 1;

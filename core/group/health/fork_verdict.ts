@@ -15,17 +15,9 @@
  * The majority can be wrong. A corrupt leader may replicate its log to a lagging follower, leaving an intact
  * node in the minority. That node then stops and records both versions in its report.
  */
-import type { NodeId, Term } from "../../base/ids.ts";
+import type { NodeId } from "../../base/ids.ts";
 import { type Electorate, voteOutcome } from "../../raft/quorum.ts";
-
-/** Identifies the entry that a node's log holds at an index. */
-export interface LogMark {
-  readonly term: Term;
-  /** Running hash over all entries up to this one. */
-  readonly hash: number;
-  /** Whether the node knows that the entry is committed. */
-  readonly committed: boolean;
-}
+import type { LogMark } from "../call_types.ts";
 
 /**
  * The responses by node id. A mark is null or absent if the node was unreachable or its log has no entry at

@@ -1,7 +1,8 @@
 import { ok, strictEqual } from "node:assert/strict";
 import fastCheck from "fast-check";
 import type { Electorate } from "../../raft/quorum.ts";
-import { forkVerdict, type LogMark, type LogMarks } from "./fork_verdict.ts";
+import type { LogMark } from "../call_types.ts";
+import { forkVerdict, type LogMarks } from "./fork_verdict.ts";
 
 const mark = (term: number, hash: number, committed = true): LogMark => ({ term, hash, committed });
 const three: Electorate = { voters: [1, 2, 3], votersOutgoing: [] };

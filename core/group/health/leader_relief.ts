@@ -1,13 +1,13 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Driver } from "../driver.ts";
 import type { MemberAdmin } from "../members/member_admin.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import { FITNESS } from "./fitness.ts";
+import { FITNESS } from "../call_types.ts";
 import type { NodeHealth } from "./node_health.ts";
 import type { PeerHealth } from "./peer_health.ts";
 
-interface LeaderReliefDeps extends Pick<GroupOptions, "clock" | "handOverMs"> {
+interface LeaderReliefDeps extends Pick<GroupContext, "clock" | "handOverMs"> {
   readonly health: Pick<NodeHealth, "fitness">;
   readonly peers: Pick<PeerHealth, "isFitter">;
   readonly driver: Pick<Driver, "role">;

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { FITNESS, type Fitness } from "./fitness.ts";
+import { FITNESS, type Fitness } from "../call_types.ts";
 import { LeaderRelief } from "./leader_relief.ts";
 
 Deno.test("LeaderRelief backs off exponentially while a leader with a full disk keeps being re-elected", () => {

@@ -5,16 +5,16 @@ import type { Log } from "../../log/log.ts";
 import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";
 import { LOG_DIRECTORY } from "../../log/segment_header.ts";
 import type { Problem, ProblemKind } from "../../service/cluster.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { DataAge } from "../reads/data_age.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
-import type { DiskReserve } from "../storage/disk_reserve.ts";
+import type { DiskReserve } from "../disk_reserve.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import { FITNESS, type Fitness } from "./fitness.ts";
+import { FITNESS, type Fitness } from "../call_types.ts";
 import type { PeerHealth } from "./peer_health.ts";
 import type { Repair } from "./repair.ts";
 
-interface NodeHealthDeps extends Pick<GroupOptions, "clock" | "events" | "tickMs" | "electionTimeoutMs"> {
+interface NodeHealthDeps extends Pick<GroupContext, "clock" | "events" | "tickMs" | "electionTimeoutMs"> {
   readonly supervisor: Pick<
     ExecutorSupervisor,
     "startFailure" | "hasExecutor" | "wasAnyReady" | "isStarting"

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { FITNESS } from "./fitness.ts";
+import { FITNESS } from "../call_types.ts";
 import { NodeHealth } from "./node_health.ts";
 
 function fixture() {

@@ -1,10 +1,10 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "../members/known_members.ts";
-import { FITNESS, type Fitness } from "./fitness.ts";
+import { FITNESS, type Fitness } from "../call_types.ts";
 
-interface PeerHealthDeps extends Pick<GroupOptions, "clock" | "calls"> {
+interface PeerHealthDeps extends Pick<GroupContext, "clock" | "calls"> {
   readonly known: Pick<KnownMembers, "others">;
 }
 

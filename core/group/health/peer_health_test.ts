@@ -2,7 +2,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { GroupCalls } from "../group_calls.ts";
-import { FITNESS } from "./fitness.ts";
+import { FITNESS } from "../call_types.ts";
 import { PeerHealth } from "./peer_health.ts";
 
 /** @param responses each peer's clock offset, or the error of the call */

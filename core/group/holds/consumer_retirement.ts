@@ -1,11 +1,11 @@
 import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import { isNothingSet, SETTINGS_DATABASE } from "../../base/settings.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { HistoryHolds } from "./history_holds.ts";
 import { retireConsumers } from "./hold_table.ts";
 
-interface ConsumerRetirementDeps extends Pick<GroupOptions, "clock" | "clusterId" | "events" | "store"> {
+interface ConsumerRetirementDeps extends Pick<GroupContext, "clock" | "clusterId" | "events" | "store"> {
   readonly holds: Pick<HistoryHolds, "mayHaveConsumers" | "orphans">;
   readonly writes: Pick<WritePath, "catalog" | "run">;
 }

@@ -4,11 +4,18 @@ import { lacksFeature } from "../../base/peer_features.ts";
 import type { Caller } from "../../base/ports.ts";
 import { isNewKind } from "../../pages/entry_body.ts";
 import { EntryType, type Message } from "../../raft/message.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { MemberVersions } from "./member_versions.ts";
 
+export interface FeatureGateOptions {
+  /** Reports whether the group's files contain rollback or branch data that older versions cannot read. */
+  readonly onGatedEntries: (areInUse: boolean) => void;
+  /** Reports that the cluster belongs to a fleet, whose fence older versions would ignore. */
+  readonly onFleet: () => void;
+}
+
 interface FeatureGateDeps
-  extends Pick<GroupOptions, "log" | "store" | "clock" | "events" | "onGatedEntries" | "onFleet"> {
+  extends FeatureGateOptions, Pick<GroupContext, "log" | "store" | "clock" | "events"> {
   readonly versions: MemberVersions;
 }
 

@@ -3,10 +3,17 @@ import type { PeerAddress } from "../../base/ports.ts";
 import type { MemberVersions } from "./member_versions.ts";
 import { decodeMembership, isSpare, type MemberPreferences, type Membership } from "../../raft/membership.ts";
 import type { MembershipUpdate } from "../group_calls.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 
-type KnownMembersOptions = Pick<GroupOptions, "nodeId" | "peers" | "events" | "onMembers"> & {
-  readonly raft: Pick<GroupOptions["raft"], "commitIndex" | "membership">;
+export interface KnownMembersOptions {
+  /** The last known peers, used until the log contains a membership. */
+  readonly peers: readonly PeerAddress[];
+  /** Called when the membership or a peer's address changes, so that the node can update its connections. */
+  readonly onMembers: (others: readonly PeerAddress[], membership: Membership) => void;
+}
+
+type KnownMembersDeps = KnownMembersOptions & Pick<GroupContext, "nodeId" | "events"> & {
+  readonly raft: Pick<GroupContext["raft"], "commitIndex" | "membership">;
 };
 
 /**
@@ -16,7 +23,7 @@ type KnownMembersOptions = Pick<GroupOptions, "nodeId" | "peers" | "events" | "o
  * gets another role.
  */
 export class KnownMembers {
-  readonly #options: KnownMembersOptions;
+  readonly #options: KnownMembersDeps;
   readonly #versions: MemberVersions;
   /**
    * The nodes that stopped because a majority contradicted their logs. A node leaves this set when it
@@ -29,7 +36,7 @@ export class KnownMembers {
   /** The addresses at which nodes responded, if those differ from their addresses in the Raft log. */
   readonly #found = new Map<NodeId, { readonly raftAddress: string; readonly insteadOf: string }>();
 
-  constructor(options: KnownMembersOptions, versions: MemberVersions) {
+  constructor(options: KnownMembersDeps, versions: MemberVersions) {
     this.#options = options;
     this.#versions = versions;
   }

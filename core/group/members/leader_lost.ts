@@ -2,7 +2,7 @@ import type { Milliseconds, NodeId, Term } from "../../base/ids.ts";
 import type { Transport } from "../../base/ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import { campaignPauseMs } from "./succession.ts";
 
 /**
@@ -11,7 +11,7 @@ import { campaignPauseMs } from "./succession.ts";
  */
 const ELECTION_MS = 250;
 
-interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | "nodeId"> {
+interface LeaderLostDeps extends Pick<GroupContext, "clock" | "random" | "nodeId"> {
   readonly raft: Pick<
     Raft,
     "forgetLeader" | "campaign" | "term" | "membership" | "allFreeAfterMs" | "status"

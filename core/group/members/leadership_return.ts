@@ -1,5 +1,10 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
-import type { WritePath } from "../writes/write_path.ts";
+
+/** The work that a leadership transfer would abort. See `WritePath`. */
+export interface OpenWrites {
+  readonly isHeld: boolean;
+  readonly hasLongWrite: boolean;
+}
 
 /**
  * How long a preferred voter (one with a lower weight) must stay caught up before it becomes the leader. The
@@ -41,7 +46,7 @@ export class LeadershipReturn {
    */
   next(
     preferred: NodeId | undefined,
-    writes: Pick<WritePath, "isHeld" | "hasLongWrite">,
+    writes: OpenWrites,
     nowMs: Milliseconds,
   ): NodeId | undefined {
     if (preferred !== this.#preferred) this.#sinceMs = nowMs;

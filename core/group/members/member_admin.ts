@@ -15,34 +15,44 @@ import type { ProgressStatus } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 import type { MemberVersions } from "./member_versions.ts";
 import type { FeatureGate } from "./feature_gate.ts";
-import type { WritePath } from "../writes/write_path.ts";
-import type { PeerHealth } from "../health/peer_health.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "./known_members.ts";
 import { planAddMember, planMemberChange, replacedMembers, traitChange } from "./member_plan.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../../service/cluster.ts";
 import { CatchUp, lagBytes, type LogExtent } from "./catch_up.ts";
-import { LeadershipReturn } from "./leadership_return.ts";
+import { LeadershipReturn, type OpenWrites } from "./leadership_return.ts";
 import { choosePreferred, chooseSuccessor, type Successor } from "./succession.ts";
 import { LIMITS } from "../../base/limits.ts";
 
+export interface MemberAdminOptions {
+  /** The addresses that this process advertises. */
+  readonly addresses: NewMember;
+  /**
+   * How long a preferred voter (one with a lower weight) must stay caught up before leadership returns to it.
+   * Defaults to one minute.
+   */
+  readonly leadershipReturnMs?: Milliseconds;
+}
+
 interface MemberAdminDeps extends
+  MemberAdminOptions,
   Pick<
-    GroupOptions,
+    GroupContext,
     | "clock"
     | "events"
-    | "addresses"
     | "tickMs"
     | "electionTimeoutMs"
     | "handOverMs"
-    | "leadershipReturnMs"
     | "transport"
   > {
   readonly driver: Driver;
   readonly log: LogExtent;
-  readonly peers: Pick<PeerHealth, "isUnfit">;
+  readonly peers: { isUnfit(id: NodeId): boolean };
   readonly known: Pick<KnownMembers, "current" | "forked">;
-  readonly writes: Pick<WritePath, "barrier" | "gate" | "isHeld" | "hasLongWrite">;
+  readonly writes: OpenWrites & {
+    readonly gate: { close(): Disposable };
+    barrier(deadlineMs: Milliseconds): Promise<unknown>;
+  };
   readonly versions: Pick<MemberVersions, "supports">;
   readonly featureGate: Pick<FeatureGate, "heldBack" | "blocks">;
 }

@@ -3,10 +3,10 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { isVoter } from "../../raft/membership.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "./known_members.ts";
 
-interface QuorumContactDeps extends Pick<GroupOptions, "nodeId" | "events" | "tickMs" | "electionTimeoutMs"> {
+interface QuorumContactDeps extends Pick<GroupContext, "nodeId" | "events" | "tickMs" | "electionTimeoutMs"> {
   readonly driver: Pick<Driver, "leader">;
   readonly known: Pick<KnownMembers, "current">;
 }

@@ -2,10 +2,10 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "./known_members.ts";
 
-interface RemovalCheckDeps extends Pick<GroupOptions, "clock" | "nodeId" | "onFatal"> {
+interface RemovalCheckDeps extends Pick<GroupContext, "clock" | "nodeId" | "onFatal"> {
   readonly driver: Pick<Driver, "leader">;
   readonly known: Pick<KnownMembers, "others">;
   readonly calls: GroupCalls;

@@ -4,13 +4,13 @@ import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import type { DatabaseId, LogIndex, PageNumber } from "../../base/ids.ts";
 import type { DiskFile } from "../../base/ports.ts";
 import type { CheckpointState, Database } from "../../pages/database.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import { TipIndex } from "./tip_index.ts";
 
 /** Why a node cannot provide the bases for a database. */
 export type MissingBases = "unknown_database" | "uncopied_branch" | "file_ahead" | "index_full";
 
-type BasePagesDeps = Pick<GroupOptions, "disk" | "log" | "store" | "memory">;
+type BasePagesDeps = Pick<GroupContext, "disk" | "log" | "store" | "memory">;
 
 /** The average size of a `Map` entry with two small integers, including unused capacity. */
 const INDEXED_PAGE_BYTES = 40;

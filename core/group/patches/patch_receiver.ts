@@ -7,12 +7,12 @@ import { chainHash } from "../../log/record.ts";
 import { EntryBodyError } from "../../pages/entry_body.ts";
 import type { AppendMessage, Entry, LinkProbe } from "../../raft/message.ts";
 import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { BasePages, MissingBases } from "./base_pages.ts";
 import { ColdReads } from "./cold_reads.ts";
 import { EntryPatcher, EntryRebuild } from "./entry_patch.ts";
 
-type Deps = Pick<GroupOptions, "clock" | "log" | "transport" | "events" | "memory" | "onFatal"> & {
+type Deps = Pick<GroupContext, "clock" | "log" | "transport" | "events" | "memory" | "onFatal"> & {
   readonly driver: Driver;
 };
 type EntryId = Pick<Entry, "index" | "term" | "hash">;

@@ -3,7 +3,7 @@ import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber, Term } fro
 import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { EntryBody } from "../../pages/entry_body.ts";
 import type { Entry, LinkProbe, Message, PatchRejection } from "../../raft/message.ts";
-import type { GroupOptions } from "../group_options.ts";
+import type { GroupContext } from "../group_context.ts";
 import type { BasePages } from "./base_pages.ts";
 import { EntryPatcher } from "./entry_patch.ts";
 import { LinkGauge } from "./link_gauge.ts";
@@ -11,7 +11,12 @@ import { LinkGauge } from "./link_gauge.ts";
 /** When a leader sends patches. With `auto`, it sends them only over links that are the bottleneck. */
 export type PatchMode = "auto" | "on" | "off";
 
-type Deps = Pick<GroupOptions, "clock" | "raft" | "transport" | "events" | "memory" | "pagePatches">;
+export interface PatchSenderOptions {
+  /** If omitted, this node sends no page patches. It accepts them in any case. */
+  readonly pagePatches?: PatchMode;
+}
+
+type Deps = PatchSenderOptions & Pick<GroupContext, "clock" | "raft" | "transport" | "events" | "memory">;
 
 /** The memory of a kept patch, apart from its bytes. */
 const PATCH_OVERHEAD_BYTES = 256;

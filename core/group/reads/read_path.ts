@@ -10,9 +10,7 @@ import { SpooledResults } from "../../executor/spool/spooled_results.ts";
 import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
-import type { Quotas } from "../quotas/quotas.ts";
 import { indexAt } from "./index_at.ts";
-import type { SnapshotInstall } from "../storage/snapshot_install.ts";
 import { requireOwnPoint, requireOwnState } from "./arrival.ts";
 import { DataAge } from "./data_age.ts";
 import { FileView } from "./file_view.ts";
@@ -29,13 +27,14 @@ interface ReadPathDeps {
   readonly nodeId: NodeId;
   /** See `GroupOptions`. */
   readonly firstNumber: number;
-  readonly quotas: Pick<Quotas, "of">;
+  readonly quotas: { of(database: string): { readonly sizeBytes?: number | undefined } };
   readonly gate: ReadGate;
   readonly driver: Pick<Driver, "leader">;
   readonly calls: GroupCalls;
   readonly clock: Clock;
   readonly log: Log;
-  readonly install: Pick<SnapshotInstall, "isChangingOver">;
+  /** See `SnapshotInstall`. */
+  readonly install: { readonly isChangingOver: boolean };
   /** Called when a request may start waiting, so that its timeout is enforced. */
   readonly watch: () => void;
 }

@@ -5,14 +5,15 @@ import type { Clock, EventSink } from "../../base/ports.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Driver } from "../driver.ts";
-import type { Storage } from "./storage.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import type { SnapshotInstall } from "./snapshot_install.ts";
 
 interface RangeChangeDeps {
   readonly clock: Clock;
   readonly events: EventSink;
   readonly driver: Driver;
   readonly store: PageStore;
-  readonly storage: Pick<Storage, "checkpoints" | "install">;
+  readonly storage: { readonly checkpoints: Checkpoints; readonly install: SnapshotInstall };
 }
 
 /** Much shorter than an election timeout, so that the change starts before any node campaigns. */

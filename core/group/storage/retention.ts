@@ -11,7 +11,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
 import type { Checkpoints } from "./checkpoints.ts";
-import type { DiskReserve } from "./disk_reserve.ts";
+import type { DiskReserve } from "../disk_reserve.ts";
 
 interface RetentionDeps {
   readonly disk: Disk;

@@ -35,7 +35,7 @@ import { type Entry, EntryType, type SnapshotMetadata } from "../../raft/message
 import { orderBranch, placeBranch } from "../../group/branches/branch_files.ts";
 import { copyInto, newestPublished, readCheckpoints } from "../../group/storage/checkpoints.ts";
 import { finishRenames } from "../../group/storage/file_names.ts";
-import { DiskReserve } from "../../group/storage/disk_reserve.ts";
+import { DiskReserve } from "../../group/disk_reserve.ts";
 import { explainFork, readForkReport } from "../../group/health/fork_report.ts";
 import { MANIFEST_PATH } from "../../group/storage/snapshot_files.ts";
 

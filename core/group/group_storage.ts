@@ -1,15 +1,15 @@
-import type { LogIndex } from "../../base/ids.ts";
-import { BranchCopies } from "../branches/branch_copies.ts";
-import type { Driver } from "../driver.ts";
-import type { GroupOptions } from "../group_options.ts";
-import { Repair } from "../health/repair.ts";
-import { Scrubber } from "../health/scrubber.ts";
-import type { KnownMembers } from "../members/known_members.ts";
-import type { FeatureGate } from "../members/feature_gate.ts";
-import { Checkpoints } from "./checkpoints.ts";
-import { Retention } from "./retention.ts";
-import { SnapshotInstall } from "./snapshot_install.ts";
-import { SnapshotSource } from "./snapshot_source.ts";
+import type { LogIndex } from "../base/ids.ts";
+import { BranchCopies } from "./branches/branch_copies.ts";
+import type { Driver } from "./driver.ts";
+import type { GroupOptions } from "./group_options.ts";
+import { Repair } from "./health/repair.ts";
+import { Scrubber } from "./health/scrubber.ts";
+import type { KnownMembers } from "./members/known_members.ts";
+import type { FeatureGate } from "./members/feature_gate.ts";
+import { Checkpoints } from "./storage/checkpoints.ts";
+import { Retention } from "./storage/retention.ts";
+import { SnapshotInstall } from "./storage/snapshot_install.ts";
+import { SnapshotSource } from "./storage/snapshot_source.ts";
 
 interface StorageDeps extends GroupOptions {
   readonly driver: Driver;

@@ -1,6 +1,6 @@
-import { isDiskFull } from "../../base/errors.ts";
-import type { LogPosition } from "../../base/ids.ts";
-import type { Clock, Disk, EventSink } from "../../base/ports.ts";
+import { isDiskFull } from "../base/errors.ts";
+import type { LogPosition } from "../base/ids.ts";
+import type { Clock, Disk, EventSink } from "../base/ports.ts";
 
 const RESERVE_PATH = "reserve";
 /** Interval between checks for free space while the disk is full. */

@@ -1,8 +1,8 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { SimDisk } from "../../../tests/support/sim_disk.ts";
-import type { DiskFile } from "../../base/ports.ts";
-import { DiskFullError } from "../../host/deno_disk.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
+import { SimDisk } from "../../tests/support/sim_disk.ts";
+import type { DiskFile } from "../base/ports.ts";
+import { DiskFullError } from "../host/deno_disk.ts";
 import { DiskReserve } from "./disk_reserve.ts";
 
 /** Simulates a file system that is too full even to create an empty file. */

@@ -1,11 +1,10 @@
 import { forEachConcurrently } from "../../base/async/concurrently.ts";
 import { NodeError } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { isSuccessor } from "../../base/history/cluster_lineage.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { FleetCluster, Roster } from "../../pages/placements.ts";
-import type { FleetReport } from "../call_types.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
 import { type MovedName, StoreIncomplete } from "./fleet_store.ts";
 import type { Owners } from "./owners.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { toNodeUrl, Topology } from "./topology.ts";
+import { toNodeUrl, Topology, trustedUrls } from "./topology.ts";
 import { isWalraftError } from "../walraft_error.ts";
 
 const A = "http://a:1";
@@ -75,4 +75,14 @@ Deno.test("Topology never downgrades to HTTP and limits the number of nodes", ()
   topology.onMembers("https://a", Array.from({ length: 500 }, (_, i) => `n${i}:1`), undefined);
   assert.equal(topology.urls.length, 64);
   assert.equal(topology.onLeaderHint("https://a", "another:1"), false);
+});
+
+Deno.test("a client that connected with https trusts only another cluster's https URLs", () => {
+  const cluster = { name: "far", urls: ["http://a", "https://b", "https://user@c", "https://:secret@d"] };
+  assert.deepEqual(trustedUrls(cluster, ["http://home", "https://home"]), ["https://b"]);
+  assert.deepEqual(trustedUrls(cluster, ["http://home"]), ["http://a", "https://b"]);
+  assert.throws(
+    () => trustedUrls({ ...cluster, urls: ["http://a"] }, ["https://home"]),
+    /never sends its token/,
+  );
 });

@@ -35,6 +35,7 @@ export const PEER_FEATURES = {
   moved_empty_transactions: { since: 10, downgrade: "An empty libSQL transaction cannot follow a move." },
   text_order: { since: 11, downgrade: "MySQL sorts and ranges ignore a column's declared text order." },
   omitted_responses: { since: 11, downgrade: "A retry whose response was not stored fails as a mismatch." },
+  statement_options: { since: 12, downgrade: "The node sends and receives options as SQL comments." },
 } as const satisfies Record<string, Row>;
 
 export type PeerFeature = keyof typeof PEER_FEATURES;

@@ -26,14 +26,14 @@ import type { CommitJob, WriteJob } from "../sql/writer/writer_session.ts";
 import type { PartsSummary } from "./process/transaction_parts.ts";
 import type { Tally } from "../sql/statistics/tally.ts";
 import type { DropEffect } from "../sql/rebuilds/drop_effects.ts";
+import type { SqlWithOptions } from "../sql_text/statement_options.ts";
 
 export type ReadJob = ReadJobFields & ReadTask;
 
-export interface ReadJobFields {
+export interface ReadJobFields extends SqlWithOptions {
   readonly jobId: number;
   readonly databaseId: DatabaseId;
   readonly viewIndex: LogIndex;
-  readonly sql: string;
   readonly parameters: SqlParameters;
   readonly caller?: Caller | undefined;
   readonly format: ResultFormat;
@@ -297,10 +297,9 @@ export interface WriterClosed {
  * A statement that the main thread may run inline (`inline_program.ts`). An executor reports each such
  * statement once, after running it.
  */
-export interface InlineSql {
+export interface InlineSql extends SqlWithOptions {
   readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
-  readonly sql: string;
   /** The statement may run inline only under this schema version. */
   readonly schemaCookie: number;
 }

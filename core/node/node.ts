@@ -226,7 +226,7 @@ export class Node implements NodeService {
     try {
       if (signal?.aborted === true) throw new NodeError("cancelled", "Query stopped: the caller canceled it");
       const options = { format, rowShape, timeoutMs, signal, spooling };
-      const fields = await transaction.run({ sql, parameters, caller }, options);
+      const fields = await transaction.run({ sql, options: request.options, parameters, caller }, options);
       return { fields, ...await transaction.commit(timeoutMs), ageMs: 0 };
     } finally {
       void transaction.rollback();

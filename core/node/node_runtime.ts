@@ -83,7 +83,7 @@ export class NodeRuntime implements TransportHandler {
     });
     const pool = this.pool = this.#makePool(slow, quarantine);
     const ticker = this.ticker = new Ticker(clock, this.groups);
-    const remote = new RemoteCalls(transport);
+    const remote = new RemoteCalls(transport, (id) => this.group.versions.has(id, "statement_options"));
     const recorded = this.#recorded = new RecordedPeers(options);
     const group = this.group = new Group({
       ...options,

@@ -21,6 +21,7 @@ import type {
 } from "../sql/values.ts";
 import type { LockReason } from "../sql/journal/lock_reason.ts";
 import type { Period } from "../sql/statistics/rolling_tally.ts";
+import type { SqlWithOptions } from "../sql_text/statement_options.ts";
 import type { KeptText, StatisticsReport } from "./statistics.ts";
 
 export type { ActivityState, CancelOutcome };
@@ -88,9 +89,8 @@ export type AsOf = ({ readonly index: LogIndex } | { readonly wallMs: Millisecon
   readonly tokenCreatedMs?: Milliseconds;
 };
 
-export interface QueryRequest {
+export interface QueryRequest extends SqlWithOptions {
   readonly database: string;
-  readonly sql: string;
   readonly parameters: SqlParameters;
   /** The caller of a CALL. `Access.nodeFor` always replaces it. The default is `TRUSTED_CALLER`. */
   readonly caller?: Caller | undefined;

@@ -129,6 +129,8 @@ Deno.test("a failure in a nested guard reports its own cause (promise 7)", async
   const trap = (): never => {
     throw new RangeError("the trap");
   };
-  const error = errorOf(() => session.guard(() => session.use("SELECT 1", () => session.guard(trap))));
+  const error = errorOf(() =>
+    session.guard(() => session.use({ sql: "SELECT 1" }, () => session.guard(trap)))
+  );
   assert.match(error.message, /RangeError: the trap/);
 });

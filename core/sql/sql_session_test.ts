@@ -23,7 +23,7 @@ async function open(): Promise<{ session: SqlSession; source: PageSource }> {
 Deno.test("SqlSession caches a query, but never a PRAGMA, EXPLAIN or SAVEPOINT statement", async () => {
   const { session } = await open();
   const compile = (sql: string) =>
-    session.guard(() => session.policy.inTransaction(() => session.use(sql, (compiled) => compiled)));
+    session.guard(() => session.policy.inTransaction(() => session.use({ sql }, (compiled) => compiled)));
   const statements = ["SELECT 1", "PRAGMA table_info(t)", "EXPLAIN SELECT 1", "SAVEPOINT one"];
   const first = statements.map(compile);
   assert.deepEqual(statements.filter((sql, at) => compile(sql) === first[at]), ["SELECT 1"]);
@@ -42,7 +42,7 @@ Deno.test("a failed page read ends the session and its instance, even if the wor
   source.readPage = () => {
     throw new Error("the page is unreadable");
   };
-  const read = () => session.use("SELECT a FROM t", ({ engine }) => engine.step());
+  const read = () => session.use({ sql: "SELECT a FROM t" }, ({ engine }) => engine.step());
   const error = errorOf(() => session.guard(() => assert.throws(read)));
   assert.match(error.message, /the page is unreadable/);
   assert.deepEqual([session.isDead, abandonCount], [true, 1]);

@@ -1,7 +1,7 @@
 import { RecentMap } from "../base/collections/recent_map.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 
-/** Caches compiled statements by their SQL, and finalizes the least recently used ones. */
+/** Caches compiled statements by `cacheKeyOf`, and finalizes the least recently used ones. */
 export class StatementCache {
   readonly #statements: RecentMap<string, CompiledStatement>;
 
@@ -14,23 +14,23 @@ export class StatementCache {
   }
 
   /** Returns a statement for inspection only. Use `take` to run it. */
-  find(sql: string): CompiledStatement | undefined {
-    return this.#statements.get(sql);
+  find(key: string): CompiledStatement | undefined {
+    return this.#statements.get(key);
   }
 
   /** Checks out a statement until `put` returns it. Meanwhile no other caller can take or finalize it. */
-  take(sql: string): CompiledStatement | undefined {
-    const statement = this.#statements.get(sql);
+  take(key: string): CompiledStatement | undefined {
+    const statement = this.#statements.get(key);
     if (statement === undefined || statement.isTaken) return undefined;
     statement.isTaken = true;
     return statement;
   }
 
   /** The statement must already have been reset. */
-  put(sql: string, statement: CompiledStatement): void {
+  put(key: string, statement: CompiledStatement): void {
     statement.isTaken = false;
-    if (this.#statements.get(sql) === statement) return;
-    const gone = this.#statements.set(sql, statement);
+    if (this.#statements.get(key) === statement) return;
+    const gone = this.#statements.set(key, statement);
     // Finalize the evicted statement unless it is in use. A statement in use is added back by a later `put`.
     if (gone?.isTaken === false) gone.engine.finalize();
   }

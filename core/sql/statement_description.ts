@@ -1,4 +1,5 @@
 import { isCall, parseCall } from "../sql_text/call_statement.ts";
+import type { SqlWithOptions } from "../sql_text/statement_options.ts";
 import type { ResultColumn } from "./results/result_writer.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 import type { ResponseTarget } from "./results/result_encoder.ts";
@@ -21,25 +22,29 @@ const UTF8 = new TextEncoder();
  * | `parameter` | name with prefix, or NULL for `?` | NULL |
  * | `column` | column name | declared type, or NULL |
  */
-export function describeStatement(session: SqlSession, sql: string, target: ResponseTarget): EncodedFields {
+export function describeStatement(
+  session: SqlSession,
+  statement: SqlWithOptions,
+  target: ResponseTarget,
+): EncodedFields {
+  const { sql } = statement;
   if (!isCall(sql)) {
-    return session.use(sql, (compiled) => describe(sql, compiled, compiled.isReadOnly, target));
+    return session.use(statement, (compiled) => describe(compiled, compiled.isReadOnly, target));
   }
   // Describe a CALL by compiling its argument, which contains all of its parameters. Report the CALL as a
   // write, because only the module knows whether the procedure is read-only.
   const argument = parseCall(sql)?.argument ?? "()";
   const row = `SELECT ${/^\(\s*\)$/.test(argument) ? "NULL" : argument} AS result, NULL AS printed`;
-  return session.use(row, (compiled) => describe(row, compiled, false, target));
+  return session.use({ sql: row }, (compiled) => describe(compiled, false, target));
 }
 
 function describe(
-  sql: string,
   compiled: CompiledStatement,
   isReadOnly: boolean,
   target: ResponseTarget,
 ): EncodedFields {
   const { writer, format } = target;
-  const { engine } = compiled;
+  const { sql, engine } = compiled;
   const text = (value: string | undefined): void => {
     if (value === undefined) writer.null();
     else writer.text(UTF8.encode(value));

@@ -1,6 +1,7 @@
 /** SQLite's five storage classes as JavaScript values. */
 import type { Caller } from "../base/caller.ts";
 import type { Milliseconds, NodeId } from "../base/ids.ts";
+import type { SqlWithOptions } from "../sql_text/statement_options.ts";
 import type { Footprint, Recorded } from "./journal/recorded.ts";
 
 /** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
@@ -15,8 +16,7 @@ export type SqlParameter = SqlValue | boolean | { readonly real: number };
 /** Positional or named parameters. Names may omit the `:`, `@` or `$` prefix. */
 export type SqlParameters = readonly SqlParameter[] | { readonly [name: string]: SqlParameter };
 
-export interface Statement {
-  readonly sql: string;
+export interface Statement extends SqlWithOptions {
   readonly parameters: SqlParameters;
   /** The caller of a CALL in a query or transaction. The statements of a write share `WriteRequest.caller`. */
   readonly caller?: Caller | undefined;

@@ -9,12 +9,6 @@ export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 export const CHECK_ORPHANS = "PRAGMA walraft_foreign_keys = orphans";
 
 /**
- * Fails with `statement_refused` if the foreign key actions of an earlier DROP TABLE in its transaction depend on later
- * statements. Release 0.7 and earlier run it as an ordinary query.
- */
-export const REQUIRE_SETTLED = "SELECT 1 AS walraft_settled";
-
-/**
  * The mode `guarded` is for a client that may believe that foreign keys are off. They are enforced, but a statement
  * fails if a foreign key action changes rows. Since release 0.7, DROP TABLE runs with foreign keys off instead.
  */

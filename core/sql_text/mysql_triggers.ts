@@ -1,9 +1,6 @@
 /** Conventions for triggers that the MySQL protocol and the SQL layer share. */
 import { QUOTED, tokensOf, unquote, WORD } from "./sql_tokens.ts";
 
-/** A write that starts with this comment fires MySQL's triggers by MySQL's rules. Older nodes ignore it. */
-export const MYSQL_RULES = "/*mysql*/";
-
 export const SENTINEL = "-9223372036854775807";
 /** The WHEN condition of MySQL's update and delete triggers, through which they can be suspended. */
 export const GUARD = `last_insert_rowid() <> ${SENTINEL}`;

@@ -1,6 +1,7 @@
 import { LIMITS } from "../base/limits.ts";
 import { parseControl } from "./control.ts";
 import { CLOSINGS, startOfStatement, tokenAt, type TokenKind, tokensOf, unquote } from "./sql_tokens.ts";
+import type { StatementOptions } from "./statement_options.ts";
 
 /**
  * Splits SQL text into statements. The scanner determines only where each statement ends, its type and its
@@ -33,6 +34,8 @@ export type StatementKind =
 export interface StatementText {
   /** The statement, without leading comments or the trailing semicolon. */
   readonly text: string;
+  /** Protocols and sessions set these. The scanner never does. */
+  readonly options?: StatementOptions | undefined;
   readonly kind: StatementKind;
   /** The first word in uppercase, such as `INSERT`. Empty if there is none, and for invalid transaction control. */
   readonly keyword: string;

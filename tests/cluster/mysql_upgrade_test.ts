@@ -9,7 +9,14 @@ import {
   PROGRAM_0_4,
   runProgram,
 } from "../mysql/upgrade_programs.ts";
-import { extractRelease, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, testReleases } from "./older_program.ts";
+import {
+  extractRelease,
+  RELEASE_0_2,
+  RELEASE_0_3,
+  RELEASE_0_4,
+  RELEASE_0_8,
+  testReleases,
+} from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -176,5 +183,50 @@ fromRelease(
     await replace(cluster, first, older);
     await work(first);
     deepStrictEqual([await update("Zoë"), await foldsUnicode(client)], [unchanged, false]);
+  },
+);
+
+fromRelease(
+  "statement options and idempotency keys work at each step of an upgrade",
+  RELEASE_0_8,
+  2,
+  async (cluster) => {
+    const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
+    await run(first, [
+      ["CREATE TABLE t (id INT PRIMARY KEY, day DATE)"],
+      ["CREATE TABLE log (id INT)"],
+      ["CREATE TABLE old (id INT)"],
+      ["CREATE TRIGGER gone AFTER DELETE ON t FOR EACH ROW INSERT INTO log VALUES (OLD.id)"],
+    ]);
+    // Each of these would fail if it ran again.
+    const keyed = [
+      "/*mysql*/INSERT INTO t VALUES (1, NULL)",
+      '/*dqlite quoted_strings*/INSERT INTO t VALUES (2, "2020-01-02")',
+      "DROP/*rebuild*//*filled %7B%22filled%22%3A%5B%5D%2C%22copies%22%3A%5B%5D%7D*/ TABLE old",
+    ];
+    const check = async (node: NodeProcess): Promise<unknown> => {
+      for (const [at, sql] of keyed.entries()) {
+        const { status, body } = await node.execute(sql, [], { "idempotency-key": `key-${at}` });
+        strictEqual(status, 200, JSON.stringify(body));
+      }
+      using client = await connect(node);
+      // Only MySQL's rules make REPLACE fire a delete trigger.
+      const write = "REPLACE INTO t VALUES (1, '2020-01-02')";
+      await client.run("DELETE FROM log", write, "BEGIN", write);
+      strictEqual(await client.value("SELECT COUNT(*) FROM log"), "2");
+      const typed = await client.query("SELECT MAX(day), SUM(id) / 2 FROM t");
+      await client.run("COMMIT");
+      return typed;
+    };
+    const expected = await check(first);
+    for (const upgraded of [first, second]) {
+      await replace(cluster, upgraded, PRESENT_PROGRAM);
+      for (const _ of cluster.nodes) {
+        const leader = await cluster.leader();
+        for (const node of cluster.nodes) deepStrictEqual(await check(node), expected);
+        await leader.request("POST", "/v1/cluster/transfer", {});
+        await eventually("the other node leads", async () => await cluster.leader() !== leader);
+      }
+    }
   },
 );

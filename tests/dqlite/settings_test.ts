@@ -4,7 +4,6 @@ import { AS_ROWS, toRows } from "../../core/base/settings.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
 import type { Sql } from "../../core/service/sql.ts";
-import { dqliteMark } from "../../core/sql_text/dqlite_mark.ts";
 import { tupleOf } from "../../net/common/dqlite/parameters.ts";
 import type { Principal } from "../../net/common/principal.ts";
 import { openAccess } from "../support/open_access.ts";
@@ -154,7 +153,7 @@ Deno.test("ignore_check_constraints needs the schema permission", async () => {
   await client.run("PRAGMA ignore_check_constraints = OFF; PRAGMA case_sensitive_like = ON");
   const insert = "INSERT INTO shelf VALUES (0)";
   strictEqual((await client.failure(insert))[0], 275);
-  await rejects(write(node, dqliteMark(["ignore_check_constraints"]) + insert), { code: "forbidden" });
+  await rejects(write(node, `/*dqlite ignore_check_constraints*/${insert}`), { code: "forbidden" });
 });
 
 Deno.test("legacy_alter_table lasts from one request of a connection to the next", async () => {

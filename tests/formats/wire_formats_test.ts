@@ -37,6 +37,7 @@ import { deriveKeys } from "../../net/peer/wire/session_keys.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 import {
   decodeResponse as decodeBody,
+  encodeRequest as encodeCall,
   type OwnTraffic,
   type PeerMethods,
 } from "../../core/node/calls/peer_calls.ts";
@@ -44,6 +45,7 @@ import type { GroupMethods } from "../../core/group/group_calls.ts";
 import { FITNESS } from "../../core/group/call_types.ts";
 import type { Message } from "../../core/raft/message.ts";
 import { addTally, newTally } from "../../core/sql/statistics/tally.ts";
+import type { StatementOptions } from "../../core/sql_text/statement_options.ts";
 
 interface Golden {
   readonly name: string;
@@ -365,6 +367,30 @@ const PATCH_MESSAGES = ([
   { ...ROUTE, kind: "link_echo", id: 7 },
 ] satisfies Message[]).map((message: Message) => golden(message.kind, message, encodeMessage, decodeMessage));
 
+const OPTIONS: Required<StatementOptions> = {
+  hasMysqlRules: true,
+  isUntyped: true,
+  columnTypes: "date|",
+  definitions: [["t", "e467dda6815c"]],
+  readsDefinitions: true,
+  dqliteSettings: ["quoted_strings", "ignore_check_constraints", "case_sensitive_like"],
+  looksRebuilt: true,
+  evidence: [{ filled: ["a"], copies: ["b"], hasFilledAll: true }],
+  requiresSettled: true,
+};
+const STEP = {
+  step: "run",
+  id: 1,
+  statement: { sql: "SELECT 1", options: OPTIONS, parameters: [] },
+  options: { format: "json", rowShape: "arrays" },
+} as const;
+const CALL_WITH_OPTIONS = golden(
+  "statement_options",
+  { timeoutMs: 250, request: STEP, hasOptions: true },
+  () => encodeRequest({ id: 304, method: "transaction", body: encodeCall<"transaction">(STEP, 250, true) }),
+  (frame) => decodeBody(decodeRequest(frame).body),
+);
+
 const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v1/wire_opening.hex": OPENING,
   "v1/wire_messages.hex": messagesOf(1),
@@ -380,6 +406,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v9/wire_statistics.hex": STATISTICS,
   "v9/wire_calls.hex": [GOODBYE],
   "v9/wire_messages.hex": PATCH_MESSAGES,
+  "v12/wire_calls.hex": [CALL_WITH_OPTIONS],
 };
 
 const urlOf = (file: string) => new URL(file, import.meta.url);

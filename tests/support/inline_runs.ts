@@ -96,8 +96,8 @@ export class ShortRuns {
     if (known !== undefined) return known;
     const job = { sql, parameters: [], viewIndex: this.#database.pages.tip, deadlineMs: Infinity } as const;
     this.#reader.query({ ...job, format: "json", rowShape: "arrays", isDescribed: true });
-    this.#reader.findInline(sql);
-    const isShort = this.#reader.findInline(sql) !== undefined;
+    this.#reader.findInline({ sql });
+    const isShort = this.#reader.findInline({ sql }) !== undefined;
     this.#known.set(sql, isShort);
     return isShort;
   }

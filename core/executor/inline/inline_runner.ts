@@ -47,12 +47,12 @@ export class InlineRunner {
   query(
     session: ReaderSession,
     database: DatabaseKey,
-    { sql, parameters, format, rowShape, wallMs, rehearsal, isMeasured }: InlineQuery,
+    { sql, options, parameters, format, rowShape, wallMs, rehearsal, isMeasured }: InlineQuery,
     viewIndex: LogIndex,
     schemaCookie: number,
   ): EncodedFields | undefined {
     const earlier = rehearsal?.earlier ?? [];
-    if (earlier.some((each) => this.statements.schemaCookie(database, each.sql) !== schemaCookie)) {
+    if (earlier.some((each) => this.statements.schemaCookie(database, each) !== schemaCookie)) {
       return undefined;
     }
     this.#guard.begin(Math.min(1 + earlier.length, REHEARSED_STATEMENTS_MAX));
@@ -61,6 +61,7 @@ export class InlineRunner {
     try {
       const job = {
         sql,
+        options,
         parameters,
         deadlineMs,
         format,
@@ -75,12 +76,12 @@ export class InlineRunner {
       const { fields } = session.query(job);
       this.#tallies = session.meter.take();
       // Skipping this for point reads saves them a second lookup.
-      if (this.#guard.isExtended) this.statements.finished(database, sql);
+      if (this.#guard.isExtended) this.statements.finished(database, { sql, options });
       return fields;
     } catch (error) {
       const { code } = error as { code: ErrorCode };
-      if (code === "cancelled") this.statements.stopped(database, sql);
-      else if (!isRequestError({ code })) this.statements.delete(database, sql);
+      if (code === "cancelled") this.statements.stopped(database, { sql, options });
+      else if (!isRequestError({ code })) this.statements.delete(database, { sql, options });
       return undefined;
     }
   }

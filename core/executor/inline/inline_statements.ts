@@ -1,6 +1,7 @@
 import type { DatabaseId, GroupId, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
+import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { InlineSql } from "../messages.ts";
 
 /** Maximum number of distinct SQL strings, which take about 2 MB at most. */
@@ -43,40 +44,42 @@ export class InlineStatements {
     this.#clock = clock;
   }
 
-  add({ groupId, databaseId, sql, schemaCookie }: InlineSql): void {
-    if (this.#texts.get(sql) === undefined) this.#texts.set(sql, { number: ++this.#lastNumber });
-    const key = this.#keyOf({ groupId, id: databaseId }, sql);
+  add(statement: InlineSql): void {
+    const { groupId, databaseId, schemaCookie } = statement;
+    const text = cacheKeyOf(statement);
+    if (this.#texts.get(text) === undefined) this.#texts.set(text, { number: ++this.#lastNumber });
+    const key = this.#keyOf({ groupId, id: databaseId }, statement);
     if (this.#approvals.get(key)?.schemaCookie === schemaCookie) return;
     this.#approvals.set(key, { schemaCookie, pauseMs: 0, resumeMs: 0 });
   }
 
   /** Returns the schema version under which the statement may run inline, if there is one. */
-  schemaCookie(database: DatabaseKey, sql: string): number | undefined {
-    const approval = this.#approvals.get(this.#keyOf(database, sql));
+  schemaCookie(database: DatabaseKey, statement: SqlWithOptions): number | undefined {
+    const approval = this.#approvals.get(this.#keyOf(database, statement));
     const isPaused = approval !== undefined && approval.pauseMs > 0 &&
       this.#clock.nowMs() < approval.resumeMs;
     return isPaused ? undefined : approval?.schemaCookie;
   }
 
-  finished(database: DatabaseKey, sql: string): void {
-    const approval = this.#approvals.get(this.#keyOf(database, sql));
+  finished(database: DatabaseKey, statement: SqlWithOptions): void {
+    const approval = this.#approvals.get(this.#keyOf(database, statement));
     if (approval !== undefined) approval.pauseMs = Math.floor(approval.pauseMs * 0.9);
   }
 
   /** Suspends the approval of a query that the guard stopped. */
-  stopped(database: DatabaseKey, sql: string): void {
-    const approval = this.#approvals.get(this.#keyOf(database, sql));
+  stopped(database: DatabaseKey, statement: SqlWithOptions): void {
+    const approval = this.#approvals.get(this.#keyOf(database, statement));
     if (approval === undefined) return;
     approval.pauseMs = Math.min(Math.max(PAUSE_MS.min, approval.pauseMs * 4), PAUSE_MS.max);
     approval.resumeMs = this.#clock.nowMs() + approval.pauseMs;
   }
 
-  delete(database: DatabaseKey, sql: string): void {
-    this.#approvals.delete(this.#keyOf(database, sql));
+  delete(database: DatabaseKey, statement: SqlWithOptions): void {
+    this.#approvals.delete(this.#keyOf(database, statement));
   }
 
-  #keyOf({ groupId, id }: DatabaseKey, sql: string): string {
-    const text = this.#texts.get(sql);
+  #keyOf({ groupId, id }: DatabaseKey, statement: SqlWithOptions): string {
+    const text = this.#texts.get(cacheKeyOf(statement));
     if (text === undefined) return "";
     if (text.latest?.id !== id || text.latest.groupId !== groupId) {
       text.latest = { groupId, id, key: `${groupId} ${id} ${text.number}` };

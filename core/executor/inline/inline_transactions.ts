@@ -79,7 +79,7 @@ export class InlineTransactions {
     // A new session is stricter about reserved rowids, so it might not be able to repeat such a step.
     if (recorded !== undefined) return false;
     if (SAVEPOINT_STATEMENT.test(sql)) return true;
-    const cookie = this.#statements.schemaCookie(database, sql);
+    const cookie = this.#statements.schemaCookie(database, step.statement);
     if (cookie === undefined) return false;
     this.#stateOf(database).schemaCookie = cookie;
     return cookie === (sessionCookie ?? cookie);
@@ -150,6 +150,6 @@ function bytesOf(step: TransactionStep): number {
 
 function detached(step: TransactionStep): TransactionStep {
   if (step.kind !== "run") return step;
-  const { sql, parameters, rowids } = step.statement;
-  return { ...step, statement: { sql, parameters: copiedParameters(parameters), rowids } };
+  const { sql, options, parameters, rowids } = step.statement;
+  return { ...step, statement: { sql, options, parameters: copiedParameters(parameters), rowids } };
 }

@@ -4,6 +4,7 @@ import { sleep } from "../../base/async/sleep.ts";
 import type { Database } from "../../pages/database.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";
+import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "../process/executor_core.ts";
 import { InlineRunner } from "./inline_runner.ts";
 import { InlineTransactions } from "./inline_transactions.ts";
@@ -151,15 +152,15 @@ export class LocalExecutor implements Executor {
   }
 
   /** Returns the approval to run a statement inline, if there is one. */
-  inlineSql(database: Database, sql: string): InlineSql | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(database, sql);
+  inlineSql(database: Database, { sql, options }: SqlWithOptions): InlineSql | undefined {
+    const schemaCookie = this.#runner.statements.schemaCookie(database, { sql, options });
     if (schemaCookie === undefined) return undefined;
-    return { groupId: database.groupId, databaseId: database.id, sql, schemaCookie };
+    return { groupId: database.groupId, databaseId: database.id, sql, options, schemaCookie };
   }
 
   /** Runs a query at the given index. Returns undefined if an executor must run it instead. */
   read(database: Database, query: InlineQuery, viewIndex: LogIndex): EncodedFields | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(database, query.sql);
+    const schemaCookie = this.#runner.statements.schemaCookie(database, query);
     if (schemaCookie === undefined || this.turn.isSpent) return undefined;
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
@@ -266,8 +267,8 @@ export class LocalExecutor implements Executor {
       // These requests are too slow to run inline. An idempotency key requires writing and pruning the key
       // table, and a dry run recompiles statements.
       if (idempotencyKey !== undefined || isDry === true) return undefined;
-      for (const { sql } of statements) {
-        const cookie = this.#runner.statements.schemaCookie(database, sql);
+      for (const statement of statements) {
+        const cookie = this.#runner.statements.schemaCookie(database, statement);
         if (cookie === undefined || cookie !== (schemaCookie ??= cookie)) return undefined;
         if (++count > STATEMENTS_MAX) return undefined;
       }
@@ -304,7 +305,7 @@ export class LocalExecutor implements Executor {
    * @param failed a request that could not finish inline
    */
   sendAway(database: Database, failed?: WriteJob): void {
-    for (const { sql } of failed?.statements ?? []) this.#runner.statements.delete(database, sql);
+    for (const statement of failed?.statements ?? []) this.#runner.statements.delete(database, statement);
     this.transactions.left(database);
     if (!this.#options.isEager) this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
   }

@@ -5,6 +5,7 @@ import type { CancelSignal } from "../../base/ports.ts";
 import type { Database, LogHold, View } from "../../pages/database.ts";
 import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "../../sql/values.ts";
 import type { Rehearsal } from "../../sql/journal/rehearser.ts";
+import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { ReadLane } from "../scheduling/costs.ts";
 import type {
   ReadJobFields,
@@ -18,8 +19,7 @@ import type {
 import type { Work } from "../scheduling/quarantine.ts";
 
 /** A query that may run inline on the main thread. */
-export interface InlineQuery {
-  readonly sql: string;
+export interface InlineQuery extends SqlWithOptions {
   readonly parameters: SqlParameters;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;

@@ -154,7 +154,7 @@ export class SqlPool {
 
   /** Returns the approval to run a query inline, for a serving process. */
   inlineSql(database: Database, query: InlineQuery): InlineSql | undefined {
-    return this.#localFor(database, query)?.inlineSql(database, query.sql);
+    return this.#localFor(database, query)?.inlineSql(database, query);
   }
 
   #localFor(database: Database, query: InlineQuery): LocalExecutor | undefined {

@@ -12,6 +12,7 @@ import { unpackResponses } from "../packed_results.ts";
 import type { SlowStatements } from "../monitoring/slow_statements.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
+import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
 import { CopyHolders } from "../scheduling/copy_holders.ts";
 import type { StatementStatistics } from "../monitoring/statement_statistics.ts";
@@ -97,13 +98,17 @@ export class ReaderPool {
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
       const isAlone = isOnProbation || query.kind === "diff" || onPart !== undefined;
-      const lane = isAlone ? "long" : query.kind === "live" ? query.live.lane : this.#costs.laneOf(query.sql);
+      const lane = isAlone
+        ? "long"
+        : query.kind === "live"
+        ? query.live.lane
+        : this.#costs.laneOf(cacheKeyOf(query));
       const isEstimated = lane === "long" && !isAlone && query.kind !== "pages";
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
         lane: this.holders.laneOf(view.database, query.sql, lane),
-        expectedMs: isEstimated ? this.#costs.estimateMs(query.sql) : undefined,
+        expectedMs: isEstimated ? this.#costs.estimateMs(cacheKeyOf(query)) : undefined,
         job,
         tokenId,
         queuedMs,
@@ -157,10 +162,13 @@ export class ReaderPool {
 
   #ended({ job, view, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
     // A cold run overstates the cost, so it may lower the estimate but not raise it.
-    const isCold = slot.isNew || (slot.isCold && !slot.isWarmFor(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
+    const isCold = slot.isNew ||
+      (slot.isCold && !slot.isWarmFor(cacheKeyOf(job)) && cpuMs < SLOW_CPU_MS_COLD);
     // An ordinary run of a spooled query stops at the result limit, and so costs much less.
-    if (job.parts === undefined && (!isCold || cpuMs < (expectedMs ?? 0))) this.#costs.record(job.sql, cpuMs);
-    if (expectedMs !== undefined) slot.countRun(job.sql);
+    if (job.parts === undefined && (!isCold || cpuMs < (expectedMs ?? 0))) {
+      this.#costs.record(cacheKeyOf(job), cpuMs);
+    }
+    if (expectedMs !== undefined) slot.countRun(cacheKeyOf(job));
     if (job.kind === "pages") return;
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
   }
@@ -207,8 +215,9 @@ export class ReaderPool {
       if (read?.kind !== "query") continue;
       if (isCancelled) read.settle(cancelled());
       // The query may have become known as slow. If executors are scarce, it must not hold the last one.
-      else if (this.#slots.isFull && this.#costs.isSlow(read.job.sql)) again.push({ ...read, lane: "long" });
-      else again.push(read);
+      else if (this.#slots.isFull && this.#costs.isSlow(cacheKeyOf(read.job))) {
+        again.push({ ...read, lane: "long" });
+      } else again.push(read);
     }
     this.#waiting.putBack(again);
   }
@@ -412,9 +421,10 @@ export class ReaderPool {
     // pages.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.keepSpares();
     const isColdRun = ({ job, expectedMs }: QueryJob): boolean =>
-      expectedMs !== undefined && !slot.isWarmFor(job.sql);
-    if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
-    else slot.isCold = reads.some(isColdRun);
+      expectedMs !== undefined && !slot.isWarmFor(cacheKeyOf(job));
+    if (lane === "long" && jobs.some((job) => this.#costs.isSlow(cacheKeyOf(job)))) {
+      this.#slots.lowerPriority(slot);
+    } else slot.isCold = reads.some(isColdRun);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }
 

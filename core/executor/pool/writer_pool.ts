@@ -3,6 +3,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import type { Database } from "../../pages/database.ts";
 import { FeedCursor } from "../../pages/feed.ts";
+import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import type { QueryCosts } from "../scheduling/costs.ts";
 import type { DatabaseKey } from "../inline/inline_statements.ts";
 import type { Claim, Isolation } from "../scheduling/isolation.ts";
@@ -131,7 +132,7 @@ export class WriterPool {
       ? local?.schemaOf(database, work.requests)
       : local?.transactions.admit(database, work.step, this.#sessions.get(database)?.schemaCookie);
     const schemaCookie = isOnProbation ? undefined : approved;
-    const texts = sqlOf(work);
+    const texts = cacheKeysOf(work);
     const mayJoinGroup = work.kind === "write" && !isOnProbation &&
       (schemaCookie !== undefined || this.#costs.totalMs(texts) <= GROUP.batchMsMax);
     const job: WriterJob = {
@@ -411,7 +412,7 @@ export class WriterPool {
         this.#closeSession(database);
       }
     } else if (!slot.isNew) {
-      const texts = sqlOf(job.work);
+      const texts = cacheKeysOf(job.work);
       for (const sql of new Set(texts)) this.#costs.record(sql, cpuMs / texts.length);
     }
     job.settle(results);
@@ -445,7 +446,7 @@ export class WriterPool {
     local.sendAway(job.database);
     job.isHandedOver = true;
     job.schemaCookie = undefined;
-    job.lane = this.#costs.laneOfWrites(sqlOf(job.work));
+    job.lane = this.#costs.laneOfWrites(cacheKeysOf(job.work));
     this.#waiting.set(job.database, job);
     this.#startAll([job]);
   }
@@ -544,11 +545,11 @@ function afterWait(work: WriterWork, waitedMs: Milliseconds): WriterWork {
   return work.step.kind === "run" ? { ...work, step: reduce(work.step) } : work;
 }
 
-function sqlOf(work: WriterWork): string[] {
+function cacheKeysOf(work: WriterWork): string[] {
   if (work.kind === "write") {
-    return work.requests.flatMap(({ statements }) => statements.map(({ sql }) => sql));
+    return work.requests.flatMap(({ statements }) => statements.map(cacheKeyOf));
   }
-  return work.step.kind === "run" ? [work.step.statement.sql] : [];
+  return work.step.kind === "run" ? [cacheKeyOf(work.step.statement)] : [];
 }
 
 function runMsOf(work: WriterWork): Milliseconds {

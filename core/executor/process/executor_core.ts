@@ -53,6 +53,7 @@ import { type CpuCounters, StatementCpu } from "./statement_cpu.ts";
 import { failedStep, type StepResults } from "./transaction_step.ts";
 import { VectorCopies } from "../../sql/vectors/copy/vector_copies.ts";
 import type { Tally } from "../../sql/statistics/tally.ts";
+import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
 
 export interface ExecutorCoreOptions {
   readonly engineFor: EngineFor;
@@ -309,11 +310,11 @@ export class ExecutorCore {
       this.#cpu.suspend();
       const session = readers.session(job.databaseId, sessionKindOf(job));
       const foundSql = outcome.ok && session !== undefined
-        ? findInline(session, message.groupId, job, this.#isWorthInspecting(job.sql))
+        ? findInline(session, message.groupId, job, this.#isWorthInspecting(job))
         : undefined;
       // Measure the session again, because the query and its inspection may have enlarged it.
       readers.session(job.databaseId, sessionKindOf(job));
-      if (outcome.ok) this.#seen.record(job.sql, foundSql !== undefined);
+      if (outcome.ok) this.#seen.record(cacheKeyOf(job), foundSql !== undefined);
       const cpuMs = outcome.ok ? this.#seen.costMs([job], this.#checkCount, usedMs, this.#hasOpened) : usedMs;
       this.#held.add(job.jobId, cpuMs, outcome, foundSql, tallies);
       this.#beganMs = clock.nowMs();
@@ -323,8 +324,8 @@ export class ExecutorCore {
     this.#held.send();
   }
 
-  readonly #isWorthInspecting = (sql: string): boolean =>
-    this.#seen.isWorthInspecting(sql, this.#sessions.isFull);
+  readonly #isWorthInspecting = (statement: SqlWithOptions): boolean =>
+    this.#seen.isWorthInspecting(cacheKeyOf(statement), this.#sessions.isFull);
 
   #returnWaiting(nowMs: Milliseconds): void {
     if (this.#waiting.length === 0 || nowMs - this.#beganMs < RETURN_AFTER_MS) return;
@@ -491,10 +492,11 @@ export class ExecutorCore {
   #findInline(
     writers: OpenWriters,
     { groupId, databaseId }: WriteMessage | TransactionMessage,
-    texts: readonly string[],
+    texts: readonly SqlWithOptions[],
   ): InlineSql[] {
     const found = writers.findInline(databaseId, texts, this.#isWorthInspecting);
-    for (const sql of new Set(texts)) this.#seen.record(sql, found.some((text) => text.sql === sql));
+    const approved = found.map(cacheKeyOf);
+    for (const key of new Set(texts.map(cacheKeyOf))) this.#seen.record(key, approved.includes(key));
     return found.map((text) => ({ groupId, ...text }));
   }
 
@@ -614,8 +616,11 @@ function needsNewSession({ writers }: OpenGroup, message: WriteMessage | Transac
 }
 
 /** Returns the statements of the requests that succeeded. */
-function sqlOf(requests: WriteMessage["requests"], results: readonly { readonly ok: boolean }[]): string[] {
-  return requests.flatMap(({ statements }, i) => results[i]?.ok ? statements.map(({ sql }) => sql) : []);
+function sqlOf(
+  requests: WriteMessage["requests"],
+  results: readonly { readonly ok: boolean }[],
+): SqlWithOptions[] {
+  return requests.flatMap(({ statements }, i) => results[i]?.ok ? statements : []);
 }
 
 function countStatements(requests: WriteMessage["requests"]): number {
@@ -627,12 +632,12 @@ function countStatements(requests: WriteMessage["requests"]): number {
 function findInline(
   session: ReaderSession,
   groupId: GroupId,
-  { databaseId, sql }: ReadJob,
+  { databaseId, sql, options }: ReadJob,
   isKnown: boolean,
 ): InlineSql | undefined {
   try {
-    const schemaCookie = session.findInline(sql, isKnown);
-    return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, schemaCookie };
+    const schemaCookie = session.findInline({ sql, options }, isKnown);
+    return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, options, schemaCookie };
   } catch {
     // If EXPLAIN fails, assume that the statement is not safe to run inline.
     return undefined;

@@ -32,6 +32,7 @@ import {
 } from "../../sql/writer/writer_session.ts";
 import { TEXT_LENGTH_MAX } from "../../sql/policy/inline_program.ts";
 import type { SpillOptions } from "../../sql/spill_space.ts";
+import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
 import { TransactionParts } from "./transaction_parts.ts";
 
 /** Limits the statements that are kept for inspection after a transaction. The rest stay in executors. */
@@ -64,7 +65,7 @@ interface OpenWriter extends OpenSession {
   hasTransaction: boolean;
   schemaCookie: number;
   /** The statements that succeeded in the latest transaction. */
-  readonly ranSql: Set<string>;
+  readonly ranSql: Map<string, SqlWithOptions>;
   /** Set after a spilled commit, until the main thread closes the session. */
   parts?: TransactionParts;
 }
@@ -136,7 +137,7 @@ export class OpenWriters {
       index: 0,
       hasTransaction: false,
       schemaCookie: session.schemaCookie() >>> 0,
-      ranSql: new Set(),
+      ranSql: new Map(),
       memoryBytes: () => session.memoryBytes,
       // A transaction on the main thread survives without its session, because an executor can replay it.
       isPinned: () => (writer.hasTransaction && !this.#options.stopsAtPages) || writer.parts !== undefined,
@@ -239,8 +240,10 @@ export class OpenWriters {
       ? runInlineStep(session, message, encode, clock.wallMs())
       : runTransactionStep(session, message, encode);
     if (!isInline && step.kind === "run" && errorIn(results.responses) === undefined) {
-      const { sql } = step.statement;
-      if (sql.length <= TEXT_LENGTH_MAX && ranSql.size < INSPECTED_MAX) ranSql.add(sql);
+      const { sql, options } = step.statement;
+      if (sql.length <= TEXT_LENGTH_MAX && ranSql.size < INSPECTED_MAX) {
+        ranSql.set(cacheKeyOf(step.statement), { sql, options });
+      }
     }
     writer.hasTransaction = results.isOpen;
     if (!results.isOpen) session.afterTransaction();
@@ -249,9 +252,9 @@ export class OpenWriters {
   }
 
   /** Returns the statements that succeeded in the transaction that just ended. */
-  takeRanSql(databaseId: DatabaseId): string[] {
+  takeRanSql(databaseId: DatabaseId): SqlWithOptions[] {
     const { ranSql } = this.#writer(databaseId);
-    const texts = [...ranSql];
+    const texts = [...ranSql.values()];
     ranSql.clear();
     return texts;
   }
@@ -263,13 +266,13 @@ export class OpenWriters {
    */
   findInline(
     databaseId: DatabaseId,
-    texts: readonly string[],
-    isKnown: (sql: string) => boolean,
+    texts: readonly SqlWithOptions[],
+    isKnown: (statement: SqlWithOptions) => boolean,
   ): Omit<InlineSql, "groupId">[] {
     const session = this.#writers.get(databaseId)?.session;
-    const found: string[] = [];
+    const found: SqlWithOptions[] = [];
     try {
-      for (const sql of texts) if (session?.canRunInline(sql, isKnown(sql))) found.push(sql);
+      for (const each of texts) if (session?.canRunInline(each, isKnown(each))) found.push(each);
     } catch {
       // If EXPLAIN fails, assume that the statement is not safe to run inline.
       if (session?.isDead) this.close(databaseId);
@@ -278,7 +281,7 @@ export class OpenWriters {
     if (this.has(databaseId)) this.#options.sessions.use(this.#writer(databaseId));
     if (found.length === 0 || session === undefined || session.isDead) return [];
     const schemaCookie = session.schemaCookie();
-    return found.map((sql) => ({ databaseId, sql, schemaCookie }));
+    return found.map(({ sql, options }) => ({ databaseId, sql, options, schemaCookie }));
   }
 
   schemaCookie(databaseId: DatabaseId): number {

@@ -1,5 +1,6 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
+import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
 import { SLOW_MS_MIN } from "../scheduling/costs.ts";
 import { CHECKS_MAX } from "../inline/run_guard.ts";
 
@@ -12,8 +13,8 @@ const LITTLE_WORK_MS = 0.5;
 const COLD_MS_MAX = 5;
 
 /**
- * The SQL that an executor has run in any database. A session inspects a statement only on its second run,
- * which may never come when requests are spread over more databases than stay open.
+ * The statements that an executor has run in any database, by `cacheKeyOf`. A session inspects a statement only on its
+ * second run, which may never come when requests are spread over more databases than stay open.
  */
 export class SeenSql {
   readonly #states = new RecentMap<string, "ran_once" | "inline" | "not_inline">(TEXTS_MAX);
@@ -22,18 +23,18 @@ export class SeenSql {
    * Whether a session should inspect the statement after its first run.
    * @param isFull whether sessions displace each other, so that most would inspect it for a single run
    */
-  isWorthInspecting(sql: string, isFull = false): boolean {
-    const state = this.#states.get(sql);
+  isWorthInspecting(key: string, isFull = false): boolean {
+    const state = this.#states.get(key);
     return state === "ran_once" || (state === "inline" && !isFull);
   }
 
   /** Records a successful run, and whether its session approved the statement for inline execution. */
-  record(sql: string, isApproved: boolean): void {
-    if (sql.length > TEXT_LENGTH_MAX) return;
-    const state = this.#states.get(sql);
-    if (isApproved) this.#states.set(sql, "inline");
-    else if (state === undefined) this.#states.set(sql, "ran_once");
-    else if (state === "ran_once") this.#states.set(sql, "not_inline");
+  record(key: string, isApproved: boolean): void {
+    if (key.length > TEXT_LENGTH_MAX) return;
+    const state = this.#states.get(key);
+    if (isApproved) this.#states.set(key, "inline");
+    else if (state === undefined) this.#states.set(key, "ran_once");
+    else if (state === "ran_once") this.#states.set(key, "not_inline");
   }
 
   /**
@@ -44,7 +45,7 @@ export class SeenSql {
    * view or trigger that spends seconds in one function call.
    */
   costMs(
-    statements: readonly { readonly sql: string }[],
+    statements: readonly SqlWithOptions[],
     checkCount: number,
     usedMs: Milliseconds,
     isNewSession = false,
@@ -52,7 +53,8 @@ export class SeenSql {
     const littleMs = statements.length * LITTLE_WORK_MS;
     if (usedMs <= littleMs || usedMs >= SLOW_MS_MIN || checkCount > CHECKS_MAX) return usedMs;
     if (isNewSession && usedMs <= COLD_MS_MAX) return littleMs;
-    return statements.length > 0 && statements.every(({ sql }) => this.#states.get(sql) === "inline")
+    return statements.length > 0 &&
+        statements.every((each) => this.#states.get(cacheKeyOf(each)) === "inline")
       ? littleMs
       : usedMs;
   }

@@ -8,6 +8,7 @@ import { digestOf } from "../../codec/page_digest.ts";
 import { statementsSize } from "../../sql/statement_size.ts";
 import { textWithoutValues } from "../../sql/text_without_values.ts";
 import type { Statement } from "../../sql/values.ts";
+import { withComments } from "../../sql_text/statement_options.ts";
 
 /** A unit that succeeds or fails as a whole: a query, a transaction step, or a write with all its statements. */
 export interface Work {
@@ -191,11 +192,15 @@ export class Quarantine {
 
 /**
  * Returns the statements with only the fields that identify the work. The user is one of them, because the
- * same call reads different data for each user.
+ * same call reads different data for each user. Options count as comments, so that all releases compute the same digest.
  */
 function identifyingStatements(work: Work): readonly Statement[] {
-  return work.statements.map(({ sql, parameters, caller = work.caller }) => (
-    { sql, parameters, ...typeof caller?.user === "object" && { subject: caller.user.subject } }
+  return work.statements.map(({ sql, options, parameters, caller = work.caller }) => (
+    {
+      sql: withComments({ sql, options }),
+      parameters,
+      ...typeof caller?.user === "object" && { subject: caller.user.subject },
+    }
   ));
 }
 

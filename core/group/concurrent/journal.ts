@@ -3,7 +3,7 @@ import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
-import { CHANGED_DEFINITION, READS_DEFINITIONS, withoutQueryMark } from "../../sql/definition_mark.ts";
+import { CHANGED_DEFINITION, withoutQueryDefinitions } from "../../sql/definition_digest.ts";
 import { isExpected, type JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Expected, Recorded } from "../../sql/journal/recorded.ts";
 import type { LockReason } from "../../sql/journal/lock_reason.ts";
@@ -73,7 +73,7 @@ export class Journal {
     const result = resultOf(outcome);
     if (result === undefined || this.#entries === undefined || isForTranslation(query, outcome)) return;
     this.#lockReason ??= outcome instanceof NodeError ? "error" : outcome.footprint?.lockReason;
-    if (!(outcome instanceof NodeError)) query = { ...query, sql: withoutQueryMark(query.sql) };
+    if (!(outcome instanceof NodeError)) query = withoutQueryDefinitions(query);
     const isTooMuch = this.#statementBytes + sizeOf(query) > LIMITS.transactionReadsBytesMax ||
       this.#responseBytes + result.bytes.length > LIMITS.transactionAnswersBytesMax;
     if (isTooMuch) this.close();
@@ -85,7 +85,7 @@ export class Journal {
    * @param result undefined for a savepoint statement
    */
   add(
-    { sql, parameters, caller, rowids }: Statement,
+    { sql, options, parameters, caller, rowids }: Statement,
     { format, rowShape, wallMs, counters }: Recorded,
     result: Result | undefined,
   ): JournalEntry {
@@ -106,7 +106,7 @@ export class Journal {
       ...result?.footprint && { cost, usesTime },
     };
     this.cost += cost;
-    const entry = { sql, parameters: copiedParameters(parameters), caller, rowids, recorded };
+    const entry = { sql, options, parameters: copiedParameters(parameters), caller, rowids, recorded };
     entries.push(entry);
     this.#statementBytes += sizeOf(entry);
     this.#responseBytes += expected?.size ?? 0;
@@ -156,10 +156,10 @@ export class Journal {
 }
 
 /** Whether the outcome only makes the MySQL translator try again, so that the client never receives it. */
-function isForTranslation({ sql }: Statement, outcome: EncodedFields | NodeError): boolean {
+function isForTranslation({ options }: Statement, outcome: EncodedFields | NodeError): boolean {
   return outcome instanceof NodeError
     ? outcome.message.endsWith(CHANGED_DEFINITION)
-    : sql.endsWith(READS_DEFINITIONS);
+    : options?.readsDefinitions === true;
 }
 
 function sizeOf(statement: Statement): number {

@@ -107,7 +107,13 @@ Deno.test("Journal records a copy of each input, and compares counters only if i
   const journal = newJournal();
   const [blob, counters] = [Uint8Array.of(1), { changes: 1, lastInsertRowid: 2 }];
   const rowids = { first: 3, isExact: true, series: 4 };
-  const statement = { sql: "a", parameters: [blob], caller: TRUSTED_CALLER, rowids };
+  const statement = {
+    sql: "a",
+    options: { isUntyped: true },
+    parameters: [blob],
+    caller: TRUSTED_CALLER,
+    rowids,
+  };
   const result = { ...rows("xy"), outcome: { rowCount: 0, changes: 6, lastInsertRowid: 7 } };
   journal.addQuery(statement, RECORDED, result);
   journal.makeSpace(statement, 2);

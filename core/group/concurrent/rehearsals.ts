@@ -7,7 +7,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { View } from "../../pages/database.ts";
 import type { TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
-import { withoutQueryMark } from "../../sql/definition_mark.ts";
+import { withoutQueryDefinitions } from "../../sql/definition_digest.ts";
 import type { JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Counters } from "../../sql/journal/recorded.ts";
 import { type LockReason, lockReasonOf } from "../../sql/journal/lock_reason.ts";
@@ -149,7 +149,16 @@ export class Rehearsals {
       foreignKeys: client?.foreignKeys !== false,
     };
     const wallMs = clock.wallMs();
-    const query = { sql, parameters, format, rowShape, wallMs, rehearsal, isRerun: attempt.count > 1 };
+    const query = {
+      sql,
+      options: attempt.statement.options,
+      parameters,
+      format,
+      rowShape,
+      wallMs,
+      rehearsal,
+      isRerun: attempt.count > 1,
+    };
     const running =
       (signal?.aborted === true ? undefined : pool.readInline(view.database, query, view.index)) ??
         outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
@@ -199,7 +208,7 @@ export class Rehearsals {
     // The transaction may have ended while the statement ran or waited.
     view(false);
     if (!isWrite && isLockingRead !== true) {
-      statement = { ...statement, sql: withoutQueryMark(statement.sql) };
+      statement = withoutQueryDefinitions(statement);
     }
     const problem = journal.makeSpace(statement, fields.bytes.length, fields.footprint?.cost);
     if (problem !== undefined) return problem;

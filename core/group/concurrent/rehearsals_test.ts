@@ -74,7 +74,11 @@ Deno.test("Rehearsals sends every input of a statement to the pool, and records 
   const [fields, { signal }] = [result(1, 8), new AbortController()];
   responses.push(() => (clock.advance(5), fields));
   strictEqual(await run(INSERT, { signal }), fields);
-  const [statement, rowids] = [{ sql: INSERT, parameters: [7] }, { first: 1, isExact: false, series: 3 }];
+  const [statement, rowids] = [{ sql: INSERT, options: undefined, parameters: [7] }, {
+    first: 1,
+    isExact: false,
+    series: 3,
+  }];
   const rehearsal = { earlier: [], isNewView: false, isWrite: true, counters, rowids, foreignKeys: false };
   const job = { ...statement, ...FORMAT, wallMs: 1_000, rehearsal, isRerun: false };
   deepStrictEqual(jobs, [{ ...job, view: VIEW, deadlineMs: 99, tokenId: "id", signal }]);

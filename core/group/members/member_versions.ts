@@ -51,6 +51,11 @@ export class MemberVersions {
     return lacksFeature(version, feature);
   }
 
+  /** Whether the node is known to support the feature. */
+  has(id: NodeId, feature: PeerFeature): boolean {
+    return hasFeature(this.#versions.get(id) ?? 0, feature);
+  }
+
   /** Whether every other node supports the feature. */
   supports(feature: PeerFeature, { ignoresUnknown }: UnknownVersions): boolean {
     return this.#others.every((id) => {

@@ -165,6 +165,7 @@ export class ReadPath {
     const ageMs = this.#ageMs(level);
     const query = {
       sql,
+      options: request.options,
       parameters,
       caller,
       format,

@@ -245,7 +245,7 @@ export class DeferredTransaction implements Transaction, Participant {
 
   /** @param deadlineMs set if the statement has already used some of its time */
   #read(
-    { sql, parameters, caller }: Statement,
+    { sql, options, parameters, caller }: Statement,
     { timeoutMs, signal, format, rowShape, isDescribed, spooling }: TransactionRunOptions,
     { wallMs }: PointInTime,
     deadlineMs?: Milliseconds,
@@ -254,6 +254,7 @@ export class DeferredTransaction implements Transaction, Participant {
     const view = this.#snapshot.requireView();
     const query = {
       sql,
+      options,
       parameters,
       caller,
       format,

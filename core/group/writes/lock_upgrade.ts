@@ -60,9 +60,9 @@ export async function areReadsValid({ database, index }: PointInTime, upgrade: U
   try {
     if (now.database === database && now.index === index) return true;
     const untilMs = clock.nowMs() + LIMITS.transactionRereadMsMax;
-    return await journal.areSame(async ({ sql, parameters, caller, recorded }) => {
+    return await journal.areSame(async ({ sql, options, parameters, caller, recorded }) => {
       const { format, rowShape, wallMs } = recorded;
-      const query = { sql, parameters, caller, format, rowShape, wallMs, isRerun: true };
+      const query = { sql, options, parameters, caller, format, rowShape, wallMs, isRerun: true };
       return pool.readInline(now.database, query, now.index) ??
         await pool.read(now, { ...query, deadlineMs: untilMs });
     });

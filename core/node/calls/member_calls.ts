@@ -48,8 +48,10 @@ const VERDICT_MS_MAX = 500;
 /** Makes typed calls to other nodes. */
 export class RemoteCalls {
   readonly #transport: Pick<Transport, "call">;
+  readonly #readsOptions: (member: NodeId) => boolean;
 
-  constructor(transport: Pick<Transport, "call">) {
+  constructor(transport: Pick<Transport, "call">, readsOptions: (member: NodeId) => boolean = () => false) {
+    this.#readsOptions = readsOptions;
     this.#transport = transport;
   }
 
@@ -59,7 +61,7 @@ export class RemoteCalls {
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds = MEMBER_CALL_MS_MAX,
   ): Promise<PeerMethods[M]["response"]> {
-    const body = encodeRequest<M>(request, timeoutMs);
+    const body = encodeRequest<M>(request, timeoutMs, this.#readsOptions(member));
     return decodeResponse<M>(await this.#transport.call(member, method, body, timeoutMs + VERDICT_MS_MAX));
   }
 }

@@ -21,6 +21,7 @@ import type {
 } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { QueuedWrite, QueuedWriteState } from "./queued_writes.ts";
+import { optionsFromComments, optionsToComments } from "./option_comments.ts";
 import type { Asker, SelfReport } from "../start/bootstrap.ts";
 import type { Period } from "../../sql/statistics/rolling_tally.ts";
 import type { Tally } from "../../sql/statistics/tally.ts";
@@ -173,17 +174,24 @@ export type PeerHandlers = {
 interface Envelope {
   readonly timeoutMs: Milliseconds;
   readonly request: unknown;
+  /** Set if the options of the request's statements are fields, and not comments. */
+  readonly hasOptions?: true;
 }
 
 // A 64-bit integer is decoded as a bigint only if it is too large for a number.
 const ENCODE = { useBigInt64: true, ignoreUndefined: true } as const;
 const DECODE = { useBigInt64: true } as const;
 
+/** @param hasOptions whether the called node is known to have the feature `statement_options` */
 export function encodeRequest<M extends PeerMethod>(
   request: PeerMethods[M]["request"],
   timeoutMs: Milliseconds,
+  hasOptions = false,
 ): Uint8Array {
-  return encodeExactly({ timeoutMs, request } satisfies Envelope);
+  const envelope: Envelope = hasOptions
+    ? { timeoutMs, request, hasOptions }
+    : { timeoutMs, request: optionsToComments(request) };
+  return encodeExactly(envelope);
 }
 
 /**
@@ -239,11 +247,11 @@ export async function servePeerCall(
       { field: "method" },
     );
   }
-  const { timeoutMs, request } = decodeExactly(body) as Envelope;
+  const { timeoutMs, request, hasOptions } = decodeExactly(body) as Envelope;
   const handler = handlers[method as PeerMethod] as (
     request: unknown,
     timeoutMs: Milliseconds,
     from: Caller,
   ) => Promise<unknown>;
-  return encodeExactly(await handler(request, timeoutMs, from));
+  return encodeExactly(await handler(hasOptions ? request : optionsFromComments(request), timeoutMs, from));
 }

@@ -116,11 +116,11 @@ export class BorrowedViews {
 
   /** Returns the result, or undefined if the node must run the query instead. The node also reports all errors. */
   query(request: QueryRequest): QueryResponse | undefined | Promise<QueryResponse | undefined> {
-    const { database: name, sql, level, timeoutMs } = request;
+    const { database: name, level, timeoutMs } = request;
     const database = this.#databases.get(name);
     if (level === "as_of" || database === undefined || this.#isBroken) return undefined;
     if (request.isDescribed || request.signal?.aborted) return undefined;
-    if (this.#runner.statements.schemaCookie(database, sql) === undefined) return undefined;
+    if (this.#runner.statements.schemaCookie(database, request) === undefined) return undefined;
     const startMs = this.#options.clock.nowMs();
     const isFresh = !this.#isOutdated && startMs - (this.#update?.askedMs ?? -Infinity) < FRESH_MS_MAX;
     const run = (isEarlier: boolean) => this.#run(request, database.id, startMs, isEarlier);
@@ -180,7 +180,7 @@ export class BorrowedViews {
   }
 
   #read(view: LentView, request: QueryRequest): EncodedFields | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(view, request.sql);
+    const schemaCookie = this.#runner.statements.schemaCookie(view, request);
     if (schemaCookie === undefined) return undefined;
     const session = this.#core.reader(view);
     if (session === undefined) return void this.#open(view);

@@ -183,7 +183,7 @@ export class ComparedDatabase {
       return use(row, () => session.guard(step));
     };
     return session.guard(() =>
-      session.withDeadline(this.#deadlineMs, () => session.use(sql, ({ engine }) => run(engine)))
+      session.withDeadline(this.#deadlineMs, () => session.use({ sql }, ({ engine }) => run(engine)))
     );
   }
 

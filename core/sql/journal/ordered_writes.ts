@@ -64,7 +64,7 @@ export class OrderedWrites {
       if (isLate && !this.#lateRowids.has(table.name)) this.#lateRowids.set(table.name, entry.rowids!.first);
     }
     if (!isLate || entry.recorded.usesTime !== true) return;
-    for (const name of this.#tables.orderOf(entry.sql).assigned) this.#lateTimes.add(name);
+    for (const name of this.#tables.orderOf(entry).assigned) this.#lateTimes.add(name);
   }
 
   /**
@@ -76,7 +76,7 @@ export class OrderedWrites {
     if (own !== undefined) this.#numbered.set(own.name, own);
     if (this.#numbered.size === 0 && this.#lateTimes.size === 0) return;
     this.#checkQuery(statement);
-    const order = this.#tables.mayOrder(statement.sql) ? this.#orderOf(statement.sql) : undefined;
+    const order = this.#tables.mayOrder(statement.sql) ? this.#orderOf(statement) : undefined;
     const { columns = [], byRowid = [] } = order ?? {};
     const late = byRowid.find((name) => this.#lateRowids.has(name)) ??
       columns.find((name) => this.#lateTimes.has(name))?.replace(/\.[^.]*$/, "");
@@ -87,19 +87,20 @@ export class OrderedWrites {
     }
   }
 
-  #checkQuery({ sql, parameters }: Statement): void {
+  #checkQuery(statement: Statement): void {
+    const { sql, parameters } = statement;
     if (this.#lateRowids.size === 0 || !mayQueryBelow(sql)) return;
     const bound = highestBoundOf(sql, Object.values(parameters).map(numberOf));
     // A query for the latest earlier row can stop one short of its own, as in `id <= 41`.
-    const late = this.#orderOf(sql)?.belowRowid.find((name) =>
+    const late = this.#orderOf(statement)?.belowRowid.find((name) =>
       bound + 1 >= (this.#lateRowids.get(name) ?? NaN)
     );
     if (late !== undefined) throw overtaken(late);
   }
 
-  #orderOf(sql: string): WriteOrder | undefined {
+  #orderOf(statement: Statement): WriteOrder | undefined {
     try {
-      return this.#tables.orderOf(sql);
+      return this.#tables.orderOf(statement);
     } catch (error) {
       // The statement fails in the same way, with an error that refers to its own text.
       if (error instanceof SqliteError && error.primaryCode === ResultCode.error) {

@@ -100,7 +100,7 @@ export class Rehearser {
         if (each === entry) this.#requireReplayable(compiled, isWrite);
       });
     const rehearse = (): EncodedFields => {
-      const needed = isNewView ? earlier : this.#orLock(() => this.#tables.neededFor(entry.sql, earlier));
+      const needed = isNewView ? earlier : this.#orLock(() => this.#tables.neededFor(entry, earlier));
       const repeatedCost = needed.reduce((sum, { recorded }) => sum + (recorded.cost ?? 0), 0);
       if (repeatedCost > repeatedCostMax) throw needsLock("size");
       if (connection.isAutocommit()) session.internal("BEGIN");
@@ -140,7 +140,7 @@ export class Rehearser {
     };
     if (rehearsal.isLockingRead === true && !rehearsal.isWrite) {
       this.#untilMs = this.#clock.nowMs() + LIMITS.journalMsMax;
-      this.#orLock(() => this.#keys.ofQuery(entry, this.#tables.usedBy(sql), keys));
+      this.#orLock(() => this.#keys.ofQuery(entry, this.#tables.usedBy(entry), keys));
     }
     return session.meter.measure(sql, () => {
       const { fields, ...footprint } = this.#orLock(
@@ -157,9 +157,8 @@ export class Rehearser {
     keys: Set<string>,
     measure: () => Measured,
   ): Measured {
-    const { sql } = entry;
-    const [source, written] = [this.#rowids.sourceOf(entry), this.#tables.writtenBy(sql)];
-    const insert = insertOf(sql);
+    const [source, written] = [this.#rowids.sourceOf(entry), this.#tables.writtenBy(entry)];
+    const insert = insertOf(entry.sql);
     const target = insert && written.find((table) => foldCase(table) === insert.table);
     const measured = this.#keys.ofWrite(
       written,
@@ -168,14 +167,14 @@ export class Rehearser {
       measure,
     );
     if (measured.lockReason !== undefined) return measured;
-    const needsOrder = this.#tables.dependsOnOrder(sql, measured.usesTime, earlier) ||
-      (source === undefined && this.#tookNextRowid(sql, target, measured.fields));
+    const needsOrder = this.#tables.dependsOnOrder(entry, measured.usesTime, earlier) ||
+      (source === undefined && this.#tookNextRowid(entry, target, measured.fields));
     return needsOrder ? { ...measured, lockReason: "statement" } : measured;
   }
 
   /** Every other transaction's insert would take the same rowid, so all but one of them would conflict. */
-  #tookNextRowid(sql: string, table: string | undefined, { outcome }: EncodedFields): boolean {
-    return table !== undefined && Number(outcome?.changes) > 0 && this.#tables.mayNumber(sql, table) &&
+  #tookNextRowid(entry: Statement, table: string | undefined, { outcome }: EncodedFields): boolean {
+    return table !== undefined && Number(outcome?.changes) > 0 && this.#tables.mayNumber(entry, table) &&
       Number(outcome?.lastInsertRowid) === this.#rowids.largestRowid(table);
   }
 

@@ -1,5 +1,4 @@
 import { insertOf } from "../../sql_text/insert_statement.ts";
-import { MYSQL_RULES } from "../../sql_text/mysql_triggers.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
@@ -96,14 +95,14 @@ export class ReservedRowids {
   }
 
   /**
-   * Returns the SQL to run in place of the statement's. It must run before the next call.
+   * Returns the statement to run in place of the given one. It must run before the next call.
    * @throws NodeError transaction_conflict if exact rowids are no longer available
    */
-  apply(statement: Statement): string {
+  apply(statement: Statement): Statement {
     const { sql, rowids } = statement;
     this.#reservedSql = this.#skipping = undefined;
     const table = this.tableOf(statement);
-    if (table === undefined || rowids === undefined || rowids.first > RESERVED_ROWID_MAX) return sql;
+    if (table === undefined || rowids === undefined || rowids.first > RESERVED_ROWID_MAX) return statement;
     if (this.#isWriter) this.#track(table, rowids.series);
     const rewritten = this.#rewriter.rewrite(statement);
     if (rewritten === undefined) {
@@ -112,21 +111,25 @@ export class ReservedRowids {
         this.#skipping = { table, first: rowids.first, rowCount: insertOf(sql)!.rowCount };
         this.#reservedSql = sql;
       }
-      return sql;
+      return statement;
     }
-    const first = this.#firstFor(sql, table, rowids);
-    if (first > RESERVED_ROWID_MAX) return sql;
+    const first = this.#firstFor(statement, table, rowids);
+    if (first > RESERVED_ROWID_MAX) return statement;
     if (first === rowids.first) this.#reservedSql = rewritten;
     this.#startAt(first);
-    return rewritten;
+    return { ...statement, sql: rewritten };
   }
 
-  #firstFor(sql: string, table: RowidTable, { first, isExact }: NonNullable<Statement["rowids"]>): number {
+  #firstFor(
+    { sql, options }: Statement,
+    table: RowidTable,
+    { first, isExact }: NonNullable<Statement["rowids"]>,
+  ): number {
     const free = (): number => Math.max(this.largestRowid(table.name), this.#sequence(table)) + 1;
     this.#substitute = undefined;
     if (!isExact) return Math.max(first, free());
     // A MySQL client receives no rowid unless the table has a column for it.
-    const isHidden = table.key === undefined && sql.startsWith(MYSQL_RULES);
+    const isHidden = table.key === undefined && options?.hasMysqlRules === true;
     const { rowCount } = insertOf(sql)!;
     if (!(this.#isWriter || isHidden) || this.#areAvailable(table, first, rowCount)) return first;
     if (!isHidden) throw replayConflict();

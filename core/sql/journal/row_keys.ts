@@ -91,12 +91,13 @@ export class RowKeys {
   }
 
   /** Adds the keys of a query's rows, by running it again with their rowids as an extra column. */
-  ofQuery({ sql, parameters }: Statement, tables: readonly string[], keys: Set<string>): void {
+  ofQuery({ sql, options, parameters }: Statement, tables: readonly string[], keys: Set<string>): void {
     const from = tokensOf(sql).find(({ text, depth }) => depth === 0 && /^from$/i.test(text))?.start;
     if (from === undefined) return;
     const read = (rowid: string): boolean => {
       try {
-        this.#session.use(`${sql.slice(0, from)}, ${rowid} ${sql.slice(from)}`, ({ engine }) => {
+        const withRowid = `${sql.slice(0, from)}, ${rowid} ${sql.slice(from)}`;
+        this.#session.use({ sql: withRowid, options }, ({ engine }) => {
           const column = engine.columnCount() - 1;
           const table = engine.columnOrigin(column)?.table;
           bindParameters(engine, parameters);

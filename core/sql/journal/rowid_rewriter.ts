@@ -6,6 +6,7 @@ import {
   type PlainInsert,
 } from "../../sql_text/insert_statement.ts";
 import { foldCase, nameOf, type SqlToken, tokenAt, tokensOf } from "../../sql_text/sql_tokens.ts";
+import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
@@ -68,28 +69,32 @@ export class RowidRewriter {
   }
 
   /** Returns undefined unless the statement is a plain INSERT that leaves all rowids to SQLite. */
-  rewrite({ sql, parameters }: Statement): string | undefined {
-    const rewritten = this.#rewrittenOf(sql);
-    return rewritten?.values.every((value) => isGenerated(value, parameters)) ? rewritten.sql : undefined;
+  rewrite(statement: Statement): string | undefined {
+    const rewritten = this.#rewrittenOf(statement);
+    return rewritten?.values.every((value) => isGenerated(value, statement.parameters))
+      ? rewritten.sql
+      : undefined;
   }
 
   /** Whether the statement is a plain INSERT that gives each row its rowid. */
-  givesRowids({ sql, parameters }: Statement): boolean {
-    return this.#rewrittenOf(sql)?.values.some((value) => isGenerated(value, parameters)) === false;
+  givesRowids(statement: Statement): boolean {
+    return this.#rewrittenOf(statement)?.values.some((value) => isGenerated(value, statement.parameters)) ===
+      false;
   }
 
-  #rewrittenOf(sql: string): Rewritten | undefined {
+  #rewrittenOf(statement: Statement): Rewritten | undefined {
+    const { sql } = statement;
     const insert = insertOf(sql);
     const table = insert?.plain && this.table(insert.table);
     if (table === undefined) return undefined;
-    const known = this.#rewritten.get(sql);
+    const known = this.#rewritten.get(cacheKeyOf(statement));
     if (known !== undefined) return known;
     // Compile the client's own text first, so that errors refer to it.
-    const insertsAgain = this.#session.use(sql, ({ facts }) => facts.writes)
+    const insertsAgain = this.#session.use(statement, ({ facts }) => facts.writes)
       .some((each) => each.event === "INSERT" && each.trigger !== "" && each.table === table.name);
     const rewritten = withRowids(sql, insert!.plain!, table);
     const usable = insertsAgain ? { ...rewritten, sql: undefined } : rewritten;
-    this.#rewritten.set(sql, usable, cacheWeightOf(sql));
+    this.#rewritten.set(cacheKeyOf(statement), usable, cacheWeightOf(sql));
     return usable;
   }
 }

@@ -2,6 +2,7 @@ import { RecentMap } from "../../base/collections/recent_map.ts";
 import { mayOrderRows } from "../../sql_text/row_order.ts";
 import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { COUNTS_CHANGES, keywordOf } from "../../sql_text/statements.ts";
+import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import type { EngineStatement } from "../engine.ts";
 import { explaining } from "../policy/inline_program.ts";
@@ -62,12 +63,12 @@ export class TouchedTables {
   }
 
   /** Returns the writes that can affect the statement, directly or through another write. */
-  neededFor(sql: string, writes: readonly JournalEntry[]): readonly JournalEntry[] {
+  neededFor(statement: SqlWithOptions, writes: readonly JournalEntry[]): readonly JournalEntry[] {
     if (writes.length === 0) return writes;
-    let { mayReadAll, used: own } = this.#touchedBy(sql);
+    let { mayReadAll, used: own } = this.#touchedBy(statement);
     const used = new Set(own);
     return writes.toReversed().filter((write) => {
-      const touched = this.#touchedBy(write.sql);
+      const touched = this.#touchedBy(write);
       if (!mayReadAll && !touched.written.some((table) => used.has(table))) return false;
       for (const table of touched.used) used.add(table);
       mayReadAll ||= touched.mayReadAll;
@@ -79,13 +80,14 @@ export class TouchedTables {
    * A replay keeps a write's rowids and time, but finds the rows of transactions that got later ones. Returns whether
    * the write could build on such rows, and store the result as if it had come before them.
    */
-  dependsOnOrder(sql: string, usesTime: boolean, earlier: readonly JournalEntry[]): boolean {
-    const { scanned, numbered, order } = this.#touchedBy(sql);
+  dependsOnOrder(statement: SqlWithOptions, usesTime: boolean, earlier: readonly JournalEntry[]): boolean {
+    const { scanned, numbered, order } = this.#touchedBy(statement);
     if (overlap(scanned, numbered) || (usesTime && (scanned.length > 0 || order.endsPeriod))) return true;
     if (numbered.length === 0 && order.columns.length === 0) return false;
-    return earlier.some(({ sql, recorded }) => {
+    return earlier.some((entry) => {
+      const { recorded } = entry;
       // A savepoint statement has no result. A query's scan is harmless, because its result is compared.
-      const other = recorded.expected && this.#touchedBy(sql);
+      const other = recorded.expected && this.#touchedBy(entry);
       if (other === undefined || other.written.length === 0) return false;
       return overlap(other.scanned, numbered) || overlap(other.numbered, order.byRowid) ||
         (recorded.usesTime === true && overlap(other.order.assigned, order.columns));
@@ -98,31 +100,32 @@ export class TouchedTables {
       COUNTS_CHANGES.test(keywordOf(sql));
   }
 
-  orderOf(sql: string): WriteOrder {
-    return this.#touchedBy(sql).order;
+  orderOf(statement: SqlWithOptions): WriteOrder {
+    return this.#touchedBy(statement).order;
   }
 
-  usedBy(sql: string): readonly string[] {
-    return this.#touchedBy(sql).used;
+  usedBy(statement: SqlWithOptions): readonly string[] {
+    return this.#touchedBy(statement).used;
   }
 
-  writtenBy(sql: string): readonly string[] {
-    return this.#touchedBy(sql).written;
+  writtenBy(statement: SqlWithOptions): readonly string[] {
+    return this.#touchedBy(statement).written;
   }
 
-  mayNumber(sql: string, table: string): boolean {
-    return this.#touchedBy(sql).numbered.includes(table);
+  mayNumber(statement: SqlWithOptions, table: string): boolean {
+    return this.#touchedBy(statement).numbered.includes(table);
   }
 
-  #touchedBy(sql: string): Touched {
-    return this.#cached(sql, () => this.#cached(this.#shapeOf(sql), () => this.#explain(sql)));
+  #touchedBy(statement: SqlWithOptions): Touched {
+    const byShape = (): Touched => this.#cached(this.#shapeOf(statement), () => this.#explain(statement));
+    return this.#cached(cacheKeyOf(statement), byShape);
   }
 
   /**
    * Statements that differ only in their literals open the same tables, with two exceptions: SQLite omits a
    * condition next to a constant true or false, and it accepts a string as a table's name.
    */
-  #shapeOf(sql: string): string {
+  #shapeOf({ sql, options }: SqlWithOptions): string {
     const { names } = this.#loadSchema();
     const literals: string[] = [];
     let position = 0;
@@ -134,7 +137,7 @@ export class TouchedTables {
       if (matters) literals.push(`${position}${text}`);
       position++;
     }
-    return `${explaining(sql, normalizedText(sql, "exact"))}\0${literals}`;
+    return cacheKeyOf(explaining({ sql: `${normalizedText(sql, "exact")}\0${literals}`, options }));
   }
 
   #cached(key: string, find: () => Touched): Touched {
@@ -146,14 +149,14 @@ export class TouchedTables {
     return touched;
   }
 
-  #explain(sql: string): Touched {
+  #explain(statement: SqlWithOptions): Touched {
     const { tables, programs } = this.#loadSchema();
     const [used, written] = [new Set<string>(), new Set<string>()];
     const [scanned, numbered] = [new Set<string>(), new Set<string>()];
     const cursors = new Map<number, string | undefined>();
     let mayReadAll = false;
     let foreignKeyCheckEnd = 0;
-    const accesses = this.#accessesOf(explaining(sql), (engine) => {
+    const accesses = this.#accessesOf(explaining(statement), (engine) => {
       while (engine.step()) {
         const opcode = UTF8.decode(engine.columnText(Column.opcode));
         const [address, p1, p2] = [Column.address, Column.p1, Column.p2].map((at) =>
@@ -183,11 +186,11 @@ export class TouchedTables {
       }
     });
     mayReadAll ||= accesses.reads.some(({ table }) => table === "sqlite_sequence") ||
-      /sqlite_sequence/i.test(sql);
+      /sqlite_sequence/i.test(statement.sql);
     // A statement that changes the sequences affects every later insert.
     const changesSequences = mayReadAll && written.has("sqlite_sequence");
     return {
-      order: programs.orderOf(sql, accesses, scanned),
+      order: programs.orderOf(statement, accesses, scanned),
       used: [...used],
       written: [...changesSequences ? tables.values() : written],
       scanned: [...scanned],
@@ -197,7 +200,7 @@ export class TouchedTables {
   }
 
   /** Passes a compiled EXPLAIN to `read`, and returns the columns that its statement reads and writes. */
-  #accessesOf(explain: string, read: (engine: EngineStatement) => void): Accesses {
+  #accessesOf(explain: SqlWithOptions, read: (engine: EngineStatement) => void): Accesses {
     const { policy } = this.#session;
     const reads: Accesses["reads"][number][] = [];
     policy.onRead = (table, column, inner) => void reads.push({ table, column, inner });

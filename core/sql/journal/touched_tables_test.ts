@@ -28,7 +28,7 @@ async function open() {
   const tables = new TouchedTables(session);
   const recorded = { format: "json", rowShape: "arrays", wallMs: 0 } as const;
   const needed = (sql: string, writes: readonly string[]) =>
-    tables.neededFor(sql, writes.map((sql) => ({ sql, parameters: [], recorded }))).map(({ sql }) => sql);
+    tables.neededFor({ sql }, writes.map((sql) => ({ sql, parameters: [], recorded }))).map(({ sql }) => sql);
   const close = () => [reader, database].forEach((each) => each.close());
   return { database, reader, session, tables, needed, [Symbol.dispose]: close };
 }
@@ -68,7 +68,8 @@ Deno.test("TouchedTables handles a statement that is too long for its cache", as
 
 Deno.test("TouchedTables recognizes writes to a virtual table", async () => {
   using fixture = await open();
-  const writes = (sql: string) => fixture.session.use(sql, (each) => fixture.tables.writesVirtualTable(each));
+  const writes = (sql: string) =>
+    fixture.session.use({ sql }, (each) => fixture.tables.writesVirtualTable(each));
   const statements = ["INSERT INTO search VALUES (1)", A, "INSERT INTO b SELECT x FROM search"];
   deepStrictEqual(statements.map(writes), [true, false, false]);
 });

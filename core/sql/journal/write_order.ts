@@ -1,8 +1,9 @@
 /** Finds out how a write depends on the order of generated rowids and times. When in doubt, it does. */
 import { insertOf } from "../../sql_text/insert_statement.ts";
-import { MYSQL_RULES, TRANSLATED_ROWS } from "../../sql_text/mysql_triggers.ts";
+import { TRANSLATED_ROWS } from "../../sql_text/mysql_triggers.ts";
 import { boundedNamesOf, ordersRows, timeColumnsOf } from "../../sql_text/row_order.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
+import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { RowAccess } from "../policy/statement_policy.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { ROWID_ALIAS, ROWID_NAME } from "./rowid_rewriter.ts";
@@ -59,9 +60,11 @@ export class SchemaPrograms {
   }
 
   /** @param scanned the tables in which the statement does more than look up a unique key */
-  orderOf(sql: string, accesses: Accesses, scanned: ReadonlySet<string>): WriteOrder {
+  orderOf(statement: SqlWithOptions, accesses: Accesses, scanned: ReadonlySet<string>): WriteOrder {
     const { writes } = accesses;
-    const reads = writes.length === 0 || scanned.size === 0 ? [] : this.#orderedReads(sql, accesses, scanned);
+    const reads = writes.length === 0 || scanned.size === 0
+      ? []
+      : this.#orderedReads(statement, accesses, scanned);
     const byRowid = [...scanned].filter((name) => {
       const own = reads.filter(({ table }) => table === name);
       const key = own.length === 0 ? undefined : this.#keyOf(name);
@@ -70,11 +73,11 @@ export class SchemaPrograms {
     return {
       columns: [...new Set(reads.flatMap(({ table, column }) => [`${table}.${column}`, `${table}.`]))],
       byRowid,
-      belowRowid: this.#belowRowid(sql, scanned),
+      belowRowid: this.#belowRowid(statement.sql, scanned),
       assigned: writes.flatMap(({ event, table, column }) =>
         event === "DELETE" ? [] : [`${table}.${column}`]
       ),
-      endsPeriod: this.#endsPeriod(sql, accesses),
+      endsPeriod: this.#endsPeriod(statement.sql, accesses),
     };
   }
 
@@ -85,11 +88,15 @@ export class SchemaPrograms {
     );
   }
 
-  #orderedReads(sql: string, { reads }: Accesses, scanned: ReadonlySet<string>): Accesses["reads"] {
+  #orderedReads(
+    { sql, options }: SqlWithOptions,
+    { reads }: Accesses,
+    scanned: ReadonlySet<string>,
+  ): Accesses["reads"] {
     if (!ordersRows(sql) && !reads.some(({ inner }) => this.#programs.get(inner)?.orders)) return [];
     // The MySQL translator may read a table's end and its sequence, but only in order to number the new rows.
     // It puts the client's own expressions in a common table expression with another name.
-    const isNumbering = sql.startsWith(MYSQL_RULES) && reads.some(({ table }) => table === "sqlite_sequence");
+    const isNumbering = options?.hasMysqlRules && reads.some(({ table }) => table === "sqlite_sequence");
     const numbered = isNumbering ? insertOf(sql)?.table : undefined;
     return reads.filter(({ table, inner }) => {
       const program = this.#programs.get(inner);

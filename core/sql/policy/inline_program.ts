@@ -1,5 +1,4 @@
-import { dqliteMarkOf } from "../../sql_text/dqlite_mark.ts";
-import { MYSQL_RULES } from "../../sql_text/mysql_triggers.ts";
+import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { SqlSession } from "../sql_session.ts";
 
 /**
@@ -59,24 +58,25 @@ const TEXT = new TextDecoder();
  *
  * @throws NodeError, SqliteError
  */
-export function canRunInline(session: SqlSession, sql: string): boolean {
-  if (sql.length > TEXT_LENGTH_MAX) return false;
+export function canRunInline(session: SqlSession, statement: SqlWithOptions): boolean {
+  if (statement.sql.length > TEXT_LENGTH_MAX) return false;
   const schemaSize = session.internal(
     "SELECT COUNT(*) FROM sqlite_schema",
     [],
     (row) => row.columnInteger(0),
   );
   if (Number(schemaSize) > SCHEMA_SIZE_MAX) return false;
-  return hasOnlyInlineOperations(session, sql) && !isRecursive(session, sql);
+  return hasOnlyInlineOperations(session, statement) && !isRecursive(session, statement);
 }
 
 /** Returns the EXPLAIN of a statement. It keeps MySQL's rules and dqlite's settings, which change the program. */
-export function explaining(sql: string, text: string = sql): string {
-  return `${sql.startsWith(MYSQL_RULES) ? MYSQL_RULES : dqliteMarkOf(sql)}EXPLAIN ${text}`;
+export function explaining({ sql, options }: SqlWithOptions, verb = "EXPLAIN"): SqlWithOptions {
+  const { hasMysqlRules, dqliteSettings } = options ?? {};
+  return { sql: `${verb} ${sql}`, options: { hasMysqlRules, dqliteSettings } };
 }
 
-function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
-  return session.use(explaining(sql), ({ engine, facts }) => {
+function hasOnlyInlineOperations(session: SqlSession, statement: SqlWithOptions): boolean {
+  return session.use(explaining(statement), ({ engine, facts }) => {
     // Only new sessions load edited statistics, so a replay could use different query plans.
     if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
     for (let length = 1; engine.step(); length++) {
@@ -92,8 +92,8 @@ function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
 }
 
 /** A recursive query can build and compare many long strings without reading a page. */
-function isRecursive(session: SqlSession, sql: string): boolean {
-  return session.use(`${dqliteMarkOf(sql)}EXPLAIN QUERY PLAN ${sql}`, ({ engine }) => {
+function isRecursive(session: SqlSession, statement: SqlWithOptions): boolean {
+  return session.use(explaining(statement, "EXPLAIN QUERY PLAN"), ({ engine }) => {
     while (engine.step()) if (TEXT.decode(engine.columnText(DETAIL_COLUMN)) === "RECURSIVE STEP") return true;
     return false;
   });

@@ -55,8 +55,8 @@ function isShortQuery(reader: ReaderSession, sql: string, viewIndex: number): bo
   } catch {
     // Missing parameters are expected; the statement only needs to be compiled.
   }
-  strictEqual(reader.findInline(sql), undefined, "after the first run");
-  return reader.findInline(sql) !== undefined;
+  strictEqual(reader.findInline({ sql }), undefined, "after the first run");
+  return reader.findInline({ sql }) !== undefined;
 }
 
 function isShortWrite(database: SqlDatabase, sql: string): boolean {
@@ -65,8 +65,8 @@ function isShortWrite(database: SqlDatabase, sql: string): boolean {
   } catch {
     // Missing parameters are expected; the statement only needs to be compiled.
   }
-  strictEqual(database.writer.canRunInline(sql), false, "after the first run");
-  return database.writer.canRunInline(sql);
+  strictEqual(database.writer.canRunInline({ sql }), false, "after the first run");
+  return database.writer.canRunInline({ sql });
 }
 
 for (const engine of ENGINE_NAMES) {
@@ -77,7 +77,7 @@ for (const engine of ENGINE_NAMES) {
     const { tip } = database.pages;
     for (const sql of SHORT) strictEqual(isShortQuery(reader, sql, tip), true, sql);
     for (const sql of LONG) strictEqual(isShortQuery(reader, sql, tip), false, sql);
-    strictEqual(reader.findInline(SHORT[0]!), undefined, "an inline query is reported only once");
+    strictEqual(reader.findInline({ sql: SHORT[0]! }), undefined, "an inline query is reported only once");
     reader.close();
   });
 }
@@ -134,7 +134,7 @@ Deno.test("WriterSession does not inline a write that is fast only with foreign 
   const client = { foreignKeys: false, lastInsertRowid: 0, changes: 0 };
   for (let run = 0; run < 2; run++) {
     database.execute(sql, [], { client });
-    strictEqual(database.writer.canRunInline(sql), false);
+    strictEqual(database.writer.canRunInline({ sql }), false);
   }
 });
 
@@ -164,7 +164,7 @@ Deno.test("ReaderSession runs an inline query only under the schema it was check
   const findInline = () => {
     for (let round = 0; round < 2; round++) {
       run(undefined);
-      const found = reader.findInline(sql);
+      const found = reader.findInline({ sql });
       if (found !== undefined) return found;
     }
   };

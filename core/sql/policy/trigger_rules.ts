@@ -1,5 +1,5 @@
 /**
- * Decides which triggers a write with `MYSQL_RULES` fires. In MySQL, foreign key actions fire no triggers, REPLACE
+ * Decides which triggers a write with `hasMysqlRules` fires. In MySQL, foreign key actions fire no triggers, REPLACE
  * fires delete triggers, and ON UPDATE CURRENT_TIMESTAMP skips a column that the statement assigns. The decision is
  * made per statement, so a trigger that the statement also fires directly still fires for its foreign key actions.
  */

@@ -250,7 +250,7 @@ export class Procedures {
 
   #readArgument(argument: string, read: (compiled: CompiledStatement) => string): string {
     try {
-      return this.#session.use(`SELECT ${argument}`, read);
+      return this.#session.use({ sql: `SELECT ${argument}` }, read);
     } catch (error) {
       if (!(error instanceof SqliteError) || error.primaryCode !== ResultCode.error) throw error;
       throw rejected(

@@ -165,7 +165,7 @@ export class DropSettler {
     // A DELETE reads the tables that refer to its own.
     const deletes = !compiled.facts.changesSchema && compiled.facts.writes[0]?.event === "DELETE";
     if (!compiled.mayReadTables && !deletes) return NO_USE;
-    const flow = this.#catalog.flowOf(compiled.sql, NEW_TABLE);
+    const flow = this.#catalog.flowOf(compiled, NEW_TABLE);
     const isAffected = (table: TableKey): boolean =>
       table.startsWith("main.") && drop.affected.has(nameOf(table));
     const reads = [...flow?.reads ?? []];

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { KEPT, REBUILD_CASES, SCHEMA, STATE } from "../../../tests/support/rebuild_cases.ts";
 import { sized } from "../../../tests/support/rotation.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { REQUIRE_SETTLED } from "../../sql_text/foreign_keys_switch.ts";
+import { REQUIRE_SETTLED } from "../../sql_text/statement_options.ts";
 import { DEFAULT_ENGINE, ENGINE_NAMES, type EngineName } from "../engine.ts";
 
 const DROP = "DROP TABLE author";

@@ -1,6 +1,5 @@
 import { parseControl } from "../../sql_text/control.ts";
-import { CopiedTables, droppedTableOf, hasRebuildMark } from "./evidence/copied_tables.ts";
-import { REQUIRE_SETTLED } from "../../sql_text/foreign_keys_switch.ts";
+import { CopiedTables, droppedTableOf } from "./evidence/copied_tables.ts";
 import { CopyFinder } from "./evidence/copy_finder.ts";
 import { examineDrop } from "./evidence/dropped_parent.ts";
 import { evidenceOf } from "./evidence/filled_tables.ts";
@@ -9,6 +8,7 @@ import { keyOf, TableCatalog, type TableKey } from "./evidence/table_catalog.ts"
 import { SavepointStack } from "../../sql_text/savepoint_stack.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { keywordOf } from "../../sql_text/statements.ts";
+import type { StatementOptions } from "../../sql_text/statement_options.ts";
 import {
   descendantsOf,
   findReferringTable,
@@ -86,7 +86,7 @@ export class Rebuilds {
 
   readonly #run = (sql: string, parameters: readonly string[]): void =>
     this.#session.withoutQuotedTexts(() =>
-      this.#session.use(sql, ({ engine }) => {
+      this.#session.use({ sql }, ({ engine }) => {
         bindParameters(engine, parameters);
         engine.step();
       })
@@ -133,12 +133,12 @@ export class Rebuilds {
     const isDrop = name !== undefined && facts.changedTables.some((each) => foldCase(each) === name);
     this.#resolvedLineage();
     if (isDrop && expectation !== "off") return this.#beforeDrop(compiled, name, expectation === "guarded");
-    this.#expectChange(sql, this.state);
+    this.#expectChange(compiled, this.state);
     return false;
   }
 
   #prepareRows(compiled: CompiledStatement): void {
-    if (compiled.sql === REQUIRE_SETTLED) return this.#requireSettled();
+    if (compiled.options.requiresSettled) return this.#requireSettled();
     const { changesSchema, changedTables } = compiled.facts;
     const name = changesSchema && changedTables.length > 0 ? droppedTableOf(compiled.sql) : undefined;
     this.#settleFor(compiled, (drop) => drop.name === name ? "successor" : undefined);
@@ -161,18 +161,18 @@ export class Rebuilds {
   }
 
   #beforeDrop(compiled: CompiledStatement, name: string, isGuarded: boolean): boolean {
-    const { sql } = compiled;
+    const { options } = compiled;
     const isReferenced = findReferringTable(this.#query, name) !== undefined;
-    const looksRebuilt = this.#copies.has(name) || (hasRebuildMark(sql) && !isGuarded);
+    const looksRebuilt = this.#copies.has(name) || (options.looksRebuilt === true && !isGuarded);
     if (isGuarded) {
-      this.#expectChange(sql, this.state);
+      this.#expectChange(compiled, this.state);
       if (looksRebuilt && !this.#parents.add(name)) return false;
       this.repeatedRows.noteDrop(name);
       return true;
     }
     // A statement in autocommit mode is the whole transaction, and one with a script's evidence is never in that mode.
     const examined = isReferenced && !this.#session.connection.isAutocommit()
-      ? this.#examine(sql, name, looksRebuilt)
+      ? this.#examine(options, name, looksRebuilt)
       : undefined;
     // If the references are broken, there is no key to compare by, and only the check at the commit remains.
     if (examined === undefined && !(isReferenced && looksRebuilt)) {
@@ -180,24 +180,24 @@ export class Rebuilds {
       const sharesChild = ({ affected }: PostponedDrop): boolean =>
         !affected.has(name) && references.some(({ child }) => affected.has(foldCase(child)));
       this.#settleFor(compiled, (drop) => sharesChild(drop) ? "other_parent" : undefined);
-      this.#expectChange(sql, this.state, isReferenced ? name : undefined);
+      this.#expectChange(compiled, this.state, isReferenced ? name : undefined);
       return false;
     }
     this.#parents.add(name);
-    this.#expectChange(sql, examined ?? this.state);
+    this.#expectChange(compiled, examined ?? this.state);
     this.#children.noteDrop(name);
     this.repeatedRows.noteDrop(name);
     return true;
   }
 
   /** Returns the state with the drop postponed, unless it must act immediately. */
-  #examine(sql: string, name: string, looksRebuilt: boolean): RebuildState | undefined {
+  #examine(options: StatementOptions, name: string, looksRebuilt: boolean): RebuildState | undefined {
     const examined = examineDrop(name, {
       catalog: this.#catalog,
       finder: this.#finder,
       lineage: this.state.lineage,
       written: this.#written,
-      script: evidenceOf(sql),
+      script: evidenceOf(options),
       looksRebuilt,
       earlierDrops: this.state.drops,
     });
@@ -213,8 +213,8 @@ export class Rebuilds {
   }
 
   /** @param acting the table that the statement drops, if its foreign key actions run immediately */
-  #expectChange(sql: string, state: RebuildState, acting?: string): void {
-    const next = { ...state, lineage: state.lineage.afterSchemaChange(this.#catalog, sql) };
+  #expectChange(compiled: CompiledStatement, state: RebuildState, acting?: string): void {
+    const next = { ...state, lineage: state.lineage.afterSchemaChange(this.#catalog, compiled) };
     // SQLite counts the rows of the dropped table too.
     const before = acting === undefined
       ? 0
@@ -244,7 +244,7 @@ export class Rebuilds {
     if (control.action === "rollback") this.restore(saved ?? NO_REBUILDS);
   }
 
-  #noteRows({ sql, facts, mayReadTables }: CompiledStatement): void {
+  #noteRows({ sql, options, facts, mayReadTables }: CompiledStatement): void {
     const tables = facts.writes.map(({ table }) =>
       keyOf(facts.changedTables.includes(table) ? "main" : "temp", table)
     );
@@ -260,7 +260,7 @@ export class Rebuilds {
     const inserted = facts.writes[0]?.event === "INSERT" ? changes : 0;
     const { lineage } = this.state;
     const next = mayReadTables
-      ? lineage.afterWrite(sql, target, inserted)
+      ? lineage.afterWrite({ sql, options }, target, inserted)
       : lineage.afterLiteralRows(target, inserted);
     if (next !== lineage) this.state = { ...this.state, lineage: next };
   }

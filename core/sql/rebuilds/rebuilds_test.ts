@@ -1,12 +1,13 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { withRebuildMark } from "./evidence/copied_tables.ts";
 import { modeStatement } from "../../sql_text/foreign_keys_switch.ts";
+import { withComments } from "../../sql_text/statement_options.ts";
 import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 
 const CREATE = "CREATE TABLE next (id INTEGER PRIMARY KEY, name TEXT NOT NULL)";
 const COPY = "INSERT INTO next SELECT * FROM owner";
 const DROP = "DROP TABLE owner";
+const MARKED_DROP = withComments({ sql: DROP, options: { looksRebuilt: true } });
 const RENAME = "ALTER TABLE next RENAME TO owner";
 const REBUILD = [CREATE, COPY, DROP, RENAME];
 const FILTERED = [CREATE, `${COPY} WHERE id = 1`, DROP, RENAME];
@@ -166,13 +167,13 @@ Deno.test("a rebuild fails if the referenced table or key is missing at its end"
     "DROP TABLE old",
   ];
   const swap = [CREATE, COPY, "ALTER TABLE owner RENAME TO old", RENAME, "DROP TABLE old"];
-  for (const statements of [[CREATE, COPY, DROP], renameFirst, swap, [withRebuildMark(DROP)]]) {
+  for (const statements of [[CREATE, COPY, DROP], renameFirst, swap, [MARKED_DROP]]) {
     match(
       errorOf(() => family.database.batch(statements)).message,
       /3 rows of pet refer to it, but it was copied/,
     );
   }
-  match(errorOf(() => family.database.execute(withRebuildMark(DROP))).message, /not replaced/);
+  match(errorOf(() => family.database.execute(MARKED_DROP)).message, /not replaced/);
   const keyless = ["CREATE TABLE next AS SELECT name FROM owner", DROP, RENAME];
   match(errorOf(() => family.database.batch(keyless)).message, /a key that the new owner lacks/);
   equal(await family.pets(), ALL);

@@ -54,7 +54,7 @@ export class RepeatedRows {
       // A temporary table may hide the permanent one.
       const isPermanent = compiled.facts.changedTables.some((name) => foldCase(name) === table);
       if (table === undefined || !isPermanent || compiled.returnsRows || !this.#wasKept(table)) throw error;
-      const rowids = this.#identicalRows(compiled.sql, parameters, table);
+      const rowids = this.#identicalRows(compiled, parameters, table);
       if (rowids.length === 0) throw error;
       return this.#inSavepoint("keep", () => {
         this.#runWithoutKeys(
@@ -85,7 +85,11 @@ export class RepeatedRows {
   }
 
   /** Tries the INSERT as an upsert that touches only identical rows. The result also has the rowids of new rows. */
-  #identicalRows(sql: string, parameters: SqlParameters, table: string): (number | bigint)[] {
+  #identicalRows(
+    { sql, options }: CompiledStatement,
+    parameters: SqlParameters,
+    table: string,
+  ): (number | bigint)[] {
     const columns = this.#query(COLUMNS, [table]).map(([name]) => quotedName(name!));
     const isIdentical = `(${columns.join()}) IS (${columns.map((name) => `excluded.${name}`).join()})`;
     if (columns.some((name) => foldCase(name) === '"_rowid_"')) return [];
@@ -99,7 +103,10 @@ export class RepeatedRows {
       return rowids;
     };
     try {
-      return this.#inSavepoint("undo", () => session.withoutQuotedTexts(() => session.use(upsert, read)));
+      return this.#inSavepoint(
+        "undo",
+        () => session.withoutQuotedTexts(() => session.use({ sql: upsert, options }, read)),
+      );
     } catch (error) {
       // For example, the table has no rowid. The statement then fails with its own error.
       if (isOrdinary(error) && !session.isStopped && this.#isUsable) return [];

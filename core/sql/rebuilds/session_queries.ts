@@ -20,9 +20,9 @@ export function textQueryIn(session: SqlSession): TextQuery {
 }
 
 export function explainIn(session: SqlSession): Explain {
-  return (sql) => {
+  return (statement) => {
     try {
-      return session.withoutQuotedTexts(() => session.use(explaining(sql), programOf));
+      return session.withoutQuotedTexts(() => session.use(explaining(statement), programOf));
     } catch (error) {
       if (isOrdinary(error) && !session.isStopped && session.connection.failure === undefined) {
         return undefined;

@@ -1,5 +1,5 @@
 import { parseCall } from "../../sql_text/call_statement.ts";
-import { CONSOLE_MARK } from "../../sql_text/console_mark.ts";
+import { CONSOLE_MARK } from "../../sql_text/statement_options.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ErrorSummary } from "./error_summary.ts";
 import { normalizedText, type Quoting, TRUNCATED } from "./normalized_text.ts";

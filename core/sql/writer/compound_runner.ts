@@ -40,7 +40,7 @@ export class CompoundRunner {
         this.#statements.procedures.call(statement, context)
       );
       return this.#session.use(
-        PROCEDURE_RESPONSE,
+        { sql: PROCEDURE_RESPONSE },
         (compiled) => this.#statements.writeResult(compiled, response, target),
       );
     });

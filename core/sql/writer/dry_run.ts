@@ -3,6 +3,7 @@ import type { RowChange, RowWatcher } from "../engine.ts";
 import { isReservedName } from "../policy/statement_policy.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { TableChanges } from "../values.ts";
+import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import { KEY_TABLES } from "./key_table.ts";
 import { quoted } from "./stored_table.ts";
 
@@ -80,14 +81,14 @@ export class DryRun {
   }
 
   /** Like `SqlSession.use`, but counts the changes. */
-  use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
+  use<T>(statement: SqlWithOptions, work: (compiled: CompiledStatement) => T): T {
     const counted = (compiled: CompiledStatement) => this.#counted(compiled, () => work(compiled));
     // Compile without the row hook, so that a full-table DELETE is as fast as in a real run. If the statement
     // has triggers, recompile it with the hook. A trigger compiled without the hook could empty a table and
     // report no rows.
     this.#watch(false);
     const run = () =>
-      this.#session.use(sql, (compiled) => {
+      this.#session.use(statement, (compiled) => {
         // ALTER COLUMN may copy the table, but it adds and removes no rows.
         this.#watch(compiled.columnChange === undefined);
         return compiled.facts.hasInner ? undefined : { result: counted(compiled) };
@@ -95,7 +96,7 @@ export class DryRun {
     const done = finishing(run, () => this.#watch(true));
     if (done !== undefined) return done.result;
     this.#session.forgetStatements();
-    return this.#session.use(sql, counted);
+    return this.#session.use(statement, counted);
   }
 
   /** Restores the counts if the statement fails, because a procedure may catch the error and continue. */

@@ -95,7 +95,7 @@ function makeDraft(session: SqlSession, table: string, definition: string): Stor
   const isThere = "SELECT 1 FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE";
   while (session.examine(isThere, [name], () => true).length > 0) name += "~";
   try {
-    session.use(`CREATE TABLE ${quoted(name)} ${definition}`, ({ engine }) => engine.step());
+    session.use({ sql: `CREATE TABLE ${quoted(name)} ${definition}` }, ({ engine }) => engine.step());
   } catch (error) {
     throw withoutDraft(error, name, table);
   }

@@ -3,7 +3,7 @@ import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
 /**
  * Computes a 64-bit hash of a request that has an idempotency key. The hash is stored with the response, in
  * order to detect reuse of the key for a different request. It guards against mistakes, not attacks. The
- * response format is not hashed.
+ * response format is not hashed. Neither are `StatementOptions`: only sessions set them, and their writes have no key.
  *
  * The hash input is this sequence of 32-bit words:
  * - the kind (1 for execute, 2 for batch) and the number of statements

@@ -142,5 +142,5 @@ Deno.test("a statement is not approved to run inline because of a temporary tabl
   database.execute("CREATE TRIGGER slow AFTER INSERT ON t BEGIN SELECT 1; END");
   const insert = "INSERT INTO t (a) VALUES (5)";
   database.batch([SHADOW, insert]);
-  strictEqual(database.writer.canRunInline(insert, true), false);
+  strictEqual(database.writer.canRunInline({ sql: insert }, true), false);
 });

@@ -1,7 +1,5 @@
 import { assert } from "../../base/assert.ts";
 import { isCall } from "../../sql_text/call_statement.ts";
-import { hasRebuildMark } from "../rebuilds/evidence/copied_tables.ts";
-import { hasEvidence } from "../rebuilds/evidence/filled_tables.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -185,7 +183,7 @@ export class WriteRunner {
         return this.#statements.replay(job.statement);
       }
       if (change !== undefined) return this.#statements.changeSchema(change, target);
-      if (job.isDescribed) return describeStatement(this.#session, sql, target);
+      if (job.isDescribed) return describeStatement(this.#session, job.statement, target);
       if (isCall(sql)) {
         return this.#statements.inSavepoint(undefined, () => this.#compounds.call(job.statement, target));
       }
@@ -270,7 +268,7 @@ export class WriteRunner {
       if (compiled.isVacuum) return this.#vacuum(compiled, parameters, target);
       const run = () => this.#statements.statement(compiled, parameters, target);
       const needsCheck = this.#statements.foreignKeys.isGuarded || this.#statements.rowids.needsTransaction ||
-        (compiled.facts.changesSchema && (hasRebuildMark(sql) || hasEvidence(sql))) ||
+        compiled.options.looksRebuilt === true || compiled.options.evidence !== undefined ||
         (this.#quota.isSet && compiled.facts.adds);
       if (compiled.needsTransaction || needsCheck) return this.#inTransaction(run);
       return this.#checked(() => {

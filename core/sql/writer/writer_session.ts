@@ -3,6 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Random } from "../../base/ports.ts";
+import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { ResultFormats } from "../results/result_formats.ts";
 import { type AddedFunctions, type EngineModule, SqliteError } from "../engine.ts";
 import { IdempotencyStore } from "./idempotency.ts";
@@ -535,13 +536,13 @@ export class WriterSession {
    * @param isKnown see `SqlSession.isUsedAgain`
    * @throws NodeError
    */
-  canRunInline(sql: string, isKnown = false): boolean {
-    if (!this.#session.isUsedAgain(sql, isKnown)) return false;
+  canRunInline(statement: SqlWithOptions, isKnown = false): boolean {
+    if (!this.#session.isUsedAgain(statement, isKnown)) return false;
     return this.#session.guard(() => {
       // Check the statement with foreign keys on, because enforcing them can add operations. Another client
       // may run the same statement in that mode.
       this.#statements.foreignKeys.enforce(true);
-      return canRunInline(this.#session, sql);
+      return canRunInline(this.#session, statement);
     });
   }
 

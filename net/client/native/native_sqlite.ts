@@ -40,7 +40,7 @@ export function textQueryOf(db: Sqlite): TextQuery {
 }
 
 export function explainIn(db: Sqlite): Explain {
-  return (sql) => {
+  return ({ sql }) => {
     try {
       return rowsOf(db, `EXPLAIN ${sql}`).map(([, opcode, p1, p2, p3, p4, p5]) => (
         {

@@ -1,7 +1,8 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type Control, opens } from "../../../core/sql_text/control.ts";
-import { droppedTableOf, hasRebuildMark } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
+import { droppedTableOf } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
+import { allOptionsOf } from "../../../core/sql_text/statement_options.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
@@ -82,7 +83,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
       this.#fullBatches.push(this.#batch.splice(0));
       this.#batchSize = { count: 0, bytes: 0 };
     }
-    if (hasRebuildMark(sql)) this.#rebuilt = droppedTableOf(sql);
+    if (allOptionsOf({ sql }).looksRebuilt) this.#rebuilt = droppedTableOf(sql);
     else if (this.#rebuilt !== undefined && !continuesRebuild(statement, this.#rebuilt)) {
       this.#rebuilt = undefined;
     }

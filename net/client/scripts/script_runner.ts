@@ -1,8 +1,9 @@
 import { type Control, opens } from "../../../core/sql_text/control.ts";
 import { CopiedTables } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
-import { DEFER_FOREIGN_KEYS, REQUIRE_SETTLED } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { FilledTables } from "../../../core/sql/rebuilds/evidence/filled_tables.ts";
 import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
+import { REQUIRE_SETTLED, withComments } from "../../../core/sql_text/statement_options.ts";
 import type { Database } from "../database.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { LastWrite } from "./last_write.ts";
@@ -211,7 +212,8 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     }
     if (kind === "write" && statement.keyword !== "") this.#requireWritable();
     const { copies, filled } = this.connection;
-    this.#pending.add(statement, copies.mark(filled.mark(text, statement.keyword)), temporary.isEmpty);
+    const marked = copies.mark(filled.mark({ sql: text }, statement.keyword));
+    this.#pending.add(statement, withComments(marked), temporary.isEmpty);
     if (isTyped && !this.isInTransaction) return await this.#commitTyped(text, options);
     if (this.#isTyped) await this.#sendPart(options);
     temporary.note(text);

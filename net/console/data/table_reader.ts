@@ -2,7 +2,7 @@
  * Reads schemas, rows and row counts. All queries go through a `ReadRows` function, so tests need neither a
  * client nor a browser.
  */
-import { CONSOLE_MARK } from "../../../core/sql_text/console_mark.ts";
+import { CONSOLE_MARK } from "../../../core/sql_text/statement_options.ts";
 import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
 import { cutColumn, fromCutColumn } from "./cut_columns.ts";

@@ -1,4 +1,4 @@
-import { dqliteMark, type DqliteSetting } from "../../../core/sql_text/dqlite_mark.ts";
+import type { DqliteSetting } from "../../../core/sql_text/statement_options.ts";
 import { isSwitchedOn } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { likeAsGlob } from "../../../core/sql_text/like_as_glob.ts";
 import { isWritingPragma, parsePragma } from "../../../core/sql_text/pragma.ts";
@@ -61,7 +61,7 @@ export class ConnectionSettings {
     if (isSensitive) settings.push("case_sensitive_like");
     if (settings.length === 0) return statement;
     const body = isSensitive && /like/i.test(text) ? likeAsGlob(text) : text;
-    return { ...statement, text: dqliteMark(settings) + body };
+    return { ...statement, text: body, options: { dqliteSettings: settings } };
   }
 }
 

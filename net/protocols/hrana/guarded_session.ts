@@ -1,7 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { droppedTableOf, withRebuildMark } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
-import { withEvidence } from "../../../core/sql/rebuilds/evidence/filled_tables.ts";
+import { droppedTableOf } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
@@ -162,6 +161,6 @@ export class GuardedSession extends Session {
 function marked(statement: StatementText, lost: LostSetting | undefined): StatementText {
   const table = droppedTableOf(statement.text);
   if (lost?.kind !== "used" || table === undefined) return statement;
-  const text = withEvidence(statement.text, { filled: [], copies: [], hasFilledAll: true });
-  return { ...statement, text: lost.copied.includes(table) ? withRebuildMark(text) : text };
+  const evidence = [{ filled: [], copies: [], hasFilledAll: true }];
+  return { ...statement, options: { evidence, looksRebuilt: lost.copied.includes(table) } };
 }

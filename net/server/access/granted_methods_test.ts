@@ -198,6 +198,7 @@ Deno.test("each statement needs its permission in a query, a write and a transac
       OWNERS,
       `${OWNERS} read`,
     ],
+    // An older leader would obey this comment.
     [["/*dqlite ignore_check_constraints*/DELETE FROM t"], READERS, OWNERS, `${OWNERS} read`],
     [
       ["()", "(?)", "( ?2 )", "(:a)", "('it''s')", "(-1.5)", "(NULL)"].map((input) =>
@@ -234,6 +235,15 @@ Deno.test("each statement needs its permission in a query, a write and a transac
       );
     }
   }
+  const unchecked = {
+    ...statement("DELETE FROM t"),
+    options: { dqliteSettings: ["ignore_check_constraints"] },
+  } as const;
+  strictEqual(await allowed(({ node }) => node.write({ ...write(""), statements: [unchecked] })), OWNERS);
+  strictEqual(
+    await allowed(async ({ node }) => (await begin(node)).run(unchecked, OPTIONS)),
+    `${OWNERS} read`,
+  );
   strictEqual(
     await allowed(async ({ node }) => (await begin(node, "read")).run(statement("DROP TABLE t"), OPTIONS)),
     READERS,

@@ -1,4 +1,5 @@
 import { parseCall } from "../../../core/sql_text/call_statement.ts";
+import { hasDqliteSetting, type SqlWithOptions } from "../../../core/sql_text/statement_options.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
@@ -481,21 +482,23 @@ class GrantedCaller {
    * Read permission also allows calling procedures as queries. This is safe because only read-only procedures
    * can run as queries.
    */
-  authorizeRead(statement: Pick<Statement, "sql">, database: string): void {
+  authorizeRead(statement: SqlWithOptions, database: string): void {
     if (may(this.principal, "read", database)) return;
     if (accessPlanOf(statement.sql).isCall) this.#authorizeCall(statement, database);
     else requirePermission(this.principal, "read", database);
   }
 
-  authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
+  authorizeWrite(statement: SqlWithOptions, database: string): void {
     const { isCall, writeNeeds } = accessPlanOf(statement.sql);
     if (isCall) return this.#authorizeCall(statement, database);
     requirePermission(this.principal, "write", database);
-    if (writeNeeds === "schema") requirePermission(this.principal, "schema", database);
+    if (writeNeeds === "schema" || hasDqliteSetting(statement, "ignore_check_constraints")) {
+      requirePermission(this.principal, "schema", database);
+    }
   }
 
   authorizeInTransaction(
-    statement: Pick<Statement, "sql">,
+    statement: SqlWithOptions,
     database: string,
     access: TransactionAccess,
   ): void {
@@ -512,7 +515,7 @@ class GrantedCaller {
    * Authorizes a CALL. The statements inside the procedure are not checked against the caller's permissions.
    * The argument is checked, because it is a SQL expression that could read any table.
    */
-  #authorizeCall({ sql }: Pick<Statement, "sql">, database: string): void {
+  #authorizeCall({ sql }: SqlWithOptions, database: string): void {
     const { principal } = this;
     const call = parseCall(sql);
     // Allow a malformed CALL if the client has any call permission, so that the client receives the syntax

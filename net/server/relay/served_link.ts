@@ -13,6 +13,7 @@ import {
   type TransactionResponse,
 } from "../../../core/node/calls/peer_calls.ts";
 import { HeldTransactions } from "../../../core/node/calls/remote_transactions.ts";
+import { optionsFromComments } from "../../../core/node/calls/option_comments.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { EncodedFields, SpooledResult } from "../../../core/sql/values.ts";
 import type { Principal } from "../../common/principal.ts";
@@ -127,7 +128,7 @@ export class ServedLink implements Drainable {
     }
     const message = decodeCall(body);
     if (message === null || message === "abort") return undefined;
-    const call = message as Call;
+    const call = { ...message, request: optionsFromComments(message.request) } as Call;
     const continues = call.method === "transaction"
       ? call.request.step !== "begin"
       : /_spooled$/.test(call.method);

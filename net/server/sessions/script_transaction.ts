@@ -127,7 +127,7 @@ export class ScriptTransaction implements SessionNode {
     const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed } = request;
     const options = { format, rowShape, timeoutMs, signal, isDescribed };
     return andThen(
-      this.#held.transaction.run({ sql, parameters }, options),
+      this.#held.transaction.run({ sql, options: request.options, parameters }, options),
       (fields) => ({ fields, index: 0, ageMs: 0 }),
     );
   }

@@ -80,7 +80,7 @@ Deno.test("ScriptTransaction passes on each request's options, and commits with 
   const shared = { parameters: [7], format: "own", rowShape: "arrays", timeoutMs: 5 };
   deepStrictEqual(runs.slice(0, 2), [
     { sql: CREATE, ...shared, needsWriter: true },
-    { sql: "SELECT ?", ...shared, signal, isDescribed: undefined },
+    { sql: "SELECT ?", ...shared, signal, options: undefined, isDescribed: undefined },
   ]);
   strictEqual(commitMs, 50_000);
   await runScript(`${CREATE}; ${timeout(60_000)}; BEGIN; COMMIT`);

@@ -17,6 +17,7 @@ import type {
   ResultFormat,
   Spooling,
   SqlParameters,
+  Statement,
 } from "../../../core/sql/values.ts";
 import type { CompatibilitySettings } from "./compatibility.ts";
 import type { ClientRetries } from "./expected_retries.ts";
@@ -302,7 +303,9 @@ export class Session {
     this.transaction.expectsRollback = false;
     if (kind === "rollback" && expectsRollback && !isBegun) return undefined;
     const verdict = this.temporary.check(text);
-    if (verdict.kind === "drop") return this.#change({ ...statement, text: verdict.sql }, parameters, signal);
+    if (verdict.kind === "drop") {
+      return this.#change({ ...statement, text: verdict.sql, options: undefined }, parameters, signal);
+    }
     const error = verdict.kind === "fail" ? rejection(verdict.message) : this.counters.rejectionOf(text);
     if (error !== undefined) return Promise.reject(error);
     const { foreignKeys } = this;
@@ -322,6 +325,7 @@ export class Session {
     if (keyword === "ALTER" && this.#altersAsLegacy !== undefined) {
       return this.#alter(statement, parameters, signal);
     }
+    const bound = bind(statement, parameters);
     switch (kind) {
       case "begin":
       case "begin_immediate":
@@ -335,19 +339,19 @@ export class Session {
         return this.#savepoint(statement, parameters, signal);
       case "read":
         if (isBegun) return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
-        if (this.#asksForState(text)) return this.#write(text, parameters);
+        if (this.#asksForState(text)) return this.#write(bound);
         if (keyword === "PRAGMA" && concurrentSwitch(text) !== undefined) {
-          return this.#write(text, parameters);
+          return this.#write(bound);
         }
-        if (keyword === "PRAGMA" && isOptimize(text)) return this.#optimize(text, signal);
-        return andThen(this.#query(text, parameters, signal), this.#withSpace);
+        if (keyword === "PRAGMA" && isOptimize(text)) return this.#optimize(bind(statement, []), signal);
+        return andThen(this.#query(bound, signal), this.#withSpace);
       case "call":
         if (isBegun) return this.#runInTransaction(statement, parameters, signal);
         return this.#options.calls.run(
           this.#database,
           text,
-          () => this.#ask(this.#queryOf(text, parameters, signal)),
-          () => this.#write(text, parameters),
+          () => this.#ask(this.#queryOf(bound, signal)),
+          () => this.#write(bound),
         );
       case "write":
         return this.#change(statement, parameters, signal);
@@ -359,9 +363,10 @@ export class Session {
    * @throws NodeError if SQLite rejects the statement
    */
   async describe(
-    { kind, keyword, text }: StatementText,
+    statement: StatementText,
     signal?: CancelSignal,
   ): Promise<StatementDescription> {
+    const { kind, keyword, text } = statement;
     this.#running = NO_OPTIONS;
     // The session handles these statements itself, and the executors' connections reject them.
     if (
@@ -372,15 +377,15 @@ export class Session {
     }
     const verdict = this.temporary.check(text);
     if (verdict.kind === "fail") throw rejection(verdict.message);
-    if (verdict.kind === "drop") text = verdict.sql;
+    const bound = bind(verdict.kind === "drop" ? { text: verdict.sql } : statement, []);
     // Never compile a PRAGMA inside the transaction. Some PRAGMAs take effect during compilation and could
     // affect other clients.
     const isInside = this.transaction.isOpen && keyword !== "PRAGMA";
     const options = { ...RESPONSE, format: "json", isDescribed: true, signal };
     return toDescription(
       isInside
-        ? await this.transaction.run(text, [], options)
-        : await this.#ask({ ...this.#queryOf(text, [], signal), ...options }),
+        ? await this.transaction.run(bound, options)
+        : await this.#ask({ ...this.#queryOf(bound, signal), ...options }),
     );
   }
 
@@ -413,7 +418,7 @@ export class Session {
       mayRehearse: isRowLock && !wait.noWait,
     };
     if (this.transaction.isBegun) {
-      if (!this.holdsLock) await this.transaction.run(NO_OP, [], options);
+      if (!this.holdsLock) await this.transaction.run(NO_OP, options);
       return;
     }
     const { activityId } = this.#options;
@@ -423,7 +428,7 @@ export class Session {
       activityId,
     });
     // The statement returns only after the previous holder's commit has reached a majority.
-    await Promise.resolve(transaction.run({ sql: NO_OP, parameters: [] }, options))
+    await Promise.resolve(transaction.run(NO_OP, options))
       .finally(() => transaction.rollback());
   }
 
@@ -456,7 +461,9 @@ export class Session {
     const { keyword, text } = statement;
     const { counters, script, transaction: { isBegun } } = this;
     const run = (): MaybePromise<EncodedFields> =>
-      isBegun ? this.#runInTransaction(statement, parameters, signal) : this.#write(text, parameters);
+      isBegun
+        ? this.#runInTransaction(statement, parameters, signal)
+        : this.#write(bind(statement, parameters));
     return andThen(catching(run, counters.rethrow), (fields) => {
       if (!COUNTS_CHANGES.test(keyword)) this.temporary.note(text);
       else if (fields.outcome !== undefined) counters.record(fields.outcome);
@@ -503,7 +510,8 @@ export class Session {
     signal?: CancelSignal,
   ): Promise<EncodedFields | undefined> {
     if (ms === undefined) {
-      return await this.#query(`SELECT ${this.timeout.ms} AS statement_timeout`, [], signal);
+      const sql = `SELECT ${this.timeout.ms} AS statement_timeout`;
+      return await this.#query({ sql, parameters: [] }, signal);
     }
     this.timeout.set(ms);
   }
@@ -532,7 +540,7 @@ export class Session {
     }
     try {
       const text = `PRAGMA legacy_alter_table = ${this.#altersAsLegacy}`;
-      await this.#runInTransaction({ ...statement, text }, [], signal);
+      await this.#runInTransaction({ ...statement, text, options: undefined }, [], signal);
       const fields = await this.#change(statement, parameters, signal);
       if (isAlone) this.#onCommit(await this.transaction.commit());
       return fields;
@@ -553,29 +561,26 @@ export class Session {
     return rejection === undefined ? fields : Promise.reject(rejection);
   };
 
-  #query(
-    sql: string,
-    parameters: SqlParameters,
-    signal?: CancelSignal,
-  ): MaybePromise<EncodedFields> {
-    const response = this.#ask(this.#queryOf(sql, parameters, signal));
+  #query(statement: Statement, signal?: CancelSignal): MaybePromise<EncodedFields> {
+    const response = this.#ask(this.#queryOf(statement, signal));
     if (!(response instanceof Promise)) return response;
     return response.catch((error) => {
       // Some statements, such as certain PRAGMAs, turn out to be writes only when they run.
-      if (error instanceof NodeError && error.code === "read_only") return this.#write(sql, parameters);
+      if (error instanceof NodeError && error.code === "read_only") return this.#write(statement);
       throw error;
     });
   }
 
-  async #optimize(sql: string, signal?: CancelSignal): Promise<EncodedFields> {
-    const listed = await Promise.resolve(this.#ask(this.#queryOf(listingOptimize(sql), [], signal))).catch(
+  async #optimize(statement: Statement, signal?: CancelSignal): Promise<EncodedFields> {
+    const listing = { ...statement, sql: listingOptimize(statement.sql) };
+    const listed = await Promise.resolve(this.#ask(this.#queryOf(listing, signal))).catch(
       (error) => {
         if (!(error instanceof NodeError) || error.code !== "read_only") throw error;
       },
     );
     if (listed?.outcome?.rowCount === 0) return listed;
-    return await this.#write(sql, []).catch((error) => {
-      if (error instanceof NodeError && error.code === "forbidden") return this.#query(sql, [], signal);
+    return await this.#write(statement).catch((error) => {
+      if (error instanceof NodeError && error.code === "forbidden") return this.#query(statement, signal);
       throw error;
     });
   }
@@ -596,7 +601,7 @@ export class Session {
     if (this.#observedIndex !== undefined) this.#observedIndex = index;
   }
 
-  #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
+  #queryOf({ sql, options, parameters }: Statement, signal?: CancelSignal): QueryRequest {
     const { rowShape } = RESPONSE;
     const timeoutMs = this.#running.queryTimeoutMs ?? this.timeout.ms;
     const database = this.#database;
@@ -610,6 +615,7 @@ export class Session {
       format,
       mayBeMissing,
       sql,
+      options,
       parameters,
       level,
       index,
@@ -621,7 +627,7 @@ export class Session {
     return spooling === undefined ? request : { ...request, spooling };
   }
 
-  async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
+  async #write(statement: Statement): Promise<EncodedFields> {
     assert(!this.transaction.isBegun, "A statement of a transaction would commit alone");
     const own = { client: this.#client, activityId: this.#options.activityId, timeoutMs: this.timeout.ms };
     const request = { ...RESPONSE, ...own, format: this.#format, database: this.#database };
@@ -629,7 +635,7 @@ export class Session {
     const response = await this.script.write({
       ...request,
       kind: "execute",
-      statements: [{ sql, parameters }],
+      statements: [statement],
     })
       .catch(this.timeout.rethrow).catch(this.counters.rethrowWithTotal);
     return this.counters.recordTotal(this.#fieldsOf(response));
@@ -649,10 +655,11 @@ export class Session {
   }
 
   #runInTransaction(
-    { kind, keyword, text }: StatementText,
+    statement: StatementText,
     parameters: SqlParameters,
     signal?: CancelSignal,
   ): MaybePromise<EncodedFields> {
+    const { kind, keyword, text } = statement;
     const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
     const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
@@ -666,18 +673,27 @@ export class Session {
     const options = spooling === undefined ? plain : { ...plain, spooling };
     const { recordTotal, rethrowWithTotal } = this.counters;
     const run = (): MaybePromise<EncodedFields> =>
-      this.transaction.run(text, parameters, mayRehearse ? { ...options, mayRehearse } : options);
+      this.transaction.run(bind(statement, parameters), mayRehearse ? { ...options, mayRehearse } : options);
     const runCounted = mayWrite ? () => andThen(catching(run, rethrowWithTotal), recordTotal) : run;
     if (!this.foreignKeys.isPending || this.onlyReads || !(mayWrite || keyword === "PRAGMA")) {
       return runCounted();
     }
-    return this.foreignKeys.apply((sql) => this.transaction.run(sql, [], { ...options, ...AS_ROWS }))
+    return this.foreignKeys.apply((sql) =>
+      this.transaction.run({ sql, parameters: [] }, { ...options, ...AS_ROWS })
+    )
       .then(runCounted);
   }
 }
 
+function bind(
+  { text, options }: Pick<StatementText, "text" | "options">,
+  parameters: SqlParameters,
+): Statement {
+  return options === undefined ? { sql: text, parameters } : { sql: text, options, parameters };
+}
+
 const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
 const NO_OPTIONS: RunOptions = {};
-const NO_OP = "SELECT 1";
+const NO_OP: Statement = { sql: "SELECT 1", parameters: [] };
 /** The first words of the statements that a concurrent transaction can rehearse. */
 const REHEARSED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;

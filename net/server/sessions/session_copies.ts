@@ -37,7 +37,8 @@ export class SessionCopies {
     const { filled } = this;
     const { keyword, text } = statement;
     if (filled === undefined || !MAY_FILL.test(keyword)) return this.#runInScript(statement, run);
-    const marked = keyword === "DROP" ? { ...statement, text: filled.mark(text, keyword) } : statement;
+    const { options } = filled.mark({ sql: text, options: statement.options }, keyword);
+    const marked = options === statement.options ? statement : { ...statement, options };
     return andThen(this.#runInScript(marked, run), (result) => {
       filled.note(text, keyword);
       return result;
@@ -57,7 +58,8 @@ export class SessionCopies {
       copies.noteFailure();
       throw error;
     };
-    return andThen(catching(() => run({ ...statement, text: copies.mark(text) }), rethrow), (result) => {
+    const { options } = copies.mark({ sql: text, options: statement.options });
+    return andThen(catching(() => run({ ...statement, options }), rethrow), (result) => {
       const isStep = copies.note(text, keyword);
       if (keyword === "CREATE") this.#continuesScript = true;
       else if (kind === "write" && !isStep && keyword !== "PRAGMA") {

@@ -1,6 +1,5 @@
 /** Tests which request a session sends for each statement. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { hasRebuildMark } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { listingOptimize } from "../../../core/sql_text/pragma.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
@@ -25,7 +24,13 @@ Deno.test("Session sends its settings and the statement's options with each requ
     const read = { ...query, ...response, timeoutMs: queryTimeoutMs, signal };
     const own = { client: CLIENT, activityId: "id", timeoutMs: 500 };
     const place = { database: "main", mayBeMissing: true };
-    deepStrictEqual(node.queries.pop(), { ...read, ...place, level: "linearizable", index: undefined });
+    deepStrictEqual(node.queries.pop(), {
+      ...read,
+      ...place,
+      level: "linearizable",
+      index: undefined,
+      options: undefined,
+    });
     deepStrictEqual(node.writes.pop(), {
       ...own,
       ...response,
@@ -376,6 +381,6 @@ Deno.test("Session lets the writer recognize a table rebuild that spans the stat
       if (!isOneRequest) session.beginRequest();
       await run(sql);
     }
-    strictEqual(hasRebuildMark(node.writes[1]!.statements[0]!.sql), isOneRequest);
+    strictEqual(node.writes[1]!.statements[0]!.options?.looksRebuilt === true, isOneRequest);
   }
 });

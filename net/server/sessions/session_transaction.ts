@@ -4,7 +4,7 @@ import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { andThen, catching, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../../core/service/sql.ts";
-import type { EncodedFields, SqlParameters, Statement } from "../../../core/sql/values.ts";
+import type { EncodedFields, Statement } from "../../../core/sql/values.ts";
 import type { Control } from "../../../core/sql_text/control.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import type { TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
@@ -168,16 +168,11 @@ export class SessionTransaction {
     this.#deps.temporary.noteControl(control);
   }
 
-  run(
-    sql: string,
-    parameters: SqlParameters,
-    options: TransactionRunOptions,
-  ): MaybePromise<EncodedFields> {
+  run(statement: Statement, options: TransactionRunOptions): MaybePromise<EncodedFields> {
     const state = this.#state;
     assert(state.phase !== "beginning", "A statement overlaps BEGIN");
     if (state.phase !== "open") return Promise.reject(transactionLost());
     const { transaction } = state;
-    const statement = { sql, parameters };
     const reserveMs = this.#reserveMsFor(statement);
     const own = reserveMs === undefined ? options : { ...options, reserveMs };
     const response = catching(() => transaction.run(statement, own), (error) => {

@@ -1,13 +1,13 @@
 /** The decisions that sessions and access checks make from a statement's SQL, on every protocol. */
 import { isCall } from "../../../core/sql_text/call_statement.ts";
 import { concurrentSwitch } from "../../../core/sql_text/concurrent_pragma.ts";
-import { hasDqliteSetting } from "../../../core/sql_text/dqlite_mark.ts";
 import {
   callsOneOf,
   keywordOf,
   statementsOf,
   type StatementText,
 } from "../../../core/sql_text/statements.ts";
+import { hasDqliteSetting, peerOptionsIn } from "../../../core/sql_text/statement_options.ts";
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
 import { PLANNED_LENGTH_MAX, plannedByText } from "./plans.ts";
 
@@ -50,7 +50,8 @@ export const accessPlanOf: (sql: string) => AccessPlan = plannedByText((sql) => 
   const keyword = keywordOf(sql);
   const change = schemaStatementOf(sql);
   const changesOnlyTemporary = change?.schema === "temp" && change.type !== "trigger";
-  const changesRules = hasDqliteSetting(sql, "ignore_check_constraints") ||
+  // An older leader would read this option from a comment in the client's SQL.
+  const changesRules = hasDqliteSetting({ sql, options: peerOptionsIn(sql) }, "ignore_check_constraints") ||
     concurrentSwitch(sql) !== undefined;
   return {
     isCall: isCall(sql),

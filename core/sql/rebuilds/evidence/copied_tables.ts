@@ -6,27 +6,10 @@ import { type Control, parseControl } from "../../../sql_text/control.ts";
 import { copySourcesOf } from "./copy_sources.ts";
 import { namesakesReadBy, throughViews, wasCopiedByRow } from "./hidden_copies.ts";
 import { SavepointStack } from "../../../sql_text/savepoint_stack.ts";
-import { startOfStatement } from "../../../sql_text/sql_tokens.ts";
 import { keywordOf } from "../../../sql_text/statements.ts";
+import type { SqlWithOptions } from "../../../sql_text/statement_options.ts";
 import type { TextQuery } from "../../../sql_text/table_references.ts";
 import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
-
-/**
- * Marks a DROP TABLE whose script copied the table, possibly in an earlier transaction, which the writer cannot
- * know. It is a comment, so releases before 0.7 ignore it. It follows the word DROP, because sessions remove leading
- * comments.
- */
-const REBUILD_MARK = "/*rebuild*/";
-const DROP = "DROP";
-
-export function withRebuildMark(dropSql: string): string {
-  const at = startOfStatement(dropSql) + DROP.length;
-  return dropSql.slice(0, at) + REBUILD_MARK + dropSql.slice(at);
-}
-
-export function hasRebuildMark(sql: string): boolean {
-  return sql.startsWith(REBUILD_MARK, startOfStatement(sql) + DROP.length);
-}
 
 /** All names are in lowercase. */
 type Step =
@@ -131,10 +114,11 @@ export class CopiedTables {
     return false;
   }
 
-  /** Returns the SQL to send: with `REBUILD_MARK` if it drops a copied table, and otherwise unchanged. */
-  mark(sql: string): string {
+  /** Adds the option `looksRebuilt` if the statement drops a copied table. */
+  mark({ sql, options }: SqlWithOptions): SqlWithOptions {
     const table = this.#steps.length === 0 ? undefined : droppedTableOf(sql);
-    return table !== undefined && this.has(table) ? withRebuildMark(sql) : sql;
+    const looksRebuilt = table !== undefined && this.has(table);
+    return { sql, options: looksRebuilt ? { ...options, looksRebuilt } : options };
   }
 
   #noteControl(control: Control | undefined): void {

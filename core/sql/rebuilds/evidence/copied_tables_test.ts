@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { copiedBy, CopiedTables, hasRebuildMark } from "./copied_tables.ts";
+import { copiedBy, CopiedTables } from "./copied_tables.ts";
 
 Deno.test("copiedBy() finds the tables that supply rows", () => {
   const cases = {
@@ -54,6 +54,10 @@ Deno.test("CopiedTables marks the DROP of a copied table, through renames, rollb
       if (sql === "failure") copies.noteFailure();
       else copies.note(sql);
     }
-    equal(hasRebuildMark(copies.mark(`DROP TABLE ${table}`)), isMarked, `${script}: ${table}`);
+    equal(
+      copies.mark({ sql: `DROP TABLE ${table}` }).options?.looksRebuilt === true,
+      isMarked,
+      `${script}: ${table}`,
+    );
   }
 });

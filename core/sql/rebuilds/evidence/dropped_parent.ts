@@ -4,9 +4,9 @@
  */
 import { isNamedAfter, wasCopiedByRow } from "./hidden_copies.ts";
 import { foldCase } from "../../../sql_text/sql_tokens.ts";
+import type { ScriptEvidence } from "../../../sql_text/statement_options.ts";
 import { isResolved, referencesTo } from "../../../sql_text/table_references.ts";
 import type { CopyFinder } from "./copy_finder.ts";
-import type { ScriptEvidence } from "./filled_tables.ts";
 import type { Lineage, TableId } from "./lineage.ts";
 import { RowSample } from "./row_sample.ts";
 import { keyOf, nameOf, type TableCatalog, type TableKey } from "./table_catalog.ts";

@@ -1,21 +1,12 @@
-/**
- * Tells the writer which tables a script or connection filled in its earlier transactions. The evidence travels as a
- * comment in DROP TABLE, so earlier releases ignore it.
- */
+/** Tells the writer which tables a script or connection filled in its earlier transactions. */
 import { copiedBy, droppedTableOf } from "./copied_tables.ts";
-import { startOfStatement } from "../../../sql_text/sql_tokens.ts";
+import type {
+  ScriptEvidence,
+  SqlWithOptions,
+  StatementOptions,
+} from "../../../sql_text/statement_options.ts";
 import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
 import { TokenReader } from "../../../sql_text/token_reader.ts";
-
-/** All names are in lowercase. A table is in both lists if it received rows of both kinds. */
-export interface ScriptEvidence {
-  /** The tables that were created, or that received rows from anywhere but the dropped table. */
-  readonly filled: readonly string[];
-  /** The tables whose INSERT or CREATE statement took rows from the dropped table. */
-  readonly copies: readonly string[];
-  /** Set if the earlier statements are unknown, so that they may have filled any table. */
-  readonly hasFilledAll?: boolean;
-}
 
 interface Filled {
   readonly sources: Set<string>;
@@ -23,43 +14,18 @@ interface Filled {
   common?: readonly string[];
 }
 
-/** These limits bound a connection's memory and the length of the comment. The oldest table is forgotten first. */
+/** These limits bound a connection's memory and the size of the evidence. The oldest table is forgotten first. */
 const TABLES_MAX = 128;
 const NAME_LENGTH_MAX = 256;
-const MARK = /^(?:\/\*(?:rebuild|filled [^*]*)\*\/)+/;
-const NO_EVIDENCE: ScriptEvidence = { filled: [], copies: [] };
 const INSERTS = /^(?:INSERT|REPLACE|WITH)$/;
 
-export function withEvidence(dropSql: string, evidence: ScriptEvidence): string {
-  const start = startOfStatement(dropSql) + "DROP".length;
-  const at = start + (dropSql.startsWith("/*rebuild*/", start) ? "/*rebuild*/".length : 0);
-  const text = encodeURIComponent(JSON.stringify(evidence)).replaceAll("*", "%2A");
-  return `${dropSql.slice(0, at)}/*filled ${text}*/${dropSql.slice(at)}`;
-}
-
-/** A script and its session may each add a comment. One that cannot be read is a user's, and is ignored. */
-export function evidenceOf(dropSql: string): ScriptEvidence {
-  const marks = MARK.exec(dropSql.slice(startOfStatement(dropSql) + "DROP".length))?.[0] ?? "";
-  const all = Array.from(marks.matchAll(/filled ([^*]*)/g), ([, text = ""]) => parseEvidence(text));
-  if (all.length === 0) return NO_EVIDENCE;
+/** Combines the reports of a script and its connection. */
+export function evidenceOf({ evidence = [] }: StatementOptions): ScriptEvidence {
   return {
-    filled: all.flatMap(({ filled }) => filled),
-    copies: all.flatMap(({ copies }) => copies),
-    hasFilledAll: all.some(({ hasFilledAll }) => hasFilledAll === true),
+    filled: evidence.flatMap(({ filled }) => filled),
+    copies: evidence.flatMap(({ copies }) => copies),
+    hasFilledAll: evidence.some(({ hasFilledAll }) => hasFilledAll === true),
   };
-}
-
-export function hasEvidence(dropSql: string): boolean {
-  return evidenceOf(dropSql) !== NO_EVIDENCE;
-}
-
-function parseEvidence(text: string): ScriptEvidence {
-  try {
-    const evidence = JSON.parse(decodeURIComponent(text));
-    return Array.isArray(evidence.filled) && Array.isArray(evidence.copies) ? evidence : NO_EVIDENCE;
-  } catch {
-    return NO_EVIDENCE;
-  }
 }
 
 /** Follows the statements of a script or connection. It ignores rollbacks, because the writer checks the rows. */
@@ -94,18 +60,19 @@ export class FilledTables {
     }
   }
 
-  /** Returns the SQL to send: with the evidence if it drops a table, and otherwise unchanged. */
-  mark(sql: string, keyword: string): string {
+  /** Adds the option `evidence` if the statement drops a table. */
+  mark({ sql, options }: SqlWithOptions, keyword: string): SqlWithOptions {
     const dropped = keyword === "DROP" ? droppedTableOf(sql) : undefined;
-    if (dropped === undefined) return sql;
+    if (dropped === undefined) return { sql, options };
     const others = [...this.#tables].filter(([name]) => name !== dropped);
-    if (others.length === 0) return sql;
+    if (others.length === 0) return { sql, options };
     const namesWith = (test: (filled: Filled) => boolean): string[] =>
       others.filter(([, filled]) => test(filled)).map(([name]) => name);
-    return withEvidence(sql, {
+    const own = {
       filled: namesWith(({ common }) => common?.includes(dropped) !== true),
       copies: namesWith(({ sources }) => sources.has(dropped)),
-    });
+    };
+    return { sql, options: { ...options, evidence: [own, ...options?.evidence ?? []] } };
   }
 
   #fill(name: string | undefined, direct: readonly string[], isInsert: boolean): void {

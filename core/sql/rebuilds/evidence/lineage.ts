@@ -1,4 +1,5 @@
 import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
+import { cacheKeyOf, type SqlWithOptions } from "../../../sql_text/statement_options.ts";
 import type { ProgramFlow } from "./program_flow.ts";
 import { keyOf, nameOf, type TableCatalog, type TableKey } from "./table_catalog.ts";
 
@@ -21,7 +22,7 @@ interface Insert {
 }
 
 /** A statement that may have copied values. */
-interface Write {
+interface Write extends SqlWithOptions {
   readonly target: TableKey;
   readonly insertedRows: number;
 }
@@ -35,7 +36,7 @@ const UNREAD_PER_TABLE_MAX = 8;
  */
 export class Lineage {
   readonly #tables: ReadonlyMap<TableKey, Origin>;
-  /** By SQL, in order of first use. */
+  /** By `cacheKeyOf`, in order of first use. */
   readonly #unread: ReadonlyMap<string, Write>;
   readonly createdCount: number;
 
@@ -83,14 +84,15 @@ export class Lineage {
   }
 
   /** Records a statement that changed rows, and that may have read other tables. */
-  afterWrite(sql: string, target: TableKey, insertedRows: number): Lineage {
-    const known = this.#unread.get(sql);
+  afterWrite({ sql, options }: SqlWithOptions, target: TableKey, insertedRows: number): Lineage {
+    const key = cacheKeyOf({ sql, options });
+    const known = this.#unread.get(key);
     const others = known === undefined
       ? [...this.#unread.values()].filter((each) => each.target === target)
       : [];
     if (others.length >= UNREAD_PER_TABLE_MAX) return this;
-    const write = { target, insertedRows: insertedRows + (known?.insertedRows ?? 0) };
-    return new Lineage(this.#tables, new Map(this.#unread).set(sql, write), this.createdCount);
+    const write = { sql, options, target, insertedRows: insertedRows + (known?.insertedRows ?? 0) };
+    return new Lineage(this.#tables, new Map(this.#unread).set(key, write), this.createdCount);
   }
 
   /** Records that a table is known to be a copy of another table. */
@@ -106,17 +108,21 @@ export class Lineage {
   /** Reads the recorded writes. The schema must not have changed since they ran. */
   resolved(catalog: TableCatalog): Lineage {
     let lineage = new Lineage(this.#tables, new Map(), this.createdCount);
-    for (const [sql, write] of this.#unread) lineage = lineage.#afterFlow(catalog.flowOf(sql), write);
+    for (const write of this.#unread.values()) {
+      lineage = lineage.#afterFlow(catalog.flowOf(write), write.target, write.insertedRows);
+    }
     return lineage;
   }
 
   /** Call this before the statement runs, on a resolved lineage, and use the result once it has succeeded. */
-  afterSchemaChange(catalog: TableCatalog, sql: string): Lineage {
-    const { verb, type, schema, name = "", other } = schemaStatementOf(sql) ?? {};
+  afterSchemaChange(catalog: TableCatalog, statement: SqlWithOptions): Lineage {
+    const { verb, type, schema, name = "", other } = schemaStatementOf(statement.sql) ?? {};
     if (type !== "table") return this;
     const existing = catalog.resolve(verb === "create" ? schema ?? "main" : schema, name);
     if (verb === "create") {
-      return existing === undefined ? this.#afterCreate(catalog, sql, keyOf(schema ?? "main", name)) : this;
+      return existing === undefined
+        ? this.#afterCreate(catalog, statement, keyOf(schema ?? "main", name))
+        : this;
     }
     if (existing === undefined || (verb === "alter" && other === undefined)) return this;
     const tables = new Map(this.#tables);
@@ -130,14 +136,14 @@ export class Lineage {
     return new Lineage(tables, this.#unread, this.createdCount);
   }
 
-  #afterCreate(catalog: TableCatalog, sql: string, table: TableKey): Lineage {
+  #afterCreate(catalog: TableCatalog, statement: SqlWithOptions, table: TableKey): Lineage {
     const id = this.createdCount + 1;
     const created = new Lineage(new Map(this.#tables).set(table, newOrigin(id)), this.#unread, id);
-    if (!/\bSELECT\b/i.test(sql)) return created;
-    return created.#afterFlow(catalog.flowOf(sql, table), { target: table, insertedRows: 0 });
+    if (!/\bSELECT\b/i.test(statement.sql)) return created;
+    return created.#afterFlow(catalog.flowOf(statement, table), table, 0);
   }
 
-  #afterFlow(flow: ProgramFlow | undefined, { target, insertedRows }: Write): Lineage {
+  #afterFlow(flow: ProgramFlow | undefined, target: TableKey, insertedRows: number): Lineage {
     let lineage = new Lineage(this.#tables, this.#unread, this.createdCount);
     for (const [table, tables] of flow?.fills ?? []) {
       const origin = lineage.#originOf(table);

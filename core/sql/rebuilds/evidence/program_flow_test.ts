@@ -44,13 +44,13 @@ Deno.test("flowOf() finds the tables whose values a statement stores, but not th
     "UPDATE n SET a = 1 WHERE id IN (SELECT id FROM p)": "",
   };
   for (const [sql, expected] of Object.entries(cases)) {
-    const sources = db.catalog.flowOf(sql, "main.n")?.fills.get("main.n") ?? ["main.none"];
+    const sources = db.catalog.flowOf({ sql }, "main.n")?.fills.get("main.n") ?? ["main.none"];
     deepEqual([...sources].map(nameOf).sort().join(" "), expected, sql);
   }
 });
 
 Deno.test("flowOf() does not count the search for deferred violations as a read", () => {
   using db = open();
-  deepEqual([...db.catalog.flowOf("INSERT INTO p SELECT * FROM q")!.reads], ["main.q"]);
-  deepEqual([...db.catalog.flowOf("DELETE FROM p WHERE id = 1")!.reads], ["main.c"]);
+  deepEqual([...db.catalog.flowOf({ sql: "INSERT INTO p SELECT * FROM q" })!.reads], ["main.q"]);
+  deepEqual([...db.catalog.flowOf({ sql: "DELETE FROM p WHERE id = 1" })!.reads], ["main.c"]);
 });

@@ -1,4 +1,5 @@
 import { foldCase } from "../../../sql_text/sql_tokens.ts";
+import type { SqlWithOptions } from "../../../sql_text/statement_options.ts";
 import { quotedName, type TextQuery } from "../../../sql_text/table_references.ts";
 import { flowOf, type Instruction, type ProgramFlow } from "./program_flow.ts";
 
@@ -6,7 +7,7 @@ import { flowOf, type Instruction, type ProgramFlow } from "./program_flow.ts";
 export type TableKey = string;
 
 /** Compiles a user's statement without running it. Returns undefined if it does not compile. */
-export type Explain = (sql: string) => readonly Instruction[] | undefined;
+export type Explain = (statement: SqlWithOptions) => readonly Instruction[] | undefined;
 
 const NOT_INTERNAL = "NOT LIKE 'sqlite!_%' ESCAPE '!'";
 const ROOTS =
@@ -94,11 +95,11 @@ export class TableCatalog {
   }
 
   /** @param created the table that the statement creates, if any */
-  flowOf(sql: string, created?: TableKey): ProgramFlow | undefined {
+  flowOf(statement: SqlWithOptions, created?: TableKey): ProgramFlow | undefined {
     const roots = this.#roots ??= new Map(
       this.query(ROOTS, []).map(([root = "", table = ""]) => [root, foldCase(table)]),
     );
-    const program = this.#explain(sql);
+    const program = this.#explain(statement);
     return program &&
       flowOf(program, (database, root) => root === "new" ? created : roots.get(`${database} ${root}`));
   }

@@ -22,6 +22,7 @@ import {
   type TableKey,
 } from "../../../../core/sql/rebuilds/evidence/table_catalog.ts";
 import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
+import { allOptionsOf } from "../../../../core/sql_text/statement_options.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { schemaStatementOf } from "../../../../core/sql_text/temporary_names.ts";
 
@@ -62,7 +63,7 @@ export class LocalRebuilds {
   run<Result extends { readonly changes: number }>(sql: string, run: () => Result): Result {
     const changesSchema = schemaStatementOf(sql) !== undefined;
     if (changesSchema) this.#beforeSchemaChange(sql);
-    const changed = changesSchema ? this.#lineage.afterSchemaChange(this.#catalog, sql) : undefined;
+    const changed = changesSchema ? this.#lineage.afterSchemaChange(this.#catalog, { sql }) : undefined;
     const result = run();
     this.#copies.note(sql);
     if (changed !== undefined) this.#lineage = changed;
@@ -92,8 +93,9 @@ export class LocalRebuilds {
       written: this.#written,
       earlierDrops: this.#drops.map(({ drop }) => drop),
       looksRebuilt,
+      script: evidenceOf(allOptionsOf({ sql })),
     };
-    const examined = looksRebuilt ? undefined : examineDrop(name, { ...context, script: evidenceOf(sql) });
+    const examined = looksRebuilt ? undefined : examineDrop(name, context);
     if (looksRebuilt || examined?.drop.wasCopied) throw rejection(`rebuild the table ${name}`, child);
     if (examined === undefined) return;
     this.#lineage = examined.lineage;
@@ -104,7 +106,7 @@ export class LocalRebuilds {
     const { action, name = "" } = [...tableUsesOf(sql)].find(({ action }) => action !== "read") ?? {};
     const table = keyOf("main", name);
     this.#written.add(table);
-    this.#lineage = this.#lineage.afterWrite(sql, table, action === "insert" ? changes : 0);
+    this.#lineage = this.#lineage.afterWrite({ sql }, table, action === "insert" ? changes : 0);
   }
 
   #resolvedLineage(): Lineage {

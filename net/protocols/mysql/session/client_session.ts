@@ -2,7 +2,7 @@ import { andThen, catching, type MaybePromise } from "../../../../core/base/asyn
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { Done } from "../packets/reply.ts";
-import { type ClientStatement, only, toStatement, withTypes } from "../sql/client_statement.ts";
+import { type ClientStatement, only, toStatement, typeOptions } from "../sql/client_statement.ts";
 import { quotedName } from "../sql/literals.ts";
 import { valuesOf, withValues } from "../sql/parameter_sources.ts";
 import { type RunPlan, runPlanOf } from "../sql/run_plan.ts";
@@ -67,7 +67,7 @@ export class ClientSession {
     const responses = this.facts.temporary.isInUse ? new KnownResponses() : this.#responses;
     return await responses.columnsOf(statement, database, async () => {
       const session = this.transactions.sessionFor(statement.database);
-      return (await session.describe({ ...statement, text: withTypes(statement) })).columns;
+      return (await session.describe({ ...statement, options: typeOptions(statement) })).columns;
     });
   }
 

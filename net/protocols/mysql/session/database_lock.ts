@@ -81,7 +81,7 @@ export class DatabaseLock implements SessionNode {
       return await this.#node.query(request);
     }
     const options = { format, rowShape, timeoutMs, signal, isDescribed, spooling, needsWriter: false };
-    const fields = await this.#run({ sql, parameters }, options);
+    const fields = await this.#run({ sql, options: request.options, parameters }, options);
     return { fields, index: 0, ageMs: 0 };
   }
 

@@ -17,7 +17,6 @@ import {
   toSqlite,
   UNDO,
   withTableCheck,
-  withTriggerRules,
 } from "../sql/client_statement.ts";
 import { valuesOf } from "../sql/parameter_sources.ts";
 import { queryTimeoutOf, type SqlitePlan, sqlitePlanOf, withSelectLimit } from "../sql/run_plan.ts";
@@ -113,7 +112,7 @@ export class SqliteRunner {
 
   /** Responds to a statement with the result of `sql`, a query without parameters. */
   respond(statement: ClientStatement, sql: string, call: Invocation): MaybePromise<Result> {
-    return this.#planAndSend({ ...statement, ...only(sql), definitions: "" }, () => [], call);
+    return this.#planAndSend({ ...statement, ...only(sql), definitions: [] }, () => [], call);
   }
 
   /** Runs a statement about the server or schema. Returns undefined for other statements. */
@@ -131,7 +130,7 @@ export class SqliteRunner {
 
   #shown(statement: ClientStatement, parameters: readonly SqlParameter[]): Promise<ShownQuery> | undefined {
     return this.#browser.query(statement, parameters, this.facts.database)
-      ?.then((query) => ({ ...statement, ...only(query.text), ...query, definitions: "" }));
+      ?.then((query) => ({ ...statement, ...only(query.text), ...query, definitions: [] }));
   }
 
   /** Runs a single-row query and stores the row in user variables or as the value of FOUND_ROWS(). */
@@ -159,8 +158,8 @@ export class SqliteRunner {
     checksTables = false,
   ): Promise<readonly (readonly JsonValue[])[]> {
     query.ownText?.report(this.node, query.database ?? this.facts.database, query.text);
-    const text = checksTables ? withTableCheck(query, query.text) : query.text;
-    const sent = query.isSqliteDialect ? toSqlite(query, text) : { ...query, text };
+    const options = checksTables ? withTableCheck(query, query.options) : query.options;
+    const sent = query.isSqliteDialect ? toSqlite(query, query.text) : { ...query, options };
     const queryTimeoutMs = query.fillsTable ? undefined : queryTimeoutOf(this.facts);
     const fields = await session.run(sent, parameters, signal, { format: AS_ROWS.format, queryTimeoutMs });
     return toRows(fields!.bytes);
@@ -269,7 +268,7 @@ export class SqliteRunner {
     };
     const rows: WritePlace["rows"] = (text, values) =>
       this.rowsOf(
-        { ...statement, ...only(text), text: withTriggerRules(statement, text) },
+        { ...statement, ...only(text), text, options: toSqlite(statement, text).options },
         values,
         signal,
         session,

@@ -1,6 +1,6 @@
 /** Translated client statements, and the internal statements that a connection runs. */
-import { MYSQL_RULES } from "../../../../core/sql_text/mysql_triggers.ts";
 import { statementsOf, type StatementText } from "../../../../core/sql_text/statements.ts";
+import type { StatementOptions } from "../../../../core/sql_text/statement_options.ts";
 import type { Translated } from "./translate.ts";
 
 /**
@@ -19,40 +19,35 @@ export const UNDO = only("ROLLBACK TO several_statements");
 export const RELEASE = only("RELEASE several_statements");
 const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: "" };
 
-/** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
-export function withTypes({ text, tables: { types } }: ClientStatement): string {
-  if (types === "") return text;
-  return text.startsWith("SELECT ")
-    ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
-    : text.replace(/^WITH /, `WITH /*${types}*/ `);
+/** In the `sqlite` dialect, these get columns whose types depend only on their values, and a REGEXP that ignores case. */
+const UNTYPED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|CREATE\b[^]*\bREGEXP)\b/i;
+
+/** Requests the types of a query's result expressions. */
+export function typeOptions({ text, tables: { types } }: ClientStatement): StatementOptions | undefined {
+  return types !== "" && /^(?:SELECT|WITH) /.test(text) ? { columnTypes: types } : undefined;
 }
 
-/** Requests result columns whose types depend only on their values, and a REGEXP that ignores case. */
-function withoutTypes(text: string): string {
-  return /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|CREATE\b[^]*\bREGEXP)\b/i.test(text)
-    ? `/*untyped*/${text}`
-    : text;
+/** Adds a check of a query's tables. */
+export function withTableCheck(
+  { definitions }: ClientStatement,
+  options: StatementOptions | undefined,
+): StatementOptions | undefined {
+  return definitions.length === 0 ? options : { ...options, definitions };
 }
 
-/** Requests MySQL's trigger rules for the SQL of a write, and a check of its tables. */
-export function withTriggerRules(statement: ClientStatement, text: string): string {
-  const { write, command, isSqliteDialect, definitions } = statement;
-  return isSqliteDialect || (write === undefined && command !== "TRUNCATE")
-    ? text
-    : MYSQL_RULES + definitions + text;
-}
-
-/** Requests a check of the tables for the SQL of a query. */
-export function withTableCheck({ definitions }: ClientStatement, text: string): string {
-  // Without the semicolon, the comment could become part of a column's name.
-  return definitions === "" ? text : `${text};${definitions}`;
-}
-
-/** Returns the statement that a session runs for `sql`, which is a variant of the statement's text. */
-export function toSqlite(statement: ClientStatement, sql: string): StatementText {
-  const { kind, keyword, parameterCount, line, end } = statement;
-  const text = statement.isSqliteDialect ? withoutTypes(sql) : withTriggerRules(statement, sql);
-  return { text, kind, keyword, parameterCount, line, end };
+/**
+ * Returns the statement that a session runs for `text`, which is a variant of the statement's text.
+ * @param options those of a query. A write gets MySQL's trigger rules and a check of its tables instead.
+ */
+export function toSqlite(
+  statement: ClientStatement,
+  text: string,
+  options?: StatementOptions,
+): StatementText {
+  const { kind, keyword, parameterCount, line, end, write, command, definitions } = statement;
+  if (statement.isSqliteDialect) options = UNTYPED.test(text) ? { isUntyped: true } : undefined;
+  else if (write !== undefined || command === "TRUNCATE") options = { hasMysqlRules: true, definitions };
+  return { text, options, kind, keyword, parameterCount, line, end };
 }
 
 export function toStatement({ text, ...facts }: Translated): ClientStatement {

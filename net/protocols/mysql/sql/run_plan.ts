@@ -1,6 +1,6 @@
 /** Decides how a session runs a translated statement. */
 import type { StatementText } from "../../../../core/sql_text/statements.ts";
-import { type ClientStatement, toSqlite, withTableCheck, withTypes } from "./client_statement.ts";
+import { type ClientStatement, toSqlite, typeOptions, withTableCheck } from "./client_statement.ts";
 import { asksForSchema } from "./information_schema.ts";
 import { isLockCall } from "./parameter_sources.ts";
 import { settingOf } from "./setting_effects.ts";
@@ -43,7 +43,7 @@ export function sqlitePlanOf(statement: ClientStatement, facts: Facts): SqlitePl
   if (kind === "write" || kind === "call") {
     return { statement, sql: toSqlite(statement, text), queryTimeoutMs: undefined };
   }
-  const sql = toSqlite(statement, withTableCheck(statement, withTypes(statement)));
+  const sql = toSqlite(statement, text, withTableCheck(statement, typeOptions(statement)));
   return { statement, sql, queryTimeoutMs: queryTimeoutOf(facts) };
 }
 

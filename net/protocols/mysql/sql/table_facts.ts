@@ -1,5 +1,5 @@
 /** What the translator knows about an existing table. */
-import { definitionDigest } from "../../../../core/sql/definition_mark.ts";
+import { definitionDigest } from "../../../../core/sql/definition_digest.ts";
 import type { MysqlType } from "../values/types.ts";
 import type { KeyExpression } from "./definition/key_expressions.ts";
 import type { SourceColumn } from "./expressions/scope.ts";

@@ -3,8 +3,8 @@
  * statement, and `expressions/` writes the expressions. Other statements are left for SQLite to accept or
  * reject.
  */
-import { definitionMark } from "../../../../core/sql/definition_mark.ts";
 import { createsTemporary } from "../../../../core/sql_text/temporary_names.ts";
+import type { StatementOptions } from "../../../../core/sql_text/statement_options.ts";
 import { syntaxFailure, unsupported } from "../failure.ts";
 import { type Action, sessionAction } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
@@ -72,8 +72,8 @@ export interface Translated extends SqliteStatement {
   /** Whether the statement references tables outside `information_schema`. */
   readonly namesTables: boolean;
   readonly tables: QueryTables;
-  /** The `definitionMark` of the tables that a query or a write of rows was translated for. */
-  readonly definitions: string;
+  /** The digests of the tables that a query or a write of rows was translated for. */
+  readonly definitions: NonNullable<StatementOptions["definitions"]>;
   /** Warnings from translation, such as for a literal that was changed to fit its column. */
   readonly warnings: readonly Warning[];
   /** The number of parameters that the client must supply. */
@@ -185,7 +185,7 @@ export function translate(
     tables: writer.tables,
     definitions: (USES_ROWS.test(command) || command === "SET") && !writer.isSqliteDialect
       ? definitionsOf(writer)
-      : "",
+      : [],
     warnings: writer.warnings,
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),
@@ -216,11 +216,13 @@ function written(
 }
 
 /** Only its own client can change a temporary table. */
-function definitionsOf({ usedTables, facts, database = facts.database }: SqlWriter): string {
+function definitionsOf(
+  { usedTables, facts, database = facts.database }: SqlWriter,
+): Translated["definitions"] {
   const permanent = usedTables.filter((each) =>
     each.database === database && !facts.isTemporary?.(database, each.table)
   );
-  return definitionMark(
+  return Array.from(
     new Map(
       permanent.flatMap((
         { table, facts },

@@ -1,6 +1,6 @@
 import { andThen, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
-import { CHANGED_DEFINITION } from "../../../../core/sql/definition_mark.ts";
+import { CHANGED_DEFINITION } from "../../../../core/sql/definition_digest.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import type { KnownTables } from "./known_tables.ts";
@@ -24,17 +24,17 @@ export function withCurrentTables<T>(
 ): MaybePromise<T> {
   return catching(() => run(statement), (error) => {
     const isChanged = error instanceof NodeError && error.message.endsWith(CHANGED_DEFINITION);
-    if (!isChanged || statement.definitions === "") throw error;
+    if (!isChanged || statement.definitions.length === 0) throw error;
     if (count === TRANSLATIONS_MAX) {
       throw new MysqlFailure(1412, "HY000", "Table definition has changed, please retry transaction");
     }
     tables.forget();
     return andThen(tables.withTables(translator.translate), (next) => {
-      if (next.definitions !== statement.definitions) {
+      if (JSON.stringify(next.definitions) !== JSON.stringify(statement.definitions)) {
         return withCurrentTables(tables, next, translator, run, count + 1);
       }
       // The committed definitions are the same, so the statement sees its own transaction's change or an old snapshot.
-      return andThen(translator.translateForSnapshot() ?? next, (own) => run({ ...own, definitions: "" }));
+      return andThen(translator.translateForSnapshot() ?? next, (own) => run({ ...own, definitions: [] }));
     });
   });
 }

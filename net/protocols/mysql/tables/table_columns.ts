@@ -4,7 +4,7 @@ import { eventOf } from "../../../../core/sql_text/mysql_triggers.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { foldCase, nameOf, tokensOf, unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
-import { definitionDigest } from "../../../../core/sql/definition_mark.ts";
+import { definitionDigest } from "../../../../core/sql/definition_digest.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";

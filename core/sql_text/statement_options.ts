@@ -1,0 +1,149 @@
+/**
+ * The options that change how a statement is compiled or run. They travel next to its SQL, from the protocol to
+ * `SqlSession.use`. The rest of this module encodes them as SQL comments, for the formats that have no such field.
+ */
+import { startOfStatement } from "./sql_tokens.ts";
+
+/** The field names are part of the peer protocol. A new option needs a peer feature, because older nodes ignore it. */
+export interface StatementOptions {
+  /** Whether a write fires MySQL's triggers by MySQL's rules. */
+  readonly hasMysqlRules?: boolean | undefined;
+  /** For MySQL's `sqlite` dialect: declared types get the prefix `untyped`, and functions use `runUntyped`. */
+  readonly isUntyped?: boolean | undefined;
+  /** The types to report for a query's columns, separated by `|`. An empty one leaves the declared type. */
+  readonly columnTypes?: string | undefined;
+  /** The statement fails to compile unless each of these tables has this `definitionDigest`. */
+  readonly definitions?: readonly (readonly [table: string, digest: string])[] | undefined;
+  /** Whether a query only reads definitions for a translation, so that the client never receives its result. */
+  readonly readsDefinitions?: boolean | undefined;
+  readonly dqliteSettings?: readonly DqliteSetting[] | undefined;
+  /** For DROP TABLE, whether its script has copied the table, possibly in an earlier transaction. */
+  readonly looksRebuilt?: boolean | undefined;
+  /** For DROP TABLE, the reports of its script and its connection. */
+  readonly evidence?: readonly ScriptEvidence[] | undefined;
+  /** Whether to fail with `statement_refused` if the actions of an earlier DROP TABLE depend on later statements. */
+  readonly requiresSettled?: boolean | undefined;
+}
+
+const DQLITE_SETTINGS = ["quoted_strings", "ignore_check_constraints", "case_sensitive_like"] as const;
+export type DqliteSetting = typeof DQLITE_SETTINGS[number];
+
+/** All names are in lowercase. A table is in both lists if it received rows of both kinds. */
+export interface ScriptEvidence {
+  /** The tables that were created, or that received rows from anywhere but the dropped table. */
+  readonly filled: readonly string[];
+  /** The tables whose INSERT or CREATE statement took rows from the dropped table. */
+  readonly copies: readonly string[];
+  /** Set if the earlier statements are unknown, so that they may have filled any table. */
+  readonly hasFilledAll?: boolean;
+}
+
+/** Everything that is needed to compile a statement. */
+export interface SqlWithOptions {
+  readonly sql: string;
+  readonly options?: StatementOptions | undefined;
+}
+
+/** A prepared statement reuses its options, and a new key would have to be built and hashed for each lookup. */
+const KEYS = new WeakMap<StatementOptions, { readonly sql: string; readonly key: string }>();
+
+/** Identifies a statement in a cache. No SQL has the key of a statement with other options. */
+export function cacheKeyOf({ sql, options }: SqlWithOptions): string {
+  if (options === undefined) return sql[0] === "{" ? `{}${sql}` : sql;
+  const known = KEYS.get(options);
+  if (known?.sql === sql) return known.key;
+  const key = JSON.stringify(options) + sql;
+  KEYS.set(options, { sql, key });
+  return key;
+}
+
+export function hasDqliteSetting({ options }: SqlWithOptions, setting: DqliteSetting): boolean {
+  return options?.dqliteSettings?.includes(setting) === true;
+}
+
+/** How a client sends `requiresSettled`. Release 0.7 and earlier run it as an ordinary query. */
+export const REQUIRE_SETTLED = "SELECT 1 AS walraft_settled";
+/** Labels the web console's own queries in statistics. It changes no result. */
+export const CONSOLE_MARK = "/* console */ ";
+
+const MYSQL_RULES = "/*mysql*/";
+const UNTYPED = "/*untyped*/";
+const READS_DEFINITIONS = ";/*definitions*/";
+const TABLES = "/*tables1 ";
+/** The comments of a drop follow the word DROP, because sessions remove leading comments. */
+const REBUILD = "/*rebuild*/";
+const DROP_COMMENTS = /^DROP((?:\/\*(?:rebuild|filled [^*]*)\*\/)+)/i;
+
+/** Returns the SQL with its options as the comments that release 0.8 reads. Never change this encoding. */
+export function withComments({ sql, options }: SqlWithOptions): string {
+  if (options === undefined) return sql;
+  const { hasMysqlRules, isUntyped, columnTypes, definitions = [], readsDefinitions, dqliteSettings } =
+    options;
+  const digests = definitions.map(([table, digest]) =>
+    `${encodeURIComponent(table.toWellFormed())}=${digest} `
+  );
+  const tables = digests.length === 0 ? "" : `${TABLES}${digests.join("")}*/`;
+  let text = withDropComments(sql, options);
+  if (hasMysqlRules) return MYSQL_RULES + tables + text;
+  if (isUntyped) return UNTYPED + text;
+  if (dqliteSettings) return `/*dqlite ${dqliteSettings.join(" ")}*/${text}`;
+  if (readsDefinitions) return text + READS_DEFINITIONS;
+  if (columnTypes) text = text.replace(/^(?:SELECT|WITH) /, `$&/*${columnTypes}*/ `);
+  // Without the semicolon, the comment could become part of a column's name.
+  return tables === "" ? text : `${text};${tables}`;
+}
+
+function withDropComments(sql: string, { looksRebuilt, evidence = [] }: StatementOptions): string {
+  const at = startOfStatement(sql) + "DROP".length;
+  const filled = evidence.map((each) =>
+    `/*filled ${encodeURIComponent(JSON.stringify(each)).replaceAll("*", "%2A")}*/`
+  );
+  if (!looksRebuilt && filled.length === 0) return sql;
+  const rebuild = looksRebuilt || sql.startsWith(REBUILD, at) ? REBUILD : "";
+  return sql.slice(0, at) + rebuild + filled.join("") + sql.slice(at);
+}
+
+/** Reads the options that only a node may set. They are ordinary comments in a client's SQL. */
+export function peerOptionsIn(sql: string): StatementOptions | undefined {
+  if (sql.startsWith(MYSQL_RULES)) {
+    return { hasMysqlRules: true, definitions: definitionsAt(sql, MYSQL_RULES.length) };
+  }
+  if (sql.startsWith(UNTYPED)) return { isUntyped: true };
+  const settings = /^\/\*dqlite (.*?)\*\//s.exec(sql)?.[1];
+  if (settings) return { dqliteSettings: DQLITE_SETTINGS.filter((each) => settings.includes(each)) };
+  if (sql.endsWith(READS_DEFINITIONS)) return { readsDefinitions: true };
+  const columnTypes = /^(?:SELECT|WITH) \/\*([\w(),|]+)\*\//.exec(sql)?.[1];
+  const definitions = sql.endsWith(" */") ? definitionsAt(sql, sql.lastIndexOf(TABLES)) : undefined;
+  return (columnTypes ?? definitions) === undefined ? undefined : { columnTypes, definitions };
+}
+
+function definitionsAt(sql: string, at: number): StatementOptions["definitions"] {
+  const list = /^\/\*tables1 ((?:[^\s/]+=\w+ )+)\*\//.exec(sql.slice(at))?.[1];
+  return list === undefined ? undefined : Array.from(new URLSearchParams(list.replaceAll(" ", "&")));
+}
+
+/**
+ * Returns a statement's options, with those that walraft's clients send in its SQL. These need no permission. They stay
+ * in the SQL, because stored idempotency hashes include them.
+ */
+export function allOptionsOf({ sql, options = {} }: SqlWithOptions): StatementOptions {
+  if (sql === REQUIRE_SETTLED) return { ...options, requiresSettled: true };
+  const comments = DROP_COMMENTS.exec(sql.slice(startOfStatement(sql)))?.[1];
+  if (comments === undefined) return options;
+  const sent = [...comments.matchAll(/filled ([^*]*)/g)].flatMap(([, text = ""]) => parseEvidence(text));
+  return {
+    ...options,
+    looksRebuilt: options.looksRebuilt || comments.startsWith(REBUILD),
+    evidence: [...options.evidence ?? [], ...sent],
+  };
+}
+
+/** A comment that cannot be read is a user's, and is ignored. */
+function parseEvidence(text: string): ScriptEvidence[] {
+  try {
+    const evidence = JSON.parse(decodeURIComponent(text));
+    return Array.isArray(evidence.filled) && Array.isArray(evidence.copies) ? [evidence] : [];
+  } catch {
+    return [];
+  }
+}

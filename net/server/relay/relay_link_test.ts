@@ -1,5 +1,6 @@
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { encodeExactly } from "../../../core/node/calls/peer_calls.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { RelayPeer } from "../../../tests/support/relay_peer.ts";
 import { RelayLink } from "./relay_link.ts";
@@ -109,4 +110,16 @@ Deno.test("a call above the frame limit fails alone", async () => {
   const request = { database: "shop", blob: new Uint8Array(BODY_BYTES_MAX) };
   await rejects(link.call({ ...CALL, request }), { code: "body_too_large" });
   equal(link.isClosed, false);
+});
+
+Deno.test("frames arrive whole wherever their bytes are split", async () => {
+  const body = encodeExactly(["result", "shop"]);
+  const bytes = Uint8Array.from([1, 2].flatMap((id) => [...RelayPeer.head(body.length, id), ...body]));
+  for (let at = 1; at < bytes.length; at++) {
+    const { link, peer } = open();
+    const results = Promise.all([link.call(CALL), link.call(CALL)]);
+    await peer.sendBytes(bytes.subarray(0, at));
+    await peer.sendBytes(bytes.subarray(at));
+    deepStrictEqual(await results, ["shop", "shop"]);
+  }
 });

@@ -2,9 +2,11 @@ import { deepStrictEqual, equal, rejects } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { ScriptedNode, silence } from "../../../tests/support/scripted_node.ts";
+import { spyNode } from "../../../tests/support/spy_node.ts";
 import { ADMIN, type Credential } from "../../common/principal.ts";
 import type { HttpRequest } from "../http/http_message.ts";
 import { dialCluster } from "./dial_cluster.ts";
+import { Relay } from "./relay.ts";
 import { RELAY_PATH, RELAY_PROTOCOL } from "./relay_protocol.ts";
 import { RelayServer } from "./relay_server.ts";
 import { RelayedCallers } from "./relayed_callers.ts";
@@ -68,4 +70,16 @@ Deno.test("dialCluster() tries the next token only after status 401, and limits 
     return silence(request);
   };
   await rejects(dialCluster(node.url, "1", deps), /did not respond within/);
+});
+
+Deno.test("only the admin's MySQL connections with the same credential share a relaying node", () => {
+  const relay = new Relay({ node: spyNode().node } as never);
+  const password = (hash: string): Credential => ({ kind: "password", id: "admin", hash });
+  const isShared = (id: string | undefined, first: Credential, second = first) =>
+    relay.nodeFor({ ...ADMIN, id, credential: first }) ===
+      relay.nodeFor({ ...ADMIN, id, credential: second });
+  equal(isShared(ADMIN.id, password("a")), true);
+  equal(isShared(ADMIN.id, password("a"), password("b")), false);
+  equal(isShared("app", password("a")), false);
+  equal(isShared(ADMIN.id, { kind: "token", token: "a" }), false);
 });

@@ -30,7 +30,7 @@ export function memberOrigins(options: MemberOriginsOptions): readonly string[] 
     const colon = address.lastIndexOf(":");
     const [host, port] = [address.slice(0, colon), address.slice(colon)];
     if (isOpen && !isLocalName(host, allowsProxies)) return [];
-    const names = isLoopback(host) ? LOOPBACK : [host];
+    const names = isLoopback(host) ? [...new Set([...LOOPBACK, host])] : [host];
     return schemes.flatMap((scheme) => names.flatMap((name) => originOf(`${scheme}://${name}${port}`)));
   });
 }

@@ -1,4 +1,4 @@
-import { deepEqual } from "node:assert/strict";
+import { deepEqual, ok } from "node:assert/strict";
 import { memberOrigins } from "./member_origins.ts";
 
 const TOKEN = { isOpen: false, allowsProxies: false, schemes: ["http"] } as const;
@@ -23,4 +23,14 @@ Deno.test("memberOrigins() omits domain names when authentication is off", () =>
   const open = { ...TOKEN, isOpen: true, addresses };
   deepEqual(memberOrigins(open), []);
   deepEqual(memberOrigins({ ...open, allowsProxies: true }), ["http://10.0.0.2:4001"]);
+});
+
+Deno.test("memberOrigins() keeps a node's own loopback address", () => {
+  const origins = memberOrigins({
+    addresses: ["127.0.0.2:4001"],
+    schemes: ["http"],
+    isOpen: true,
+    allowsProxies: false,
+  });
+  ok(origins.includes("http://127.0.0.2:4001"));
 });

@@ -3,6 +3,7 @@
  * only from the template itself, from `sql.raw`, and from `sql.identifier`, which quotes its input.
  */
 import { toPlainText } from "../../../core/base/json/json_tags.ts";
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { type ListPosition, misplacedLists } from "./list_positions.ts";
 import { pack } from "../../common/packed_json.ts";
 import { warnOnce } from "../../common/warn_once.ts";
@@ -13,6 +14,8 @@ import { invalidArgument } from "../walraft_error.ts";
 const MARK = Symbol.for("walraft.sql.v1");
 /** The number of characters of SQL to quote in an error message. */
 const CONTEXT_LENGTH = 40;
+/** SQLite's limit for one statement. */
+const PARAMETERS_MAX = 32_766;
 
 /** SQL with its parameters. It can be embedded in another `sql` template. */
 export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
@@ -176,6 +179,59 @@ function json(value: unknown): Sql {
   }
 }
 
+/**
+ * Returns the columns and values for one object or a list of them: `INSERT INTO city ${sql.insert(cities)}`.
+ *
+ * @param columns the properties to insert. Name them if the objects come from a user. By default, every object
+ * must have the same properties, and all are inserted.
+ * @throws WalraftError invalid_argument
+ */
+function insert<Row extends object>(
+  rows: Row | readonly Row[],
+  columns?: readonly (keyof Row & string)[],
+): Sql {
+  const list = [rows].flat() as { readonly [column: string]: SqlTagValue | undefined }[];
+  const fail = (problem: string): never => {
+    throw invalidArgument(`Cannot call sql.insert: ${problem}`);
+  };
+  if (list.some((row) => typeof row !== "object" || row === null || Array.isArray(row))) {
+    fail("each row must be an object; for arrays of values, use sql.join");
+  }
+  const names: readonly string[] = columns ?? [...new Set(list.flatMap((row) => Object.keys(row)))];
+  if (list.length === 0 || names.length === 0) fail("there are no rows or no columns; skip the statement");
+  // SQLite would silently use only one of the values.
+  if (new Set(names.map(foldCase)).size < names.length) fail(`a column appears twice in ${names.join(", ")}`);
+  if (list.length * names.length > PARAMETERS_MAX) {
+    const rowsMax = Math.floor(PARAMETERS_MAX / names.length);
+    fail(
+      `${list.length} rows exceed SQLite's ${PARAMETERS_MAX} parameters; batch statements of up to ${rowsMax} rows`,
+    );
+  }
+  const tuples = list.map((row, at) => {
+    const values = names.map((name) => {
+      const value = row[name];
+      if (value === undefined) return fail(`row ${at + 1} has no value for "${name}"; use null`);
+      return isList(value) ? fail(`"${name}" in row ${at + 1} is an array; use sql.json(array)`) : value;
+    });
+    return tag`(${join(values)})`;
+  });
+  return tag`(${join(names.map((name) => identifier(name)))}) VALUES ${join(tuples)}`;
+}
+
+/**
+ * Binds a user's text as an FTS5 query for rows that contain all of its words: `WHERE note MATCH ${sql.search(text)}`.
+ * No character or word acts as an operator. With `prefix`, the last word may be incomplete.
+ */
+function search(text: string, { prefix = false }: { readonly prefix?: boolean } = {}): Sql {
+  if (typeof text !== "string") {
+    throw invalidArgument(`Cannot call sql.search with ${typeof text}: pass a string`);
+  }
+  // FTS5 stops reading at a NUL. Empty text becomes an empty phrase, which matches nothing.
+  const words = text.replaceAll("\0", " ").trim().split(/\s+/);
+  const query = words.map((word) => `"${word.replaceAll('"', '""')}"`).join(" ");
+  return new Sql("?", [prefix ? `${query}*` : query]);
+}
+
 /** Inserts SQL text without escaping it. Never pass untrusted input. */
 function raw(text: string): Sql {
   return new Sql(text, []);
@@ -187,10 +243,12 @@ const empty: Sql = raw("");
 export interface SqlTag {
   <Row extends object = SqlRow>(strings: TemplateStringsArray, ...values: readonly SqlTagValue[]): Sql<Row>;
   readonly identifier: typeof identifier;
+  readonly insert: typeof insert;
+  readonly search: typeof search;
   readonly join: typeof join;
   readonly json: typeof json;
   readonly raw: typeof raw;
   readonly empty: Sql;
 }
 
-export const sql: SqlTag = Object.assign(tag, { identifier, join, json, raw, empty });
+export const sql: SqlTag = Object.assign(tag, { identifier, insert, search, join, json, raw, empty });

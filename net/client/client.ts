@@ -1,5 +1,7 @@
 import { inRange, type NameRange } from "../../core/base/names/name_range.ts";
-import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { oneOf, positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { DATE_FORMATS } from "./values/dates.ts";
+import type { CallReport } from "./call_reports.ts";
 import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner, type Pin } from "./calls/call_runner.ts";
@@ -39,7 +41,7 @@ import { type CallLimits, templateElsewhere } from "./fleet/router.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
 import { LiveRouter } from "./live/live_router.ts";
-import type { Migration } from "./migrate.ts";
+import { type Migration, withMigrationDates } from "./migrate.ts";
 import { matchDatabases } from "./database_patterns.ts";
 import { type DatabaseMigration, migrateAll, type MigrateAllOptions } from "./migrate_all.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, type Health, newestView } from "./cluster/health.ts";
@@ -85,6 +87,17 @@ export interface ClientOptions {
   readonly discover?: boolean;
   /** The default consistency level for queries. Default: `linearizable`. */
   readonly level?: Exclude<ReadLevel, "as_of">;
+  /** The default for the `integers` option of every call. */
+  readonly integers?: "number" | "bigint";
+  /**
+   * How a `Date` parameter is stored, in UTC: as `2026-03-01T10:00:00.000Z` (`iso`), as `2026-03-01 10:00:00`
+   * (`sqlite`), or as Unix time in `milliseconds` or whole `seconds`. By default, a `Date` is rejected.
+   */
+  readonly dates?: "iso" | "sqlite" | "milliseconds" | "seconds";
+  /** Receives a report when a call that carries SQL ends. An error from it does not affect the call. */
+  readonly onCall?: (report: CallReport) => unknown;
+  /** Whether reports include parameter values, which may be private. Default: false. */
+  readonly reportParams?: boolean;
   /**
    * The maximum size of a buffered response, in bytes. Default: 128 MiB, which exceeds the largest response
    * that a node can send.
@@ -149,6 +162,10 @@ export function clientDeps(
     timeoutMs: positive("timeoutMs", options.timeoutMs ?? DEFAULTS.timeoutMs),
     idempotencyKeys: options.idempotencyKeys ?? true,
     level: options.level,
+    integers: oneOf("integers", options.integers, ["number", "bigint"]),
+    dates: oneOf("dates", options.dates, DATE_FORMATS),
+    onCall: options.onCall,
+    reportParams: options.reportParams,
   };
   return { topology, runner, defaults };
 }
@@ -342,7 +359,7 @@ export class Client {
     options: MigrateAllOptions = {},
   ): Promise<DatabaseMigration[]> {
     checkOptions("migrateAll", options);
-    return await migrateAll(this, databases, migrations, options);
+    return await migrateAll(this, databases, withMigrationDates(migrations, this.#defaults.dates), options);
   }
 
   /**

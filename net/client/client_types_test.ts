@@ -163,7 +163,6 @@ export async function clientTypes(client: Client, db: Database): Promise<void> {
   same<typeof any.query, Database["query"]>();
   any.close();
 
-  // @ts-expect-error a Date is not a SQLite value
   await db.query("SELECT ?", [new Date()]);
   // @ts-expect-error undefined is not a SQLite value
   await db.query("SELECT ?", [undefined]);
@@ -194,7 +193,6 @@ export async function inferredTypes(db: Database, tx: Transaction, city: City): 
   await db.first<City>("", city);
   await tx.run("", city);
   await db.query("", { level: 1 });
-  // @ts-expect-error a Date is not a parameter
   await db.execute("", { ...city, at: new Date() });
   // @ts-expect-error a single value is not a list
   await db.execute("", "Oslo");

@@ -4,18 +4,21 @@ import { type AnyTables, ChangeFeed, type ChangesOptions } from "./changes.ts";
 import { type ChunkSink, downloadStream } from "./calls/bounded_body.ts";
 import {
   mayRead,
+  readArguments,
   type SqlText,
   toNodeTimeoutMs,
   toPointInTime,
   toStatement,
+  type ValueDefaults,
+  withDefaults,
 } from "./values/call_arguments.ts";
 import type { Json } from "./calls/attempt.ts";
 import { type Cache, cacheOf } from "./jobs/cache.ts";
 import { type Jobs, jobsOf } from "./jobs/jobs.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
-import { toStatementJson } from "./values/json_values.ts";
+import { reported, type ReportOptions, TRACE } from "./call_reports.ts";
 import type {
-  ParametersLike,
+  AfterText,
   RowAs,
   RowTypes,
   Statements,
@@ -24,7 +27,7 @@ import type {
 } from "./values/inferred_types.ts";
 import { knownOptions } from "./values/option_checks.ts";
 import { checkOptions } from "./values/method_options.ts";
-import { type RowOptions, toNumber, toStatementResult, toWriteFacts } from "./values/results.ts";
+import { type RowOptions, toNumber, toStatementResult } from "./values/results.ts";
 import { isGeneratedWrite } from "./values/sql_tag.ts";
 import { Consumers } from "./consumers.ts";
 import { diff, diffAll } from "./diff_calls.ts";
@@ -46,7 +49,7 @@ import { LiveRouter } from "./live/live_router.ts";
 import { LiveRows, type LiveTarget } from "./live/live_query.ts";
 import type { LiveOptions, LiveQuery, WatchableModule } from "./live/live_types.ts";
 import { query, QUERY_TARGET, queryInto, type QueryTarget } from "./query_calls.ts";
-import { migrate, type Migration, toSteps } from "./migrate.ts";
+import { migrate, type Migration, toSteps, withMigrationDates } from "./migrate.ts";
 import type {
   AsOf,
   BackupOptions,
@@ -70,10 +73,10 @@ import type {
   WriteOptions,
   WriteOutcome,
 } from "./values/row_types.ts";
-import { write } from "./write_calls.ts";
+import { batch, execute, queue } from "./write_calls.ts";
 import { type BeginOptions, ExplicitTransaction } from "./transactions/explicit_transaction.ts";
 import { runTransaction, streamOptions } from "./transactions/run_transaction.ts";
-import type { Transaction } from "./transactions/transaction.ts";
+import type { Transaction, TransactionOptions } from "./transactions/transaction.ts";
 import { invalidArgument, isWalraftError, toWalraftError, type WalraftError } from "./walraft_error.ts";
 import {
   periodQuery,
@@ -93,7 +96,7 @@ export type RestoreSource =
   | (() => ReadableStream<Uint8Array>);
 
 /** The client options that serve as defaults for database calls. */
-export interface DatabaseDefaults {
+export interface DatabaseDefaults extends ValueDefaults, ReportOptions {
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
   readonly level: ReadLevel | undefined;
@@ -101,12 +104,6 @@ export interface DatabaseDefaults {
 
 /** The default timeout for uploads and downloads. */
 const TRANSFER_MS_DEFAULT = 600_000;
-
-function toStatementList(statements: readonly (string | SqlStatement)[]): Json[] {
-  return statements.map((statement, i) =>
-    toStatementJson(typeof statement === "string" ? { sql: statement } : statement, `statements[${i}].params`)
-  );
-}
 
 /** A database in a cluster, accessed over HTTP. */
 export class Database {
@@ -134,7 +131,7 @@ export class Database {
 
   /** @internal */
   get [QUERY_TARGET](): QueryTarget {
-    return { runner: this.#runner, defaults: this.#defaults, path: this.#path };
+    return { database: this.name, runner: this.#runner, defaults: this.#defaults, path: this.#path };
   }
 
   get #liveTarget(): LiveTarget {
@@ -175,21 +172,28 @@ export class Database {
     params: SqlParameters | undefined,
     options: QueryOptions & { readonly rows: "arrays" },
   ): Promise<QueryResult<SqlRowArray>>;
-  query<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
+  query<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, QueryOptions, Format>,
     options?: QueryOptions,
-  ): Promise<QueryResult<Row>>;
+  ): Promise<QueryResult<RowAs<Format, Row>>>;
   async query<Row extends object = SqlRow>(
     text: SqlText<Row>,
-    params?: SqlParameters,
-    options: QueryOptions = {},
+    params?: SqlParameters | QueryOptions,
+    given?: QueryOptions,
   ): Promise<QueryResult<Row>> {
+    const { statement, options } = readArguments(this.#defaults, text, params, given);
     checkOptions("query", options);
     if (!isGeneratedWrite(text) || options.asOf !== undefined || options.level === "as_of") {
-      return await query<Row>(this[QUERY_TARGET], toStatement(text, params), options);
+      const target = this[QUERY_TARGET];
+      return await reported(
+        target,
+        [statement],
+        options,
+        (trace) => query<Row>(target, statement, options, trace),
+      );
     }
-    const { rows, columns, types, index, timeMs } = await this.execute<Row>(text, params, options);
+    const { rows, columns, types, index, timeMs } = await this.execute<Row>(text, undefined, options);
     return { rows, columns, types, index, timeMs, level: "linearizable", ageMs: undefined };
   }
 
@@ -204,7 +208,14 @@ export class Database {
     options: QueryOptions = {},
   ): Promise<void> {
     checkOptions("query", options);
-    await queryInto(this[QUERY_TARGET], toStatement(text, undefined), options, openSink);
+    const target = this[QUERY_TARGET];
+    const statement = toStatement(this.#defaults, text);
+    await reported(
+      target,
+      [statement],
+      options,
+      (trace) => queryInto(target, statement, options, openSink, trace),
+    );
   }
 
   /**
@@ -216,29 +227,30 @@ export class Database {
     params: SqlParameters | undefined,
     options: LiveOptions & { readonly rows: "arrays" },
   ): LiveQuery<SqlRowArray>;
-  live<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
+  live<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, LiveOptions, Format>,
     options?: LiveOptions,
-  ): LiveQuery<Row>;
+  ): LiveQuery<RowAs<Format, Row>>;
   live<Row extends object = SqlRow>(
     text: SqlText<Row>,
-    params?: SqlParameters,
-    options: LiveOptions = {},
+    params?: SqlParameters | LiveOptions,
+    given?: LiveOptions,
   ): LiveQuery<Row> {
+    const { statement, options } = readArguments(this.#defaults, text, params, given);
     checkOptions("live", options);
-    return new LiveRows<Row>(this.#liveTarget, toStatement(text, params), options);
+    return new LiveRows<Row>(this.#liveTarget, statement, options);
   }
 
   /** Like `query`, but returns the first row, or undefined. The whole result is fetched, so add LIMIT 1. */
   first<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, Omit<QueryOptions, "rows">, _Format>,
     options?: Omit<QueryOptions, "rows">,
   ): Promise<Row | undefined>;
   async first<Row extends object = SqlRow>(
     text: SqlText<Row>,
-    params?: SqlParameters,
+    params?: SqlParameters | QueryOptions,
     options?: Omit<QueryOptions, "rows">,
   ): Promise<Row | undefined> {
     return (await this.query<Row>(text, params, options)).rows[0];
@@ -247,39 +259,51 @@ export class Database {
   /** Runs one write statement in its own transaction. */
   execute<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, WriteOptions, Format>,
     options?: WithFormat<WriteOptions, Format>,
   ): Promise<ExecuteResult<RowAs<Format, Row>>>;
   async execute<Row extends object = SqlRow>(
     text: SqlText<Row>,
-    params?: SqlParameters,
-    options: WriteOptions = {},
+    params?: SqlParameters | WriteOptions,
+    given?: WriteOptions,
   ): Promise<ExecuteResult<Row>> {
-    const body = toStatementJson(toStatement(text, params), "params");
-    const response = await write(this[QUERY_TARGET], "execute", body, options);
-    return {
-      ...toStatementResult<Row>(response, options),
-      index: toNumber(response.index),
-      replayed: response.replayed === true,
-      timeMs: toNumber(response.time_ms),
-      ...toWriteFacts(response),
-    };
+    const target = this[QUERY_TARGET];
+    const { statement, options } = readArguments(this.#defaults, text, params, given);
+    return await reported(
+      target,
+      [statement],
+      options,
+      (trace) => execute<Row>(target, statement, options, trace),
+    );
   }
 
   /** Runs one statement that may be a read or a write. A read is sent as a query and reports 0 `changes`. */
   run<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, RunOptions, Format>,
     options?: WithFormat<RunOptions, Format>,
   ): Promise<ExecuteResult<RowAs<Format, Row>>>;
   async run<Row extends object = SqlRow>(
     text: SqlText<Row>,
-    params?: SqlParameters,
-    options: RunOptions = {},
+    params?: SqlParameters | RunOptions,
+    given?: RunOptions,
   ): Promise<ExecuteResult<Row>> {
+    const { statement, options } = readArguments(this.#defaults, text, params, given);
     checkOptions("run", options);
+    const values = typeof text === "string" ? statement.params : undefined;
+    return await reported(this[QUERY_TARGET], [statement], options, (trace) => {
+      const traced = { ...options, [TRACE]: trace };
+      return this.#readOrWrite<Row>(text, values, traced);
+    });
+  }
+
+  async #readOrWrite<Row extends object>(
+    text: SqlText<Row>,
+    params: SqlParameters | undefined,
+    options: RunOptions,
+  ): Promise<ExecuteResult<Row>> {
     const isPast = options.asOf !== undefined;
-    const { sql } = toStatement(text, params);
+    const sql = typeof text === "string" ? text : text.sql;
     if (!isPast && isOptimize(sql)) {
       const listed = await this.query<Row>(listingOptimize(sql), [], options).catch((error) => {
         if (!isWalraftError(error, "read_only")) throw error;
@@ -315,20 +339,10 @@ export class Database {
     statements: readonly (string | SqlStatement)[],
     options: BatchOptions = {},
   ): Promise<BatchResult<Row>> {
-    const { foreignKeys = "on" } = options;
-    const body = {
-      statements: toStatementList(statements),
-      // Omit this field when it has its default value, because older nodes reject it.
-      ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
-    };
-    const response = await write(this[QUERY_TARGET], "batch", body, options);
-    return {
-      results: ((response.results ?? []) as Json[]).map((result) => toStatementResult<Row>(result, options)),
-      index: toNumber(response.index),
-      replayed: response.replayed === true,
-      timeMs: toNumber(response.time_ms),
-      ...toWriteFacts(response),
-    };
+    const target = this[QUERY_TARGET];
+    const list = statements.map((each) => toStatement(this.#defaults, each));
+    const own = withDefaults(this.#defaults, options);
+    return await reported(target, list, own, (trace) => batch<Row>(target, list, own, trace));
   }
 
   /**
@@ -349,7 +363,7 @@ export class Database {
    * response to COMMIT is lost, the client first looks up whether it committed. If that lookup fails, the error has
    * `mayHaveCommitted` set. `timeoutMs` covers all attempts.
    */
-  async transaction<T>(work: (tx: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
+  async transaction<T>(work: (tx: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
     checkOptions("transaction", options);
     return await runTransaction(streamOptions(this[QUERY_TARGET], options), work);
   }
@@ -360,7 +374,12 @@ export class Database {
    */
   begin(options: BeginOptions = {}): Promise<ExplicitTransaction> {
     return Promise.resolve().then(() => {
-      knownOptions("begin", options, ["mode", "timeoutMs", "signal"], ["asOf", "idempotencyKey", "readOnly"]);
+      knownOptions("begin", options, ["mode", "timeoutMs", "signal", "guard", "integers"], [
+        "asOf",
+        "dryRun",
+        "idempotencyKey",
+        "readOnly",
+      ]);
       return new ExplicitTransaction(streamOptions(this[QUERY_TARGET], options), options.mode);
     });
   }
@@ -377,7 +396,12 @@ export class Database {
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {
     checkOptions("migrate", options);
     let count = 0;
-    await migrate(this, toSteps(migrations), options, () => count++);
+    await migrate(
+      this,
+      toSteps(withMigrationDates(migrations, this.#defaults.dates)),
+      options,
+      () => count++,
+    );
     return count;
   }
 
@@ -392,11 +416,9 @@ export class Database {
     options: QueueOptions = {},
   ): Promise<string> {
     checkOptions("queue", options);
-    const list = Array.isArray(statements) ? statements : [statements];
-    const body = { statements: toStatementList(list), queued: true };
-    const idempotencyKey = options.idempotencyKey ?? this.#runner.runtime.newIdempotencyKey();
-    await write(this[QUERY_TARGET], "batch", body, { ...options, idempotencyKey });
-    return idempotencyKey;
+    const target = this[QUERY_TARGET];
+    const list = [statements].flat().map((each) => toStatement(this.#defaults, each));
+    return await reported(target, list, options, (trace) => queue(target, list, options, trace));
   }
 
   /** Looks up the outcome of any write by its idempotency key, even after a leader change. */
@@ -404,6 +426,7 @@ export class Database {
     idempotencyKey: string,
     options: CallOptions & RowOptions = {},
   ): Promise<WriteOutcome<Row>> {
+    options = withDefaults(this.#defaults, options);
     checkOptions("outcome", options);
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
     const response = await this.#runner.run({
@@ -648,7 +671,7 @@ export class Database {
 
   /** Follows inserted, updated and deleted rows: `for await (const change of db.changes({ after }))`. */
   changes<Tables extends object = AnyTables>(options: ChangesOptions<Tables> = {}): ChangeFeed<Tables> {
-    return new ChangeFeed(this[QUERY_TARGET], options);
+    return new ChangeFeed(this[QUERY_TARGET], withDefaults(this.#defaults, options));
   }
 
   /**

@@ -22,6 +22,7 @@ import { atStatement } from "./scripts/script_requests.ts";
 import { SCRIPT_RULES } from "./scripts/script_rules.ts";
 import { ScriptConnection, ScriptRunner } from "./scripts/script_runner.ts";
 import { ScriptFailure, type ScriptStatement, toScriptStatement } from "./scripts/script_statement.ts";
+import { type DateFormat, withStoredDates } from "./values/dates.ts";
 import type { MigrateOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, WalraftError } from "./walraft_error.ts";
 
@@ -39,6 +40,15 @@ interface Step {
 }
 
 type OnWarning = (warning: string, migration: number) => void;
+
+export function withMigrationDates(
+  migrations: readonly Migration[],
+  format: DateFormat | undefined,
+): Migration[] {
+  return migrations.map((migration) =>
+    [migration].flat().map((part) => typeof part === "string" ? part : withStoredDates(part, format))
+  );
+}
 
 export function toSteps(
   migrations: readonly Migration[],
@@ -170,7 +180,7 @@ export async function readApplied(
   options: MigrateOptions,
   mustExist: boolean,
 ): Promise<AppliedMigration[]> {
-  const now = { ...options, level: "linearizable" } as const;
+  const now = { ...options, level: "linearizable", integers: "number" } as const;
   try {
     const table = await db.first(FIND_MIGRATIONS, [], now);
     if (table === undefined) return [];

@@ -12,6 +12,7 @@ export {
   type SqlClientOptions,
 } from "./client.ts";
 export type { TokenFunction } from "./calls/call_token.ts";
+export type { CallReport } from "./call_reports.ts";
 export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";
 export type { PatternReport } from "./database_patterns.ts";
@@ -22,7 +23,7 @@ export type { ModuleCalls } from "./procedures/procedure_types.ts";
 export type { InputIssue, WithInternal } from "./procedures/procedure_types.ts";
 export { asProcedureError, type ThrownError } from "./thrown_errors.ts";
 export type * from "./live/live_types.ts";
-export type { Transaction, TransactionCallOptions } from "./transactions/transaction.ts";
+export type { Transaction, TransactionCallOptions, TransactionOptions } from "./transactions/transaction.ts";
 export type { Cache } from "./jobs/cache.ts";
 export type { Job } from "./jobs/job.ts";
 export type { JobWorker, JobWorkerOptions } from "./jobs/job_worker.ts";
@@ -37,6 +38,7 @@ export type {
 } from "./jobs/jobs.ts";
 export type { JobOptions } from "./procedures/procedure_types.ts";
 export type {
+  AfterText,
   ParametersLike,
   RowAs,
   RowTypes,

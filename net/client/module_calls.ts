@@ -1,6 +1,8 @@
 /** Exposes a module's procedures as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`. */
-import type { CallRunner } from "./calls/call_runner.ts";
-import type { DatabaseDefaults } from "./database.ts";
+import { callText } from "../../core/sql_text/call_statement.ts";
+import { reported } from "./call_reports.ts";
+import type { CallTrace } from "./calls/call_trace.ts";
+import type { QueryTarget } from "./query_calls.ts";
 import { type LiveTarget, subscribe } from "./live/live_query.ts";
 import type { WatchableModule, WatchOptions } from "./live/live_types.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
@@ -84,26 +86,23 @@ export function toInputText(procedure: string, input: unknown, root: string): st
   }
 }
 
-export interface DatabaseCallDeps {
-  readonly runner: CallRunner;
-  readonly defaults: DatabaseDefaults;
-  /** The database's URL path. */
-  readonly path: string;
+export interface DatabaseCallDeps extends QueryTarget {
   readonly live: LiveTarget;
 }
 
 /** Implements `Database.module`. */
 export function databaseCalls<Deployed>(
-  { runner, defaults, path, live }: DatabaseCallDeps,
+  target: DatabaseCallDeps,
   module: string,
   options: ModuleCallOptions,
 ): WatchableModule<Deployed> {
+  const { runner, defaults, path, live } = target;
   checkOptions("module", options);
   const { idempotencyKey: chosen, signal, timeoutMs = defaults.timeoutMs } = options;
   const isRead = levelOf(options) !== "";
   const usesOwnIndex = options.level === "index" && options.index === undefined;
   const makesKey = !isRead && chosen === undefined && defaults.idempotencyKeys;
-  const call = async (procedure: string, input: string): Promise<CallAnswer> => {
+  const send = async (procedure: string, input: string, trace: CallTrace): Promise<CallAnswer> => {
     const key = makesKey ? runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
     const name = [module, procedure].map(encodeURIComponent).join("/");
     const pathOf = (timeoutMs: number, own: ModuleCallOptions): string =>
@@ -123,8 +122,13 @@ export function databaseCalls<Deployed>(
       purpose: isRead ? "any" : "leader",
       timeoutMs,
       signal,
+      trace,
     }));
     return response as unknown as CallAnswer;
+  };
+  const call = (procedure: string, input: string): Promise<CallAnswer> => {
+    const statement = { sql: callText(module, procedure), params: [input] };
+    return reported(target, [statement], options, (trace) => send(procedure, input, trace));
   };
   const watch = (procedure: string, given: readonly unknown[]) =>
     watchCall(live, `${module}.${procedure}`, options, given);

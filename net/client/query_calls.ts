@@ -2,6 +2,7 @@
 import type { Call } from "./calls/attempt.ts";
 import type { ChunkSink } from "./calls/bounded_body.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
+import type { CallTrace } from "./calls/call_trace.ts";
 import type { DatabaseDefaults } from "./database.ts";
 import { toPointInTime } from "./values/call_arguments.ts";
 import { toStatementJson } from "./values/json_values.ts";
@@ -13,6 +14,7 @@ import { runLongCall, type ToNodeMs } from "./calls/long_call.ts";
 export const QUERY_TARGET: unique symbol = Symbol("query target");
 
 export interface QueryTarget {
+  readonly database: string;
   readonly runner: CallRunner;
   readonly defaults: DatabaseDefaults;
   /** The database's URL path. */
@@ -23,10 +25,11 @@ export async function query<Row extends object>(
   target: QueryTarget,
   statement: SqlStatement,
   options: QueryOptions,
+  trace: CallTrace,
 ): Promise<QueryResult<Row>> {
   const response = await runLongCall(
     target.runner,
-    (toNodeMs) => toCall(target, statement, options, toNodeMs),
+    (toNodeMs) => toCall(target, statement, options, toNodeMs, trace),
   );
   return {
     rows: toRows<Row>(response, options),
@@ -44,6 +47,7 @@ export async function queryInto(
   statement: SqlStatement,
   options: QueryOptions,
   openSink: () => ChunkSink,
+  trace: CallTrace,
 ): Promise<void> {
   // The runner would take a failure of the sink for a network error, and retry the query on another node.
   const ended = new AbortController();
@@ -67,7 +71,7 @@ export async function queryInto(
   };
   try {
     await runLongCall(target.runner, (toNodeMs) => ({
-      ...toCall(target, statement, { ...options, signal: ended.signal }, toNodeMs),
+      ...toCall(target, statement, { ...options, signal: ended.signal }, toNodeMs, trace),
       openSink: openWatchedSink,
     }));
   } catch (error) {
@@ -85,6 +89,7 @@ function toCall(
   statement: SqlStatement,
   options: QueryOptions,
   toNodeMs: ToNodeMs,
+  trace: CallTrace,
 ): Call {
   const { defaults, path } = target;
   const level = levelOf(target, options);
@@ -112,5 +117,6 @@ function toCall(
     purpose: level === undefined || level === "linearizable" ? "leader" : "any",
     timeoutMs: options.timeoutMs ?? defaults.timeoutMs,
     signal: options.signal,
+    trace,
   };
 }

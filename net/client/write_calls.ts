@@ -1,16 +1,81 @@
-/** Sends the requests of `Database.execute`, `Database.batch` and `Database.queue`. */
+/** Implements `Database.execute`, `Database.batch` and `Database.queue`. */
 import type { Json } from "./calls/attempt.ts";
+import type { CallTrace } from "./calls/call_trace.ts";
 import { runLongCall } from "./calls/long_call.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { vacuums } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
-import type { WriteOptions } from "./values/row_types.ts";
+import { toStatementJson } from "./values/json_values.ts";
+import { toNumber, toStatementResult, toWriteFacts } from "./values/results.ts";
+import type {
+  BatchOptions,
+  BatchResult,
+  ExecuteResult,
+  QueueOptions,
+  SqlStatement,
+  WriteOptions,
+} from "./values/row_types.ts";
 
-export function write(
+export async function execute<Row extends object>(
+  target: QueryTarget,
+  statement: SqlStatement,
+  options: WriteOptions,
+  trace: CallTrace,
+): Promise<ExecuteResult<Row>> {
+  const response = await write(target, "execute", toStatementJson(statement, "params"), options, trace);
+  return Object.assign(toStatementResult<Row>(response, options), toCommitFacts(response));
+}
+
+export async function batch<Row extends object>(
+  target: QueryTarget,
+  statements: readonly SqlStatement[],
+  options: BatchOptions,
+  trace: CallTrace,
+): Promise<BatchResult<Row>> {
+  const { foreignKeys = "on" } = options;
+  const body = {
+    statements: toStatementList(statements),
+    // Omit this field when it has its default value, because older nodes reject it.
+    ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
+  };
+  const response = await write(target, "batch", body, options, trace);
+  const results = ((response.results ?? []) as Json[]).map((result) =>
+    toStatementResult<Row>(result, options)
+  );
+  return { results, ...toCommitFacts(response) };
+}
+
+export async function queue(
+  target: QueryTarget,
+  statements: readonly SqlStatement[],
+  options: QueueOptions,
+  trace: CallTrace,
+): Promise<string> {
+  const body = { statements: toStatementList(statements), queued: true };
+  const idempotencyKey = options.idempotencyKey ?? target.runner.runtime.newIdempotencyKey();
+  await write(target, "batch", body, { ...options, idempotencyKey }, trace);
+  return idempotencyKey;
+}
+
+function toStatementList(statements: readonly SqlStatement[]): Json[] {
+  return statements.map((statement, i) => toStatementJson(statement, `statements[${i}].params`));
+}
+
+function toCommitFacts(response: Json): Omit<BatchResult, "results"> {
+  return {
+    index: toNumber(response.index),
+    replayed: response.replayed === true,
+    timeMs: toNumber(response.time_ms),
+    ...toWriteFacts(response),
+  };
+}
+
+function write(
   { runner, defaults, path }: QueryTarget,
   call: "execute" | "batch",
   fields: Json,
   options: WriteOptions,
+  trace: CallTrace,
 ): Promise<Json> {
   checkOptions(call, options);
   const { idempotencyKey: chosen, guard, dryRun = false } = options;
@@ -37,5 +102,6 @@ export function write(
     purpose: "leader",
     timeoutMs,
     signal: options.signal,
+    trace,
   }));
 }

@@ -33,7 +33,6 @@ const file = new Uint8Array(await new Response(db.backup()).arrayBuffer());
 // Browsers send streams over HTTP/2 only.
 const source = "process" in globalThis ? new Blob([file]).stream() : file;
 const { pages } = await connect("${EXAMPLE_URL}", { database: "copy" }).restore(source);
-// @ts-expect-error a Date is not a SQLite value
 const refused: unknown = await db.query("SELECT ?", [new Date()]).catch((error: unknown) => error);
 console.log(row?.a === 2n ** 60n, row?.b.join(), pages * 4096 === file.length);
 console.log(isWalraftError(refused) ? refused.code : refused);

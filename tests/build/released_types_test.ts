@@ -6,6 +6,8 @@ import { sharedPackage } from "./shared_builds.ts";
 const PROGRAMS = new URL("../formats/types/", import.meta.url);
 /** Programs that follow this line in a file are compiled only without `noUncheckedIndexedAccess`. */
 const DIVIDER = "// The rest requires that noUncheckedIndexedAccess is off.";
+/** Marks a call that was a mistake in its release, and is now correct. */
+const NOW_CORRECT = "// @ts-expect-error the options come third";
 const OPTIONS = "--ignoreConfig --strict --target es2022 --module nodenext --declaration --outDir out".split(
   " ",
 );
@@ -26,7 +28,7 @@ Deno.test("programs for earlier releases still compile", async (test) => {
       await test.step(`with noUncheckedIndexedAccess ${isChecked}`, async () => {
         const files: string[] = [];
         for await (const { name } of Deno.readDir(PROGRAMS)) {
-          const text = await Deno.readTextFile(new URL(name, PROGRAMS));
+          const text = (await Deno.readTextFile(new URL(name, PROGRAMS))).replace(NOW_CORRECT, "");
           const file = name.replace(/\.txt$/, "");
           await Deno.writeTextFile(`${directory}/${file}`, isChecked ? text.split(DIVIDER)[0]! : text);
           files.push(file);

@@ -143,6 +143,7 @@ const CLIENT_SECTIONS = [
   ["Connection options", "client.ts", "ClientOptions"],
   ["Database methods", "database.ts", "Database"],
   ["Client methods", "client.ts", "Client"],
+  ["Call reports", "call_reports.ts", "CallReport"],
   ["Options of every call", "values/row_types.ts", "CallOptions"],
   ["Query options", "values/row_types.ts", "QueryOptions"],
   ["Write options", "values/row_types.ts", "WriteOptions"],

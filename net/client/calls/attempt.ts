@@ -1,6 +1,7 @@
 /** Sends one HTTP request to one node, enforces its deadline and parses the response. */
 import { type ChunkSink, readBounded, readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
+import type { CallTrace } from "./call_trace.ts";
 import type { ClusterLink } from "./cluster_link.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
 import { isRedirect, PermanentFailure, redirectFailure, rejectionFailure } from "./permanent_failures.ts";
@@ -65,6 +66,8 @@ export interface Call {
   readonly patienceMs?: number;
   /** Whether the call is an event stream or a long poll, which occupies its connection while nothing happens. */
   readonly waits?: boolean;
+  /** Set if the request is part of a call that is already traced. */
+  readonly trace?: CallTrace | undefined;
 }
 
 export type Json = { readonly [name: string]: unknown };

@@ -5,6 +5,7 @@
  * An async stack trace lists exactly the functions that await a call. AsyncLocalStorage would also match writes
  * that the callback merely started, and browsers lack it. An engine without such traces detects nothing.
  */
+import { errorWithFrames } from "./call_trace.ts";
 
 export interface WriteWatch {
   /** The database's URL path. */
@@ -40,15 +41,6 @@ export function noteWrite(path: string): void {
   let stack: string | undefined;
   for (const [name, watch] of watches) {
     if (!watch.isSuspect() || !path.startsWith(`${watch.path}/`)) continue;
-    watch.hasAwaitedWrite ||= (stack ??= longStack()).includes(name);
+    watch.hasAwaitedWrite ||= (stack ??= String(errorWithFrames(FRAMES_MAX).stack)).includes(name);
   }
-}
-
-function longStack(): string {
-  const limit: unknown = Reflect.get(Error, "stackTraceLimit");
-  // Unlike an assignment, this does not throw if the application froze the built-in objects.
-  Reflect.set(Error, "stackTraceLimit", FRAMES_MAX);
-  const { stack } = new Error();
-  Reflect.set(Error, "stackTraceLimit", limit);
-  return String(stack);
 }

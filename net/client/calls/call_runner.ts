@@ -7,6 +7,7 @@ import { noteWrite } from "./awaited_writes.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
+import { CallTrace } from "./call_trace.ts";
 import { ClusterLink } from "./cluster_link.ts";
 import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
 import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
@@ -185,6 +186,15 @@ export class CallRunner {
   }
 
   async #run(call: Call, wantsStream: boolean): Promise<Outcome> {
+    const trace = call.trace ?? new CallTrace();
+    try {
+      return await this.#runAttempts(call, wantsStream, trace);
+    } catch (error) {
+      throw trace.place(error);
+    }
+  }
+
+  async #runAttempts(call: Call, wantsStream: boolean, trace: CallTrace): Promise<Outcome> {
     const signal = call.signal ?? new AbortController().signal;
     const startMs = this.runtime.nowMs();
     const progress: Progress = {
@@ -216,6 +226,8 @@ export class CallRunner {
       const url = this.#nextNode(progress);
       progress.attempts++;
       progress.tried.add(url);
+      trace.attempts++;
+      trace.node = url;
       const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
       const { required } = cluster.session;
       const renew = call.atIndex !== undefined && required === undefined

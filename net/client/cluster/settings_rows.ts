@@ -13,7 +13,11 @@ export async function readSettings<Row>(
 ): Promise<Row[]> {
   try {
     const settings = client.database(SETTINGS_DATABASE);
-    const { rows } = await settings.query(sql, params, { ...options, level: "linearizable" });
+    const { rows } = await settings.query(sql, params, {
+      ...options,
+      level: "linearizable",
+      integers: "number",
+    });
     return rows.map((row) => Object.values(row) as Row);
   } catch (error) {
     const lacksTable = isWalraftError(error, "sql_error") && error.message.includes("no such table");

@@ -1,5 +1,6 @@
 /** Implements `Database.live` and the `watch` method of procedures. */
 import type { Json } from "../calls/attempt.ts";
+import { CallTrace } from "../calls/call_trace.ts";
 import { markReals, toStatementJson } from "../values/json_values.ts";
 import { toColumns, toNumber, toRows } from "../values/results.ts";
 import type { SqlStatement } from "../values/row_types.ts";
@@ -19,9 +20,10 @@ export function subscribe(
   { fields, onResult, onEnd }: Omit<OwnedSubscription, "owner">,
   signals: readonly (AbortSignal | undefined)[],
 ): () => void {
+  const trace = new CallTrace();
   const end = (error?: WalraftError): void => {
     stop();
-    onEnd(error);
+    onEnd(trace.place(error));
   };
   const onAbort = (): void => end();
   const unsubscribe = router.subscribe({

@@ -28,7 +28,9 @@ interface Row {
 const tableOf = (config: MigrationConfig) => sql.identifier(config.migrationsTable ?? "__drizzle_migrations");
 
 async function readRows(db: Database, create: SqlStatement, config: MigrationConfig) {
-  const { results } = await db.batch<Row>([create, sql`SELECT rowid AS rowid, * FROM ${tableOf(config)}`]);
+  const { results } = await db.batch<Row>([create, sql`SELECT rowid AS rowid, * FROM ${tableOf(config)}`], {
+    integers: "number",
+  });
   return results[1]!;
 }
 

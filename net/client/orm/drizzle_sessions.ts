@@ -26,7 +26,8 @@ interface ProxyQuery {
 /** Converts a result to the form that the proxy driver expects. */
 type Shape<Shaped> = (result: ArrayResult, query: ProxyQuery) => Shaped;
 
-const AS_ARRAYS = { rows: "arrays" } as const;
+/** Drizzle's column types expect numbers, whatever the client's default. */
+const AS_ARRAYS = { rows: "arrays", integers: "number" } as const;
 
 async function runOne<Shaped>(target: Target, query: ProxyQuery, shape: Shape<Shaped>): Promise<Shaped> {
   return shape(await target.run(query.sql, query.params, AS_ARRAYS), query);

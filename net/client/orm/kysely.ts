@@ -18,7 +18,7 @@ import {
   type TransactionSettings,
 } from "kysely";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { keywordOf } from "../../../core/sql_text/statements.ts";
+import { keywordOf, statementsOf } from "../../../core/sql_text/statements.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import type { Database } from "../database.ts";
 import type { ExplicitTransaction } from "../transactions/explicit_transaction.ts";
@@ -91,6 +91,8 @@ class Connection implements DatabaseConnection {
   #own: ExplicitTransaction | undefined;
   /** A transaction that `transactionWithReruns` begins and ends, so Kysely's calls to do that have no effect. */
   #attempt: Transaction | undefined;
+  /** Cancels the latest query, if that is allowed. */
+  #read: AbortController | undefined;
   #hasJustRolledBack = false;
   #isReleased = false;
   /** The actions that stand in for `begin`, `commit` and `rollback`. */
@@ -121,11 +123,22 @@ class Connection implements DatabaseConnection {
     return this.#attempt ?? this.#own ?? emptyIfMissing(this.database);
   }
 
-  async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
+  async executeQuery<Row>(
+    query: CompiledQuery,
+    options?: { readonly signal?: unknown },
+  ): Promise<QueryResult<Row>> {
     const action = this.#actions.get(query);
-    if (action === undefined) return await this.#run<Row>(query);
+    // Only a query that has a signal can be canceled. A write continues, so that its outcome is known.
+    const mayCancel = options?.signal !== undefined && isCertainlyRead(query.sql);
+    this.#read = mayCancel ? new AbortController() : undefined;
+    if (action === undefined) return await this.#run<Row>(query, this.#read?.signal);
     await action();
     return { rows: [] };
+  }
+
+  /** Kysely 0.29 calls this for the abort strategy "cancel query". */
+  cancelQuery(): Promise<void> {
+    return Promise.resolve(this.#read?.abort());
   }
 
   /** Runs an action in place of a statement. Kysely logs only what passes through `executeQuery`. */
@@ -135,7 +148,10 @@ class Connection implements DatabaseConnection {
     await this.executeQuery(query);
   }
 
-  async #run<Row>({ sql, parameters, query }: CompiledQuery): Promise<QueryResult<Row>> {
+  async #run<Row>(
+    { sql, parameters, query }: CompiledQuery,
+    signal?: AbortSignal,
+  ): Promise<QueryResult<Row>> {
     await this.#rejectIfLate();
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
     const mode = this.isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
@@ -143,6 +159,7 @@ class Connection implements DatabaseConnection {
     const { rows, columns, changes, lastInsertRowid } = await this.#target.run<Row & object>(
       text,
       parameters as SqlParameters,
+      signal && { signal },
     );
     if (query.kind === "SelectQueryNode" || (columns.length > 0 && isRead(sql))) return { rows };
     return { rows, numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
@@ -188,6 +205,10 @@ function isRead(sql: string): boolean {
   return keyword === "WITH"
     ? !/\bRETURNING\b/i.test(sql)
     : /^(?:SELECT|VALUES|EXPLAIN|PRAGMA)$/.test(keyword);
+}
+
+function isCertainlyRead(sql: string): boolean {
+  return keywordOf(sql) !== "PRAGMA" && statementsOf(sql).next().value?.kind === "read";
 }
 
 function connectionOf<Tables>(pinned: Kysely<Tables>): Promise<Connection> {

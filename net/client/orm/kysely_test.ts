@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { CompiledQuery, type Generated, Kysely, type Migration, Migrator, sql } from "kysely";
 import { atFirstCommit, ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { answer, ScriptedNode } from "../../../tests/support/scripted_node.ts";
+import { connect } from "../client.ts";
 import { transactionWithReruns, WalraftDialect } from "./kysely.ts";
 
 type Orm = Kysely<{ t: { id: Generated<number>; v: string | number } }>;
@@ -160,4 +162,19 @@ test("reads the schema of a missing database without creating it", 1, async (_, 
   await assert.rejects(db.query("SELECT 1"), { code: "database_not_found" });
   await sql`PRAGMA user_version = 7`.execute(orm);
   assert.deepEqual(await db.first("PRAGMA user_version"), { user_version: 7 });
+});
+
+Deno.test("cancelQuery() stops a read, and lets a write finish", async () => {
+  await using node = new ScriptedNode();
+  const db = connect(node.url, { database: "main", discover: false });
+  const connection = await new WalraftDialect(db).createDriver().acquireConnection() as unknown as {
+    executeQuery(query: CompiledQuery, options: object): Promise<{ numAffectedRows: bigint }>;
+    cancelQuery(): Promise<void>;
+  };
+  node.script = () => connection.cancelQuery().then(() => answer({ changes: 1 }));
+  const run = (text: string) =>
+    connection.executeQuery(CompiledQuery.raw(text), { signal: AbortSignal.abort() });
+  await assert.rejects(run("SELECT 1"), { code: "cancelled" });
+  assert.equal((await run("DELETE FROM t")).numAffectedRows, 1n);
+  await assert.doesNotReject(run("WITH n AS (SELECT 1) DELETE FROM t"));
 });

@@ -1,12 +1,12 @@
 import { pauseMs } from "../calls/retry.ts";
-import type { CallRunner } from "../calls/call_runner.ts";
+import type { QueryTarget } from "../query_calls.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 
 /** The settings that all attempts of a transaction share. */
-export interface TransactionTarget {
-  readonly runner: CallRunner;
-  /** The database's URL path. */
-  readonly path: string;
+export interface TransactionTarget extends QueryTarget {
+  readonly inTransaction: true;
+  /** The default for the `guard` option of each statement. */
+  readonly guard: boolean | undefined;
   /** The commit's idempotency key. */
   readonly key: string | undefined;
   /** The deadline, on the runtime's monotonic clock. */

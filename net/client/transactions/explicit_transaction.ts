@@ -1,10 +1,9 @@
-import type { CallOptions } from "../values/row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
-import { Transaction } from "./transaction.ts";
+import { Transaction, type TransactionOptions } from "./transaction.ts";
 import { TransactionStream } from "./transaction_stream.ts";
 
-export interface BeginOptions extends CallOptions {
+export interface BeginOptions extends TransactionOptions {
   /**
    * - `immediate` (the default) takes the write lock at the first statement, and never conflicts.
    * - `deferred` takes it at the first write, which fails if data that the transaction read has changed.
@@ -29,7 +28,7 @@ export class ExplicitTransaction extends Transaction {
       throw invalidArgument(`Cannot begin a transaction in mode "${mode}": use immediate, deferred or read`);
     }
     const stream = new TransactionStream({ ...target, begin: BEGIN[mode] });
-    super(stream);
+    super(stream, target);
     this.#stream = stream;
   }
 

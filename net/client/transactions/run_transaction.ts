@@ -2,10 +2,9 @@
 import { watchWrites } from "../calls/awaited_writes.ts";
 import { planRetry } from "../calls/retry.ts";
 import type { QueryTarget } from "../query_calls.ts";
-import type { CallOptions } from "../values/row_types.ts";
 import { amended, isWalraftError } from "../walraft_error.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
-import { Transaction } from "./transaction.ts";
+import { Transaction, type TransactionOptions } from "./transaction.ts";
 import { TransactionStream } from "./transaction_stream.ts";
 
 /** The maximum number of attempts per transaction. The timeout is usually reached first. */
@@ -14,12 +13,21 @@ const ATTEMPTS_MAX = 8;
 const SUSPECT_AFTER_MS = 5_000;
 
 export function streamOptions(
-  { runner, defaults, path }: QueryTarget,
-  { timeoutMs, signal }: CallOptions,
+  { database, runner, defaults, path }: QueryTarget,
+  { timeoutMs, signal, guard, integers }: TransactionOptions,
 ): TransactionTarget {
   const { runtime } = runner;
-  const key = defaults.idempotencyKeys ? runtime.newIdempotencyKey() : undefined;
-  return { runner, path, key, signal, deadlineMs: runtime.nowMs() + (timeoutMs ?? defaults.timeoutMs) };
+  return {
+    database,
+    runner,
+    path,
+    defaults: integers === undefined ? defaults : { ...defaults, integers },
+    inTransaction: true,
+    guard,
+    key: defaults.idempotencyKeys ? runtime.newIdempotencyKey() : undefined,
+    signal,
+    deadlineMs: runtime.nowMs() + (timeoutMs ?? defaults.timeoutMs),
+  };
 }
 
 /** Implements `Database.transaction`. */
@@ -37,13 +45,13 @@ export async function runTransaction<T>(
       key,
       begin: attempts === 1 ? "BEGIN" : "BEGIN IMMEDIATE",
     });
-    const tx = new Transaction(stream);
+    const tx = new Transaction(stream, target);
     const startMs = runtime.nowMs();
     const isSuspect = (): boolean => stream.mayHoldLock && runtime.nowMs() - startMs > SUSPECT_AFTER_MS;
     const watch = { path, isSuspect, hasAwaitedWrite: false };
     let isCommitting = false;
     try {
-      const value = await watchWrites(watch, () => work(tx));
+      const value = await stream.unlessAborted(watchWrites(watch, () => work(tx)));
       await tx.end();
       isCommitting = true;
       await stream.commit();

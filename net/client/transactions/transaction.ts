@@ -1,8 +1,15 @@
 import { callText } from "../../../core/sql_text/call_statement.ts";
-import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { isTransactionControl, toStatement } from "../values/call_arguments.ts";
+import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { reported, type ReportTarget } from "../call_reports.ts";
+import {
+  oneOf,
+  readArguments,
+  toStatement,
+  type ValueDefaults,
+  withDefaults,
+} from "../values/call_arguments.ts";
 import type {
-  ParametersLike,
+  AfterText,
   RowAs,
   RowTypes,
   Statements,
@@ -11,52 +18,69 @@ import type {
 } from "../values/inferred_types.ts";
 import { checkOptions } from "../values/method_options.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
-import { toHranaStatement, toStatementResult } from "./hrana_values.ts";
+import { type HranaResult, type HranaStatement, toStatementResult } from "./hrana_values.ts";
+import type { TransactionTarget } from "./commit_outcome.ts";
+import { checkedStatements } from "./statement_checks.ts";
 import { moduleCalls, type PrintOptions, type UnknownModule } from "../module_calls.ts";
 import type { ModuleCalls } from "../procedures/procedure_types.ts";
 import type {
-  SqlParameters,
+  CallOptions,
+  ForeignKeyOptions,
+  RunOptions,
   SqlRow,
   SqlStatement,
   StatementResult,
   WriteOptions,
 } from "../values/row_types.ts";
-import type { TransactionStream } from "./transaction_stream.ts";
+import type { StreamCall, TransactionStream } from "./transaction_stream.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
-export type TransactionCallOptions = Pick<WriteOptions, "rows" | "integers">;
+/** `guard` and `integers` are the defaults for the transaction's statements. */
+export interface TransactionOptions extends CallOptions, Pick<WriteOptions, "guard" | "integers"> {}
+
+/**
+ * The options of a database's methods, without those that a transaction cannot honor. A transaction satisfies every
+ * `level`. If `signal` or `timeoutMs` interrupts a statement, the transaction ends.
+ */
+export type TransactionCallOptions = Omit<RunOptions, "asOf" | "dryRun" | "idempotencyKey">;
+
+type Settings = ReportTarget & Pick<Partial<TransactionTarget>, "guard"> & {
+  readonly defaults: ValueDefaults;
+};
+
+/** For a transaction that the CLI runs on its own stream. */
+const NO_SETTINGS: Settings = { database: "", runner: { runtime: { nowMs: () => 0 } }, defaults: {} };
 
 /** An open transaction. Its calls run in order and see its uncommitted changes. */
 export class Transaction {
   readonly #stream: Pick<TransactionStream, "run">;
+  readonly #settings: Settings;
   #last: Promise<unknown> = Promise.resolve();
   #isOver = false;
   /** Adds jobs with `tx.jobs.add(…)`. They are enqueued only if the transaction commits. */
   readonly jobs: JobAdder = transactionJobs((sql, values) => this.run(sql, values));
 
   /** Do not call this directly. Use `Database.transaction`. */
-  constructor(stream: Pick<TransactionStream, "run">) {
+  constructor(stream: Pick<TransactionStream, "run">, settings: Settings = NO_SETTINGS) {
+    this.#settings = settings;
     this.#stream = stream;
   }
 
   /** Runs one read or write statement. If it fails, it has no effect and the transaction can continue. */
   async run<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
-    options: WithFormat<TransactionCallOptions, Format> = {},
+    params?: AfterText<Given, Row, TransactionCallOptions, Format>,
+    options?: WithFormat<TransactionCallOptions, Format>,
   ): Promise<StatementResult<RowAs<Format, Row>>> {
-    checkOptions("tx.run", options);
-    const [result] = await this.#run<RowAs<Format, Row>>(
-      [toStatement(text, params as SqlParameters)],
-      options,
-    );
-    return result!;
+    const call = readArguments<TransactionCallOptions>(this.#settings.defaults, text, params, options);
+    checkOptions("tx.run", call.options);
+    return (await this.#run<RowAs<Format, Row>>([call.statement], call.options)).results[0]!;
   }
 
   /** An alias for `run`, so that the same code works with a database or a transaction. */
   query<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, TransactionCallOptions, Format>,
     options?: WithFormat<TransactionCallOptions, Format>,
   ): Promise<StatementResult<RowAs<Format, Row>>> {
     return this.run<Row, Given, Format>(text, params, options);
@@ -65,7 +89,7 @@ export class Transaction {
   /** An alias for `run`. */
   execute<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, TransactionCallOptions, Format>,
     options?: WithFormat<TransactionCallOptions, Format>,
   ): Promise<StatementResult<RowAs<Format, Row>>> {
     return this.run<Row, Given, Format>(text, params, options);
@@ -74,21 +98,29 @@ export class Transaction {
   /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
   async first<Row extends object = SqlRow, const Given = never, _Format extends string = string>(
     text: TextWith<Row, Given>,
-    params?: ParametersLike<Given, Row>,
+    params?: AfterText<Given, Row, Omit<TransactionCallOptions, "rows">, _Format>,
+    options?: Omit<TransactionCallOptions, "rows">,
   ): Promise<Row | undefined> {
-    return (await this.run<Row, Given>(text, params)).rows[0];
+    return (await this.run<Row, Given>(text, params, options)).rows[0];
   }
 
   /**
    * Returns a module's procedures as methods that run in this transaction. A call's changes are undone if it
    * throws or the transaction rolls back.
    */
-  module<Deployed = UnknownModule>(name: string, options: PrintOptions = {}): ModuleCalls<Deployed> {
+  module<Deployed = UnknownModule>(
+    name: string,
+    options: PrintOptions & CallOptions = {},
+  ): ModuleCalls<Deployed> {
     checkOptions("tx.module", options);
     return moduleCalls(async (procedure, input) => {
       const row = await this.first<{ result: string; printed: string | null }>(
         callText(name, procedure),
         [input],
+        {
+          ...options.signal && { signal: options.signal },
+          ...options.timeoutMs && { timeoutMs: options.timeoutMs },
+        },
       );
       return { result: JSON.parse(row!.result), printed: row!.printed };
     }, options);
@@ -101,45 +133,61 @@ export class Transaction {
     Format extends string = string,
   >(
     statements: List,
-    options?: WithFormat<TransactionCallOptions, Format>,
+    options?: WithFormat<TransactionCallOptions & ForeignKeyOptions, Format>,
   ): Promise<RowTypes<List, Row, Format> & { readonly results: StatementResult<RowAs<Format, Row>>[] }>;
   async batch<Row extends object = SqlRow>(
     statements: readonly (string | SqlStatement)[],
-    options: TransactionCallOptions = {},
+    options: TransactionCallOptions & ForeignKeyOptions = {},
   ): Promise<{ readonly results: StatementResult<Row>[] }> {
     checkOptions("tx.batch", options);
-    const list = statements.map((each) => typeof each === "string" ? { sql: each } : each);
-    return { results: list.length === 0 ? [] : await this.#run<Row>(list, options) };
+    const { defaults } = this.#settings;
+    const foreignKeys = oneOf("foreignKeys", options.foreignKeys, ["on", "off", "unchecked"]);
+    const list = statements.map((each) => toStatement(defaults, each));
+    return list.length === 0
+      ? { results: [] }
+      : await this.#run<Row>(list, withDefaults(defaults, options), foreignKeys);
   }
 
   async #run<Row extends object>(
     statements: readonly SqlStatement[],
     options: TransactionCallOptions,
-  ): Promise<StatementResult<Row>[]> {
+    foreignKeys: ForeignKeyOptions["foreignKeys"] = "on",
+  ): Promise<{ results: StatementResult<Row>[] }> {
     if (this.#isOver) {
       throw invalidArgument(
         "Cannot use the transaction: it has ended; await every call before it commits or its function returns",
       );
     }
-    const encoded = statements.map((statement, i) => {
-      // This PRAGMA cannot turn foreign keys off inside a transaction.
-      if (foreignKeysSwitch(statement.sql) === "off") {
-        throw invalidArgument(
-          "Cannot switch foreign keys off in a transaction: a table rebuild does not need that; otherwise, send this PRAGMA and the " +
-            "other statements as one batch or as a migration",
-        );
-      }
-      if (!isTransactionControl(statement.sql)) {
-        return toHranaStatement(statement, statements.length > 1 ? `statements[${i}].params` : "params");
-      }
-      const text = statement.sql.trim().slice(0, 100);
-      throw invalidArgument(
-        `Cannot run ${text} in a transaction: it commits when its function resolves and rolls back when the function throws; after begin(), call commit() or rollback()`,
+    const settings = this.#settings;
+    const { signal, timeoutMs, guard = settings.guard } = options;
+    const deadlineMs = settings.runner.runtime.nowMs() + (timeoutMs ?? Infinity);
+    return await reported(settings, statements, options, async (trace) => {
+      const encoded = checkedStatements(statements, guard === true);
+      const call = { trace, signal, deadlineMs };
+      const results = this.#last.then(() =>
+        foreignKeys === "on"
+          ? this.#stream.run(encoded, call)
+          : this.#runWithoutForeignKeys(encoded, foreignKeys === "off", call)
       );
+      this.#last = results.catch(() => {});
+      return { results: (await results).map((result) => toStatementResult<Row>(result, options)) };
     });
-    const results = this.#last.then(() => this.#stream.run(encoded));
-    this.#last = results.catch(() => {});
-    return (await results).map((result) => toStatementResult<Row>(result, options));
+  }
+
+  async #runWithoutForeignKeys(
+    statements: readonly HranaStatement[],
+    checksOrphans: boolean,
+    call: StreamCall,
+  ): Promise<HranaResult[]> {
+    const stream = this.#stream;
+    const check = checksOrphans ? [{ sql: CHECK_ORPHANS }] : [];
+    await stream.run([...check, { sql: modeStatement("off") }], call);
+    try {
+      return (await stream.run([...statements, ...check], call)).slice(0, statements.length);
+    } finally {
+      // The call's own limits must not leave foreign keys off.
+      await stream.run([{ sql: modeStatement("on") }], { trace: call.trace });
+    }
   }
 
   /** Makes any further calls fail, and resolves when the calls in flight have finished. */

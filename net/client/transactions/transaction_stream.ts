@@ -1,6 +1,9 @@
 /** Runs a multi-request transaction as a stream in libSQL's pipeline protocol (`net/protocols/hrana`). */
-import type { Json } from "../calls/attempt.ts";
+import type { Call, Json } from "../calls/attempt.ts";
+import { reported } from "../call_reports.ts";
+import { CallTrace } from "../calls/call_trace.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
+import { eitherSignal } from "../calls/signals.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
@@ -11,6 +14,14 @@ import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 export interface StreamOptions extends TransactionTarget {
   /** The statement that begins the transaction. */
   readonly begin: string;
+}
+
+/** One call in a transaction. */
+export interface StreamCall {
+  readonly trace: CallTrace;
+  readonly signal?: AbortSignal | undefined;
+  /** The call's own deadline, on the runtime's monotonic clock. */
+  readonly deadlineMs?: number | undefined;
 }
 
 export interface BatchResult {
@@ -45,9 +56,34 @@ export class TransactionStream {
   #isLost = false;
   /** Whether a statement has returned a nonzero row count, which the leader may not have confirmed yet. */
   #hasChanges = false;
+  #isSending = false;
+  /** Rejects when the transaction's signal aborts, unless the commit or rollback has started. */
+  readonly #aborted: Promise<never> | undefined;
+  #stopWatching: () => void = () => {};
 
   constructor(options: StreamOptions) {
     this.#options = options;
+    this.#aborted = options.signal && this.#watch(options.signal);
+    this.#aborted?.catch(() => {});
+  }
+
+  #watch(signal: AbortSignal): Promise<never> {
+    const trace = new CallTrace();
+    return new Promise((_, reject) => {
+      const onAbort = (): void => {
+        reject(this.#end(trace.place(cancelled(signal)), false));
+        // A request that is in flight fails too, and then rolls back.
+        if (!this.#isSending) void this.rollback();
+      };
+      if (signal.aborted) return onAbort();
+      signal.addEventListener("abort", onAbort);
+      this.#stopWatching = () => signal.removeEventListener("abort", onAbort);
+    });
+  }
+
+  /** Stops waiting for `work` as soon as the transaction's signal aborts. */
+  unlessAborted<T>(work: Promise<T>): Promise<T> {
+    return this.#aborted === undefined ? work : Promise.race([work, this.#aborted]);
   }
 
   /**
@@ -67,7 +103,8 @@ export class TransactionStream {
    * is thrown.
    * @param hops the number of clusters that have already reported a move
    */
-  async run(statements: readonly HranaStatement[], hops = 0): Promise<HranaResult[]> {
+  async run(statements: readonly HranaStatement[], call: StreamCall, hops = 0): Promise<HranaResult[]> {
+    if (call.signal?.aborted) throw this.#failure ?? cancelled(call.signal);
     const isList = statements.length > 1;
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
     const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
@@ -79,7 +116,7 @@ export class TransactionStream {
       const conds = [ok(before.length - 1), { type: "not", cond: ok(all.length - 1) }];
       steps.push({ stmt: { sql: "ROLLBACK TO batch" }, condition: { type: "and", conds } });
     }
-    const { step_results: results, step_errors: errors } = await this.#send(steps, false);
+    const { step_results: results, step_errors: errors } = await this.#send(steps, false, call);
     this.#hasChanges ||= results.some((result) => result !== null && result.affected_row_count > 0);
     const failed = errors.findIndex((error) => error !== null);
     if (failed < 0) return results.slice(before.length, before.length + statements.length) as HranaResult[];
@@ -88,7 +125,7 @@ export class TransactionStream {
     const error = toError({ ...errors[failed]?.error, ...place });
     if (first.length > 0 && this.#wasMoved(error) && hops < FREE_HOPS) {
       await this.#follow(error);
-      return await this.run(statements, hops + 1);
+      return await this.run(statements, call, hops + 1);
     }
     const isLost = error.retry === "safe" || this.#wasMoved(error);
     throw isLost || failed < first.length ? this.#end(error, isLost) : error;
@@ -98,7 +135,7 @@ export class TransactionStream {
   async #follow(error: WalraftError): Promise<void> {
     const { runner, deadlineMs, signal } = this.#options;
     this.#hasChanges = false;
-    await this.rollback();
+    await this.#close();
     this.#url = this.#cluster = undefined;
     await runner.router.follow(error, { timeoutMs: deadlineMs - runner.runtime.nowMs(), signal }).catch(
       (failure) => {
@@ -109,11 +146,16 @@ export class TransactionStream {
 
   /** @throws WalraftError with `mayHaveCommitted` set if the outcome is unknown */
   async commit(): Promise<void> {
+    this.#stopWatching();
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#baton === undefined) return;
+    await reported(this.#options, [{ sql: "COMMIT" }], {}, (trace) => this.#commit(trace));
+  }
+
+  async #commit(trace: CallTrace): Promise<void> {
     const kind = this.#commitKind;
     try {
-      const { step_errors: [failed] } = await this.#send([{ stmt: { sql: "COMMIT" } }], true);
+      const { step_errors: [failed] } = await this.#send([{ stmt: { sql: "COMMIT" } }], true, { trace });
       if (failed === null || failed === undefined) return;
       const error = toError(failed.error);
       throw this.#end(error, error.retry === "safe" || this.#wasMoved(error));
@@ -121,7 +163,7 @@ export class TransactionStream {
       const error = thrown as WalraftError;
       if (!error.mayHaveCommitted) throw error;
       // If COMMIT never arrived, the transaction is still open, and has no outcome until its stream is closed.
-      void this.rollback();
+      void this.#close();
       if (kind !== "empty") await this.#settle(error, kind === "keyed");
     }
   }
@@ -145,10 +187,16 @@ export class TransactionStream {
    * transaction is therefore considered lost.
    */
   async rollback(): Promise<void> {
+    this.#stopWatching();
+    if (this.#baton === undefined) return;
+    await reported(this.#options, [{ sql: "ROLLBACK" }], {}, (trace) => this.#close(trace));
+  }
+
+  async #close(trace?: CallTrace): Promise<void> {
     if (this.#baton === undefined) return;
     const confirms = this.#hasChanges && this.#failure === undefined;
     const requests = confirms ? [{ type: "batch", batch: { steps: [{ stmt: { sql: "ROLLBACK" } }] } }] : [];
-    const response = this.#request(requests, true, ROLLBACK_MS_MAX, undefined);
+    const response = this.#request(requests, true, { timeoutMs: ROLLBACK_MS_MAX, trace });
     this.#baton = undefined;
     const isConfirmed = await response.then(
       ([result]) => result?.response?.result?.step_errors[0] === null,
@@ -158,9 +206,12 @@ export class TransactionStream {
   }
 
   /** @param isLast whether this request commits and closes the stream */
-  async #send(steps: readonly Json[], isLast: boolean): Promise<BatchResult> {
-    const { runner, deadlineMs, signal } = this.#options;
+  async #send(steps: readonly Json[], isLast: boolean, call: StreamCall): Promise<BatchResult> {
+    const { runner, deadlineMs } = this.#options;
+    const { trace, deadlineMs: ownDeadlineMs = Infinity } = call;
     if (this.#failure !== undefined) throw this.#failure;
+    const { signal, release } = eitherSignal(this.#options.signal, call.signal);
+    this.#isSending = true;
     try {
       const remainingMs = deadlineMs - runner.runtime.nowMs();
       if (remainingMs <= 0) throw timeoutError();
@@ -169,8 +220,7 @@ export class TransactionStream {
       const { [settings.length]: result } = await this.#request(
         [...settings, { type: "batch", batch: { steps } }],
         isLast,
-        remainingMs,
-        signal,
+        { timeoutMs: Math.min(remainingMs, ownDeadlineMs - runner.runtime.nowMs()), signal, trace },
       );
       if (result?.response === undefined) throw toError(result?.error?.error);
       return result.response.result;
@@ -179,19 +229,25 @@ export class TransactionStream {
       // when its connection breaks.
       const isBatonRejected = (thrown as WalraftError).details.field === "baton";
       const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
+      // A rerun would ignore the limit that the application set for this call.
+      const isOwnLimit = call.signal?.aborted || (error.code === "timeout" && ownDeadlineMs < deadlineMs);
+      if (isOwnLimit) throw this.#end(error, false);
       const isUndone = !isLast || !error.mayHaveCommitted;
       throw this.#end(
         error,
         isUndone && (error.retry !== "never" || isBatonRejected || this.#wasMoved(error)),
       );
+    } finally {
+      this.#isSending = false;
+      release();
+      if (!isLast && this.#failure !== undefined && signal?.aborted) void this.rollback();
     }
   }
 
   async #request(
     requests: readonly Json[],
     isLast: boolean,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
+    { timeoutMs, signal, trace }: Pick<Call, "timeoutMs" | "signal" | "trace">,
   ): Promise<
     { readonly response?: { readonly result: BatchResult }; readonly error?: { readonly error: object } }[]
   > {
@@ -219,6 +275,7 @@ export class TransactionStream {
       onNode: (url, cluster) => [this.#url, this.#cluster] = [url, cluster],
       timeoutMs,
       signal,
+      trace,
     });
     this.#baton = (response.baton ?? undefined) as string | undefined;
     this.#commitKind = response.commit as "keyed" | "empty" | undefined;
@@ -245,6 +302,17 @@ export function timeoutRequest(timeoutMs: number): Json {
   const values = new Set([toNodeTimeoutMs(timeoutMs), toNodeTimeoutMs(timeoutMs, LONGEST_MS)]);
   const steps = [...values].map((ms) => ({ stmt: { sql: `PRAGMA statement_timeout = ${ms}` } }));
   return { type: "batch", batch: { steps } };
+}
+
+function cancelled({ reason }: AbortSignal): WalraftError {
+  const message = "The call was aborted";
+  return new WalraftError({
+    code: "cancelled",
+    message,
+    retry: "safe",
+    mayHaveCommitted: false,
+    cause: reason,
+  });
 }
 
 function timeoutError(): WalraftError {

@@ -1,7 +1,10 @@
 /** Validates and converts the arguments of database methods. */
 import { parseControl } from "../../../core/sql_text/control.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
-import type { AsOf, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
+import { warnOnce } from "../../common/warn_once.ts";
+import { type DateFormat, withStoredDates } from "./dates.ts";
+import { misnumberedWarning } from "./numbered_names.ts";
+import type { AsOf, RunOptions, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
 /** A SQL string, with parameters passed separately, or a `sql` template. */
@@ -21,15 +24,80 @@ export function positive(name: string, value: number): number {
   throw invalidArgument(`Cannot use ${value} as ${name}: it must be a finite number above 0`);
 }
 
-/** @throws WalraftError invalid_argument if parameters are passed along with a `sql` template */
-export function toStatement(text: SqlText<object>, params: SqlParameters | undefined): SqlStatement {
-  if (typeof text === "string") return { sql: text, params: params ?? [] };
-  if (params !== undefined && params !== null) {
+/** @throws WalraftError invalid_argument */
+export function oneOf<Value extends string>(
+  name: string,
+  value: Value | undefined,
+  allowed: readonly Value[],
+): Value | undefined {
+  if (value === undefined || value === null) return undefined;
+  if (allowed.includes(value)) return value;
+  throw invalidArgument(
+    `Cannot use ${JSON.stringify(value)} as ${name}: it must be one of ${allowed.join(", ")}`,
+  );
+}
+
+/** The client options that apply to the values of every statement. */
+export interface ValueDefaults {
+  readonly integers?: RunOptions["integers"];
+  readonly dates?: DateFormat | undefined;
+}
+
+const STATEMENT_OPTIONS: Readonly<Record<keyof RunOptions, true>> = {
+  timeoutMs: true,
+  signal: true,
+  level: true,
+  index: true,
+  maxAgeMs: true,
+  asOf: true,
+  rows: true,
+  integers: true,
+  idempotencyKey: true,
+  guard: true,
+  dryRun: true,
+};
+
+/**
+ * Reads the arguments of a method that runs one statement. Options may directly follow a template.
+ * @throws WalraftError invalid_argument if parameters follow a template
+ */
+export function readArguments<Options extends object>(
+  defaults: ValueDefaults,
+  text: SqlText<object>,
+  params: unknown,
+  options: Options | undefined,
+): { statement: SqlStatement; options: Options } {
+  const followsTemplate = typeof text !== "string" && params !== undefined && params !== null;
+  if (followsTemplate && (options !== undefined || !hasOnlyOptions(params))) {
     throw invalidArgument(
-      "Cannot pass parameters with the sql tag: its interpolated values are already the parameters",
+      "Cannot pass parameters with the sql tag: its interpolated values are already the parameters; only one object " +
+        `of options may follow it (${Object.keys(STATEMENT_OPTIONS).join(", ")})`,
     );
   }
-  return text;
+  const statement = typeof text === "string" ? { sql: text, params: (params ?? []) as SqlParameters } : text;
+  return {
+    statement: toStatement(defaults, statement),
+    options: withDefaults(defaults, (followsTemplate ? params : options ?? {}) as Options),
+  };
+}
+
+function hasOnlyOptions(value: unknown): boolean {
+  return Object.prototype.toString.call(value) === "[object Object]" &&
+    Object.keys(value as object).every((name) => Object.hasOwn(STATEMENT_OPTIONS, name));
+}
+
+/** Returns the statement that is sent for one of the application's. */
+export function toStatement({ dates }: ValueDefaults, statement: string | SqlStatement): SqlStatement {
+  if (typeof statement === "string") return { sql: statement };
+  const { sql, params } = statement;
+  const warning = Array.isArray(params) && params.length > 1 ? misnumberedWarning(sql) : undefined;
+  if (warning !== undefined) warnOnce(warning);
+  return withStoredDates(statement, dates);
+}
+
+export function withDefaults<Options extends object>({ integers }: ValueDefaults, options: Options): Options {
+  if (integers === undefined) return options;
+  return { ...options, integers: (options as ValueDefaults).integers ?? integers };
 }
 
 /** Converts `asOf` to a log index or an ISO 8601 time. Throws `invalid_argument` if it is invalid. */

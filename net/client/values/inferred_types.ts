@@ -6,7 +6,7 @@
  * even if they do not use it.
  */
 import type {
-  RunOptions,
+  SqlArgument,
   SqlParameter,
   SqlParameters,
   SqlQuery,
@@ -33,14 +33,21 @@ type Named<Given> = [keyof Given] extends [never] ? never
  */
 type Choose<Key extends string, Special, Usual> = ({ special: Special } & { [key: string]: Usual })[Key];
 
-/** Like `SqlText`, but rejects a generated query that is followed by options in the position of the parameters. */
-export type TextWith<Row extends object, Given> =
-  | string
-  | SqlQuery<Row>
-    & Choose<IfOptions<Given>, { readonly isGenerated?: "pass undefined before the options" }, unknown>;
-type IfOptions<Given> = [keyof Given] extends [never] ? string
-  : [keyof Given, Given] extends [keyof RunOptions, RunOptions] ? "special"
-  : string;
+/**
+ * A method's second argument: parameters, which may include dates, or the options that follow a template. A mock or
+ * wrapper still sees only `SqlParameters`. The member with `rows` lets TypeScript infer `Format`.
+ */
+export type AfterText<Given, Row, Options, Format extends string> =
+  | ParametersLike<Given, Row>
+  | { readonly rows: Format }
+  | Choose<unknown extends Given ? string : "special", Options | WithDates<Given>, never>;
+type WithDates<Given> =
+  | readonly SqlArgument[]
+  | { readonly [name: string]: SqlArgument }
+  | ([keyof Given] extends [never] ? never : object & { readonly [Name in keyof Given]: SqlArgument });
+
+/** A SQL string or a template. */
+export type TextWith<Row extends object, _Given> = string | SqlQuery<Row>;
 
 /** Accepts any `Options`, and infers `Format` from the `rows` option. */
 export type WithFormat<Options, Format> = Options & { readonly rows?: Format };

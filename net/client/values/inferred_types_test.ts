@@ -78,12 +78,14 @@ export class Subclass extends Database {
 
 export async function misplacedOptions(text: string | Sql, params?: { level: number }): Promise<void> {
   await db.query(text, params);
-  // @ts-expect-error the options come third
+  await db.query<{ at: string }>("SELECT ?", [new Date()]);
+  await tx.run("SELECT :at", { at: new Date() });
   await db.first(generated, { level: "stale" });
-  // @ts-expect-error the options come third
   await db.execute(generated, { guard: true, timeoutMs: 5 });
-  // @ts-expect-error the options come third
-  await tx.run(generated, { rows: "arrays" });
+  (await tx.run(generated, { rows: "arrays" })).rows[0]?.length satisfies number | undefined;
+  (await db.query(generated, { rows: "arrays", signal: AbortSignal.abort() })).rows[0]?.length satisfies
+    | number
+    | undefined;
 }
 
 export async function arrayRows<Row extends object>(text: Sql<Row>, options: WriteOptions): Promise<void> {

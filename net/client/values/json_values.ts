@@ -78,7 +78,7 @@ export function encodeParameter(value: SqlParameter, path: string): JsonValue {
   }
   const isDate = (value as unknown) instanceof Date;
   const advice = isDate
-    ? "date.toISOString()"
+    ? 'date.toISOString(), or set the client option dates, as in connect(url, { dates: "iso" })'
     : "null, number, bigint, string, boolean, Uint8Array or Float32Array";
   throw invalidArgument(
     `Cannot bind ${path}: ${typeof value}${isDate ? " Date" : ""} is not a SQLite value; use ${advice}`,

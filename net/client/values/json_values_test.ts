@@ -60,7 +60,10 @@ Deno.test("encodeParameters() names the parameter that it rejects", () => {
     [[1, , 3], /params\[1\]/],
     [{ a: Number.NaN }, /params\.a: NaN/],
     [[2n ** 63n], /params\[0\]: 9223372036854775808/],
-    [[new Date(0)], /params\[0\]: object Date is not a SQLite value; use date\.toISOString\(\)$/],
+    [
+      [new Date(0)],
+      /params\[0\]: object Date is not a SQLite value; use date\.toISOString\(\), or set the client option dates/,
+    ],
     [[[1]], /params\[0\]/],
     [[() => 1], /params\[0\]: function/],
   ];

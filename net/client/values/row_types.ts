@@ -15,6 +15,9 @@ export type SqlValue = null | number | bigint | string | Uint8Array;
  */
 export type SqlParameter = SqlValue | boolean | Float32Array | { readonly real: number };
 
+/** A parameter, or a `Date` if the client has the option `dates`. */
+export type SqlArgument = SqlParameter | Date;
+
 /** Positional or named parameters. Names may omit the `:`, `@` or `$` prefix. */
 export type SqlParameters = readonly SqlParameter[] | { readonly [name: string]: SqlParameter };
 

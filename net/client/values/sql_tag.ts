@@ -7,7 +7,7 @@ import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { type ListPosition, misplacedLists } from "./list_positions.ts";
 import { pack } from "../../common/packed_json.ts";
 import { warnOnce } from "../../common/warn_once.ts";
-import type { SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
+import type { SqlArgument, SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
 /** Identifies `Sql` objects across multiple copies of the package. */
@@ -80,7 +80,7 @@ export function isGeneratedWrite(text: unknown): boolean {
 }
 
 /** Needed because `Array.isArray` does not narrow readonly arrays. */
-function isList(value: SqlTagValue): value is readonly SqlParameter[] {
+function isList(value: SqlTagValue): value is readonly SqlArgument[] {
   return Array.isArray(value);
 }
 
@@ -88,7 +88,7 @@ function isList(value: SqlTagValue): value is readonly SqlParameter[] {
  * A value that can be interpolated in a `sql` template. An array becomes a parenthesized list, as in `WHERE
  * id IN ${[1, 2]}`. To store an array, use `sql.json`.
  */
-export type SqlTagValue = SqlParameter | Sql<object> | readonly SqlParameter[];
+export type SqlTagValue = SqlArgument | Sql<object> | readonly SqlArgument[];
 
 function tag<Row extends object = SqlRow>(
   strings: TemplateStringsArray,
@@ -117,7 +117,8 @@ function tag<Row extends object = SqlRow>(
       throw invalidArgument(`Cannot bind value ${i + 1} of the sql template: it is undefined; use null`);
     } else {
       text += "?";
-      params.push(part);
+      // The client converts a Date when it sends the statement.
+      params.push(part as SqlParameter);
     }
     text += strings[i + 1] ?? "";
   });

@@ -1,20 +1,25 @@
 import { type Caller, encodeClaims, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
-import { clientDeps } from "../../client.ts";
+import { clientDeps, type ClientOptions } from "../../client.ts";
 import { Database } from "../../database.ts";
 import { invalidArgument } from "../../walraft_error.ts";
 import { durationMs } from "../more_facts.ts";
 import type { Module, ModuleInDefault, User } from "../procedure_types.ts";
 import { LocalNode } from "./local_node.ts";
 
+/** The client options that also apply to a local database. */
+export type LocalOptions = Pick<ClientOptions, "integers" | "dates" | "onCall" | "reportParams">;
+
 /** An in-process database with the same API as a database in a cluster. */
 export class LocalDatabase extends Database {
   readonly #node: LocalNode;
+  readonly #options: LocalOptions;
   /** The handles that `as` created. */
   readonly #users: LocalDatabase[] = [];
 
   /** Do not call this directly. Use `local`. */
-  constructor(node: LocalNode, caller: Caller = TRUSTED_CALLER) {
+  constructor(node: LocalNode, caller: Caller = TRUSTED_CALLER, options: LocalOptions = {}) {
     const { runner, defaults } = clientDeps("http://local.invalid", {
+      ...options,
       discover: false,
       // Nothing is retried, so only the application's own keys need to be stored.
       idempotencyKeys: false,
@@ -23,6 +28,7 @@ export class LocalDatabase extends Database {
     });
     super("local", runner, defaults);
     this.#node = node;
+    this.#options = options;
   }
 
   /**
@@ -40,7 +46,11 @@ export class LocalDatabase extends Database {
     const user = id === undefined
       ? undefined
       : { subject: id, claims: encodeClaims({ ...claims, sub: id }), ...tenant !== undefined && { tenant } };
-    const db = new LocalDatabase(this.#node, { user, mayRunInternal: false, seesDiagnostics: true });
+    const db = new LocalDatabase(
+      this.#node,
+      { user, mayRunInternal: false, seesDiagnostics: true },
+      this.#options,
+    );
     this.#users.push(db);
     return { module: (name, options) => db.module(name, options) };
   }
@@ -81,9 +91,10 @@ export class LocalDatabase extends Database {
 export function local(
   modules: { readonly [name: string]: Module | ModuleInDefault } = {},
   path = ":memory:",
+  options: LocalOptions = {},
 ): LocalDatabase {
   const found = Object.entries(modules).map(([name, module]) =>
     [name, "default" in module ? module.default : module] as const
   );
-  return new LocalDatabase(new LocalNode(path, Object.fromEntries(found)));
+  return new LocalDatabase(new LocalNode(path, Object.fromEntries(found)), TRUSTED_CALLER, options);
 }

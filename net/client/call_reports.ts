@@ -1,0 +1,104 @@
+/** Implements the client option `onCall`. */
+import { warnOnce } from "../common/warn_once.ts";
+import { CallTrace } from "./calls/call_trace.ts";
+import type { Runtime } from "./calls/runtime.ts";
+import type { SqlParameters, SqlStatement, StatementResult } from "./values/row_types.ts";
+
+/** A finished call that carried SQL. */
+export interface CallReport {
+  readonly database: string;
+  /** The statement. The statements of a batch are separated by a semicolon and a newline. */
+  readonly sql: string;
+  /** The parameters of each statement. Present only with the client option `reportParams`. */
+  readonly params?: readonly SqlParameters[];
+  /** Whether the call was part of an interactive transaction. */
+  readonly inTransaction: boolean;
+  /** The time until the result or the error, including retries, in milliseconds. */
+  readonly durationMs: number;
+  /** The number of requests, or 0 if the call failed before it was sent. */
+  readonly attempts: number;
+  /** The URL of the node that received the last request. */
+  readonly node: string | undefined;
+  /** The number of rows that the call returned. */
+  readonly rowCount: number;
+  /** The number of rows that the call inserted, updated or deleted. */
+  readonly changes: number;
+  /** The error that the call throws, or undefined if it succeeded. */
+  readonly error: Error | undefined;
+}
+
+export interface ReportOptions {
+  readonly onCall?: ((report: CallReport) => unknown) | undefined;
+  readonly reportParams?: boolean | undefined;
+}
+
+export interface ReportTarget {
+  readonly database: string;
+  readonly runner: { readonly runtime: Pick<Runtime, "nowMs"> };
+  readonly defaults: ReportOptions;
+  readonly inTransaction?: boolean;
+}
+
+/** A method that calls another one passes its trace under this key, so that the two are reported as one call. */
+export const TRACE: unique symbol = Symbol("trace");
+
+export interface Traced {
+  readonly [TRACE]?: CallTrace;
+}
+
+/** The part of any result that a report counts. */
+interface Counted extends Partial<Pick<StatementResult, "rows" | "changes">> {
+  readonly results?: readonly Counted[];
+}
+
+/** Runs a call, gives its error the application's stack, and reports it. */
+export async function reported<Result>(
+  { database, runner: { runtime }, defaults: { onCall, reportParams }, inTransaction = false }: ReportTarget,
+  statements: readonly SqlStatement[],
+  options: object,
+  work: (trace: CallTrace) => Promise<Result>,
+): Promise<Result> {
+  const outer = (options as Traced)[TRACE];
+  if (outer !== undefined) return await work(outer);
+  const trace = new CallTrace();
+  const startMs = runtime.nowMs();
+  let result: Result | undefined;
+  let error: Error | undefined;
+  try {
+    result = await work(trace);
+    return result;
+  } catch (thrown) {
+    error = trace.place(thrown as Error);
+    throw error;
+  } finally {
+    if (onCall !== undefined) {
+      void callHook(onCall, {
+        database,
+        sql: statements.map(({ sql }) => sql).join(";\n"),
+        ...reportParams === true && { params: statements.map(({ params = [] }) => params) },
+        inTransaction,
+        durationMs: runtime.nowMs() - startMs,
+        attempts: trace.attempts,
+        node: trace.node,
+        ...countsOf(result ?? {}),
+        error,
+      });
+    }
+  }
+}
+
+function countsOf(result: Counted): Pick<CallReport, "rowCount" | "changes"> {
+  const { results = [result] } = result;
+  return {
+    rowCount: results.reduce((sum, { rows = [] }) => sum + rows.length, 0),
+    changes: results.reduce((sum, { changes = 0 }) => sum + changes, 0),
+  };
+}
+
+async function callHook(hook: (report: CallReport) => unknown, report: CallReport): Promise<void> {
+  try {
+    await hook(report);
+  } catch (error) {
+    warnOnce(`the onCall hook failed: ${error instanceof Error ? error.message : typeof error}`);
+  }
+}

@@ -1,0 +1,13 @@
+/** Returns a signal that aborts with either one. Unlike `AbortSignal.any`, it leaves nothing behind after `release`. */
+export function eitherSignal(
+  first: AbortSignal | undefined,
+  second: AbortSignal | undefined,
+): { readonly signal: AbortSignal | undefined; readonly release: () => void } {
+  if (!first || !second || first === second) return { signal: first ?? second, release: () => {} };
+  const controller = new AbortController();
+  const abort = (): void => controller.abort(first.reason ?? second.reason);
+  if (first.aborted || second.aborted) abort();
+  for (const each of [first, second]) each.addEventListener("abort", abort);
+  const release = (): void => [first, second].forEach((each) => each.removeEventListener("abort", abort));
+  return { signal: controller.signal, release };
+}

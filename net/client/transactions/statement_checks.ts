@@ -1,0 +1,40 @@
+import { meansEveryRow } from "../../../core/sql_text/every_row.ts";
+import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { isTransactionControl } from "../values/call_arguments.ts";
+import type { SqlStatement } from "../values/row_types.ts";
+import { invalidArgument, WalraftError } from "../walraft_error.ts";
+import { type HranaStatement, toHranaStatement } from "./hrana_values.ts";
+
+/** Encodes the statements of one call. Throws WalraftError if the transaction must not run one of them. */
+export function checkedStatements(statements: readonly SqlStatement[], isGuarded: boolean): HranaStatement[] {
+  const isList = statements.length > 1;
+  return statements.map((statement, i) => {
+    const { sql } = statement;
+    // This PRAGMA cannot turn foreign keys off inside a transaction.
+    if (foreignKeysSwitch(sql) === "off") {
+      throw invalidArgument(
+        "Cannot switch foreign keys off in a transaction: a table rebuild does not need that; otherwise, send this PRAGMA and the " +
+          "other statements as one batch or as a migration",
+      );
+    }
+    if (isTransactionControl(sql)) {
+      const text = sql.trim().slice(0, 100);
+      throw invalidArgument(
+        `Cannot run ${text} in a transaction: it commits when its function resolves and rolls back when the function throws; after begin(), call commit() or rollback()`,
+      );
+    }
+    // libSQL's protocol has no such option, so the client applies the node's rule.
+    if (isGuarded && meansEveryRow(sql)) {
+      throw new WalraftError({
+        code: "statement_refused",
+        message: `Cannot run statement ${
+          i + 1
+        }: it has no WHERE clause, and guard is on; write WHERE true to change every row`,
+        retry: "never",
+        mayHaveCommitted: false,
+        details: isList ? { statement_index: i } : {},
+      });
+    }
+    return toHranaStatement(statement, isList ? `statements[${i}].params` : "params");
+  });
+}

@@ -1,7 +1,8 @@
 import { isOptimize, listingOptimize } from "../../core/sql_text/pragma.ts";
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
 import { type AnyTables, ChangeFeed, type ChangesOptions } from "./changes.ts";
-import { type ChunkSink, downloadStream } from "./calls/bounded_body.ts";
+import { downloadStream } from "./calls/bounded_body.ts";
+import type { ChunkSink } from "./calls/transport/transport.ts";
 import {
   mayRead,
   readArguments,

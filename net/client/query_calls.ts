@@ -1,6 +1,6 @@
 /** Implements `Database.query` and `Database.queryInto`. */
 import type { Call } from "./calls/attempt.ts";
-import type { ChunkSink } from "./calls/bounded_body.ts";
+import type { ChunkSink } from "./calls/transport/transport.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
 import type { CallTrace } from "./calls/call_trace.ts";
 import type { DatabaseDefaults } from "./database.ts";
@@ -94,16 +94,20 @@ function toCall(
   const { defaults, path } = target;
   const level = levelOf(target, options);
   const { index } = options;
-  const fields = {
-    ...toStatementJson(statement, "params"),
-    rows: "arrays",
-    ...(level === undefined ? {} : { level }),
-    ...(index === undefined ? {} : { index }),
-    ...(options.maxAgeMs === undefined ? {} : { max_age_ms: Math.round(options.maxAgeMs) }),
-    ...(options.asOf === undefined ? {} : { as_of: toPointInTime(options.asOf) }),
-  };
-  const bodyOf = (own: object): NonNullable<Call["body"]> => (remainingMs) =>
-    JSON.stringify({ ...fields, ...own, timeout_ms: toNodeMs(remainingMs) });
+  const { sql, params } = toStatementJson(statement, "params");
+  const maxAgeMs = options.maxAgeMs === undefined ? undefined : Math.round(options.maxAgeMs);
+  const asOf = options.asOf === undefined ? undefined : toPointInTime(options.asOf);
+  const bodyOf = (own: Pick<QueryOptions, "level" | "index">): NonNullable<Call["body"]> => (remainingMs) =>
+    JSON.stringify({
+      sql,
+      params,
+      rows: "arrays",
+      level: own.level ?? level,
+      index: own.index ?? index,
+      max_age_ms: maxAgeMs,
+      as_of: asOf,
+      timeout_ms: toNodeMs(remainingMs),
+    });
   return {
     method: "POST",
     path: `${path}/query`,

@@ -1,5 +1,5 @@
 /** Sends one HTTP request to one node, enforces its deadline and parses the response. */
-import { type ChunkSink, readBounded, readBoundedText } from "./bounded_body.ts";
+import { boundedSink, joinedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import type { CallTrace } from "./call_trace.ts";
 import type { ClusterLink } from "./cluster_link.ts";
@@ -7,6 +7,14 @@ import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
 import { isRedirect, PermanentFailure, redirectFailure, rejectionFailure } from "./permanent_failures.ts";
 import { type ProbeOptions, type Probes, respondsWithoutCors } from "./probe.ts";
 import type { Runtime } from "./runtime.ts";
+import {
+  type ChunkSink,
+  type Exchange,
+  fetchTransport,
+  type NodeRequest,
+  type ResponseHead,
+  type Transport,
+} from "./transport/transport.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
 
 /** One logical request, which may take several attempts on different nodes. */
@@ -108,50 +116,71 @@ class AttemptEnded extends Error {
  * @throws WalraftError for every failure
  */
 export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<Json | Response> {
-  const controller = new AbortController();
-  const abort = () => controller.abort(attempt.signal.reason);
-  if (attempt.signal.aborted) abort();
-  attempt.signal.addEventListener("abort", abort);
+  const { url, call, signal, probes, isReplaced } = attempt;
+  let exchange: Exchange | undefined;
+  let reason: unknown;
+  const end = (why: unknown): void => {
+    reason ??= why;
+    exchange?.abort(reason);
+  };
+  const abort = (): void => end(signal.reason);
+  signal.addEventListener("abort", abort);
   const stopDeadline = runtime.startTimer(attempt.timeoutMs, () => {
-    const message = `No response from ${attempt.url} within ${Math.round(attempt.timeoutMs)} ms`;
-    controller.abort(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));
+    const message = `No response from ${url} within ${Math.round(attempt.timeoutMs)} ms`;
+    end(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));
   });
-  const { url, probes, isReplaced } = attempt;
-  const onDead = () =>
-    controller.abort(
-      new AttemptEnded("network_error", `${url} stopped responding${connectionLimitHint(runtime)}`),
-    );
+  const onDead = (): void =>
+    end(new AttemptEnded("network_error", `${url} stopped responding${connectionLimitHint(runtime)}`));
   const stopProbe = probes.watch({ url, isReplaced, onDead, patienceMs: attempt.call.patienceMs });
-  let response: Response;
-  let text: string;
-  let init: RequestInit = {};
+  const chunks: Uint8Array[] = [];
+  let response: ResponseHead;
+  let request: NodeRequest | undefined;
   try {
-    const target = url + attempt.call.path;
-    init = toInit(runtime, attempt, controller.signal);
-    const sockets = attempt.call.waits ? runtime.sockets : undefined;
-    response = await (sockets?.fetch(target, init, attempt.timeoutMs) ?? runtime.fetch(target, init));
-    probes.onResponse(url);
-    if (isRedirect(response)) {
-      response.body?.cancel().catch(() => {});
-      throw redirectFailure(url, response, attempt.call.isWrite);
-    }
-    attempt.cluster.check(attempt.url, response);
-    if (response.ok && attempt.wantsStream) return response;
-    if (response.ok && attempt.call.openSink !== undefined) {
-      await readBounded(response, attempt.answerBytesMax, attempt.call.openSink());
-      return {};
-    }
-    text = await readBoundedText(response, attempt.answerBytesMax);
+    request = toRequest(runtime, attempt);
+    if (signal.aborted) throw signal.reason;
+    exchange = transportFor(runtime, attempt, request)(
+      url,
+      call.path,
+      request,
+      (head) => sinkFor(attempt, head, chunks),
+    );
+    // A custom `fetch` can run the application's code before it returns.
+    if (reason !== undefined) exchange.abort(reason);
+    response = await exchange.response;
   } catch (error) {
-    const failure = toFailure(attempt, controller.signal, error, init);
+    const failure = toFailure(attempt, reason, error, request ?? {});
     if (failure.code !== "network_error" || runtime.pageOrigin === undefined) throw failure;
     throw await asBrowserFailure(runtime, runtime.pageOrigin, attempt, failure);
   } finally {
     stopDeadline();
     stopProbe();
-    attempt.signal.removeEventListener("abort", abort);
+    signal.removeEventListener("abort", abort);
   }
-  return toResponse(attempt, response, text);
+  if (response.ok && attempt.wantsStream) return response as Response;
+  return toResponse(attempt, response, joinedText(chunks));
+}
+
+function transportFor(
+  runtime: Runtime,
+  { url, call, wantsStream, timeoutMs }: Attempt,
+  request: NodeRequest,
+): Transport {
+  const isBuffered = !wantsStream && call.openSink === undefined;
+  const pooled = isBuffered ? runtime.pool?.transportFor(url, call.path, request) : undefined;
+  const sockets = call.waits ? runtime.sockets : undefined;
+  return pooled ??
+    fetchTransport((target, init) => sockets?.fetch(target, init, timeoutMs) ?? runtime.fetch(target, init));
+}
+
+/** Checks a response's head. The body goes to `chunks`, unless the call succeeded and has another use for it. */
+function sinkFor(attempt: Attempt, head: ResponseHead, chunks: Uint8Array[]): ChunkSink | undefined {
+  const { url, call } = attempt;
+  attempt.probes.onResponse(url);
+  if (isRedirect(head)) throw redirectFailure(url, head, call.isWrite);
+  attempt.cluster.check(url, head);
+  if (head.ok && attempt.wantsStream) return undefined;
+  const own = head.ok ? call.openSink?.() : undefined;
+  return boundedSink(own ?? ((chunk) => void chunks.push(chunk)), attempt.answerBytesMax, head.status);
 }
 
 /** A browser queues requests beyond its connection limit, which looks like an unresponsive node. */
@@ -161,11 +190,10 @@ export function connectionLimitHint({ pageOrigin }: Runtime): string {
     "this host (allow WebSockets, use an HTTP/2 proxy or close tabs)";
 }
 
-function toInit(
+function toRequest(
   runtime: Runtime,
   { call, token, cluster, isScoped, remainingMs }: Attempt,
-  signal: AbortSignal,
-): RequestInit {
+): NodeRequest {
   const headers: { [name: string]: string } = {
     accept: call.accept ?? "application/json",
     ...cluster.header,
@@ -174,7 +202,7 @@ function toInit(
   if (token !== undefined) headers.authorization = `Bearer ${token}`;
   if (call.idempotencyKey !== undefined) headers["idempotency-key"] = call.idempotencyKey;
   // Nodes never redirect, and following a redirect could leak the token. workerd rejects the mode "error".
-  const init: RequestInit = { method: call.method, headers, signal, redirect: "manual" };
+  const init: NodeRequest = { method: call.method, headers, redirect: "manual" };
   const body = call.body?.(remainingMs);
   if (body === undefined) return init;
   headers["content-type"] = call.contentType ?? "application/json";
@@ -186,10 +214,10 @@ function toInit(
   }
   // A streaming body requires `duplex`, which some platforms' type definitions lack.
   const duplex = body instanceof ReadableStream ? { duplex: "half" } : {};
-  return { ...init, body: body as BodyInit, ...duplex };
+  return Object.assign(init, { body: body as BodyInit }, duplex);
 }
 
-function toResponse(attempt: Attempt, response: Response, text: string): Json {
+function toResponse(attempt: Attempt, response: ResponseHead, text: string): Json {
   let value: unknown;
   try {
     value = text === "" ? {} : JSON.parse(attempt.call.marksReals ? markReals(text) : text);
@@ -226,7 +254,7 @@ function invalidResponse({ url, call }: Attempt, status: number, problem: string
 
 function toFailure(
   { url, call, token, signal: callSignal }: Attempt,
-  signal: AbortSignal,
+  reason: unknown,
   error: unknown,
   init: RequestInit,
 ) {
@@ -237,7 +265,6 @@ function toFailure(
     const { code, message, status, retry } = error;
     return new WalraftError({ code, message, status, retry, mayHaveCommitted: call.isWrite });
   }
-  const reason: unknown = signal.reason;
   if (reason instanceof AttemptEnded) {
     return new WalraftError({ code: reason.code, message: reason.message, ...fields });
   }

@@ -1,40 +1,37 @@
 /** Reads response bodies with limits on their size and idle time. */
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
+import type { ChunkSink } from "./transport/transport.ts";
 
-/** Receives one chunk of a response body. The next chunk is read after it resolves. */
-export type ChunkSink = (chunk: Uint8Array) => Promise<void> | void;
+/** Created on first use, because a procedure can import this module. */
+let utf8: InstanceType<typeof TextDecoder> | undefined;
 
-/**
- * Passes the whole body to `take`. Throws `invalid_answer` if it exceeds `bytesMax`. Connection errors pass
- * through.
- */
-export async function readBounded(response: Response, bytesMax: number, take: ChunkSink): Promise<void> {
-  if (response.body === null) return;
-  const reader = response.body.getReader();
-  for (let bytes = 0;;) {
-    const { done, value } = await reader.read();
-    if (done) return;
-    bytes += value.length;
-    if (bytes > bytesMax) {
-      await reader.cancel().catch(() => {});
-      throw new WalraftError({
-        code: "invalid_answer",
-        message: `Cannot read the response: it is larger than ${bytesMax} bytes; request fewer rows`,
-        retry: "never",
-        mayHaveCommitted: false,
-        status: response.status,
-      });
-    }
-    await take(value);
-  }
+/** Returns a sink that throws `invalid_answer` instead of passing on more than `bytesMax`. */
+export function boundedSink(sink: ChunkSink, bytesMax: number, status: number): ChunkSink {
+  let bytes = 0;
+  return (chunk) => {
+    bytes += chunk.length;
+    if (bytes <= bytesMax) return sink(chunk);
+    throw new WalraftError({
+      code: "invalid_answer",
+      message: `Cannot read the response: it is larger than ${bytesMax} bytes; request fewer rows`,
+      retry: "never",
+      mayHaveCommitted: false,
+      status,
+    });
+  };
 }
 
-/** Like `readBounded`, but returns the body as text. */
-export async function readBoundedText(response: Response, bytesMax: number): Promise<string> {
-  const decoder = new TextDecoder();
-  let text = "";
-  await readBounded(response, bytesMax, (chunk) => void (text += decoder.decode(chunk, { stream: true })));
-  return text + decoder.decode();
+/** Decodes a whole body. Node.js has no fast path for decoding it chunk by chunk. */
+export function joinedText(chunks: readonly Uint8Array[]): string {
+  utf8 ??= new TextDecoder();
+  if (chunks.length <= 1) return utf8.decode(chunks[0]);
+  const whole = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, at);
+    at += chunk.length;
+  }
+  return utf8.decode(whole);
 }
 
 export interface DownloadOptions {

@@ -14,6 +14,7 @@ import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./pe
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
+import { NEVER_ABORTED } from "./signals.ts";
 import type { Topology } from "./topology.ts";
 import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
 
@@ -195,7 +196,7 @@ export class CallRunner {
   }
 
   async #runAttempts(call: Call, wantsStream: boolean, trace: CallTrace): Promise<Outcome> {
-    const signal = call.signal ?? new AbortController().signal;
+    const signal = call.signal ?? NEVER_ABORTED;
     const startMs = this.runtime.nowMs();
     const progress: Progress = {
       call,
@@ -305,8 +306,9 @@ export class CallRunner {
       : undefined;
     const probes = this.runtime.isolatesRequests ? new Probes(this.runtime) : this.#probes;
     const isScoped = this.router.isPinned || call.isScoped === true;
-    const shared = { answerBytesMax, cluster: cluster.known, probes, isScoped };
-    return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
+    const attempt = { url, call, isReplaced, answerBytesMax, cluster: cluster.known, probes, isScoped };
+    // Spreading objects is slow in Node.js 20.
+    return sendAttempt(this.runtime, Object.assign(attempt, limits));
   }
 
   /** Whether another node reports that the node at `url` has been replaced as leader. */

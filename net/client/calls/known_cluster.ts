@@ -1,4 +1,5 @@
 import { WalraftError } from "../walraft_error.ts";
+import type { ResponseHead } from "./transport/transport.ts";
 
 const HEADER = "walraft-cluster";
 
@@ -34,12 +35,11 @@ export class KnownCluster {
    * Throws a WalraftError if a response is from another cluster. Nodes cannot always detect this themselves,
    * because the client's first requests carry no cluster ID.
    */
-  check(url: string, response: Response): void {
+  check(url: string, response: ResponseHead): void {
     const id = response.headers.get(HEADER) ?? this.#id;
     this.#id ??= id;
     this.#hasResponded ||= id !== undefined;
     if (id === this.#id) return;
-    void response.body?.cancel();
     throw wrongCluster(url, `cluster ${id}, but earlier responses came from cluster ${this.#id}`);
   }
 }

@@ -1,5 +1,6 @@
 /** Recognizes the failures that a retry with the same URL cannot fix. */
 import { WalraftError } from "../walraft_error.ts";
+import type { ResponseHead } from "./transport/transport.ts";
 
 /** Only this URL is unusable, so the call may still try the others. */
 export class PermanentFailure extends WalraftError {}
@@ -38,7 +39,11 @@ export function isRedirect({ type, status }: { readonly type?: string; readonly 
 }
 
 /** Only 301 and 308 are permanent. A proxy may send the others for a few seconds, for example during maintenance. */
-export function redirectFailure(url: string, { status, headers }: Response, isWrite: boolean): WalraftError {
+export function redirectFailure(
+  url: string,
+  { status, headers }: ResponseHead,
+  isWrite: boolean,
+): WalraftError {
   // A proxy can also send 302 or 303 after it has forwarded the request.
   const mayHaveCommitted = isWrite && ![301, 307, 308].includes(status);
   const location = headers.get("location")?.replace(/[?#].*/, "") ?? "another address";

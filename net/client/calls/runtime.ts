@@ -1,4 +1,5 @@
 import { RequestSockets } from "./request_sockets.ts";
+import { NodePool } from "./transport/node_pool.ts";
 
 /**
  * The function that sends the client's HTTP requests. It need not use the network; for example, it can call a
@@ -9,6 +10,8 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 /** The platform features that the client uses. All are web standards available in servers and browsers. */
 export interface Runtime {
   readonly fetch: Fetch;
+  /** Replaces `fetch` for buffered requests. It is set only in Node.js, and never with the `fetch` option. */
+  readonly pool?: NodePool | undefined;
   /** Replaces `fetch` for requests that wait. It is set only in a browser, and never with a custom `fetch`. */
   readonly sockets?: RequestSockets;
   /**
@@ -45,11 +48,14 @@ export interface Runtime {
  * halves the replicated bytes of small writes.
  */
 function newKey(): string {
+  const time = Date.now().toString(16).padStart(12, "0");
+  // This function is faster, but browsers offer it only in secure contexts. Its last 21 characters suit version 7.
+  const uuid = crypto.randomUUID?.();
+  if (uuid !== undefined) return `${time.slice(0, 8)}-${time.slice(8)}-7${uuid.slice(15)}`;
   const random = crypto.getRandomValues(new Uint8Array(10));
   random[0] = 0x70 | (random[0]! & 0x0f);
   random[2] = 0x80 | (random[2]! & 0x3f);
-  const digits = Date.now().toString(16).padStart(12, "0") +
-    Array.from(random, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const digits = time + Array.from(random, (byte) => byte.toString(16).padStart(2, "0")).join("");
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
@@ -87,6 +93,7 @@ export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Run
   const runtime: Runtime = {
     // Next.js may replace the global function after the client is created.
     fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...init }),
+    pool: customFetch === undefined ? NodePool.open((url, init) => runtime.fetch(url, init)) : undefined,
     resendsStrings: "Deno" in globalThis && isGlobalFetch,
     isolatesRequests: "WebSocketPair" in globalThis,
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,

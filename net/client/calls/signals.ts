@@ -1,3 +1,10 @@
+/** Creating a real signal is slow in Node.js, and sharing one would cause warnings about too many listeners. */
+export const NEVER_ABORTED = {
+  aborted: false,
+  addEventListener() {},
+  removeEventListener() {},
+} as unknown as AbortSignal;
+
 /** Returns a signal that aborts with either one. Unlike `AbortSignal.any`, it leaves nothing behind after `release`. */
 export function eitherSignal(
   first: AbortSignal | undefined,

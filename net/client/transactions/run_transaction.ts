@@ -1,6 +1,7 @@
 /** Runs a callback in a transaction, and reruns it if the transaction is lost. */
 import { watchWrites } from "../calls/awaited_writes.ts";
 import { planRetry } from "../calls/retry.ts";
+import { NEVER_ABORTED } from "../calls/signals.ts";
 import type { QueryTarget } from "../query_calls.ts";
 import { amended, isWalraftError } from "../walraft_error.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
@@ -36,7 +37,7 @@ export async function runTransaction<T>(
   work: (tx: Transaction) => Promise<T>,
 ): Promise<T> {
   const { runner: { runtime }, path, deadlineMs } = target;
-  const signal = target.signal ?? new AbortController().signal;
+  const signal = target.signal ?? NEVER_ABORTED;
   let { key } = target;
   for (let attempts = 1;; attempts++) {
     // Retries take the write lock up front, so that they cannot conflict with other writers again.

@@ -1,0 +1,92 @@
+/**
+ * Finds the connection pool behind Node.js's `fetch`. Using it directly saves a `Request`, a `Response`, two streams
+ * and two signals per call, which cost more than the query. Proxies, certificates and tracing belong to the pool.
+ */
+import type { Zlib } from "./content_decoding.ts";
+import { type Dispatcher, type FetchHabits, poolTransport } from "./pool_transport.ts";
+import type { NodeRequest, Transport } from "./transport.ts";
+
+interface NodeProcess {
+  readonly versions?: { readonly undici?: string };
+  getBuiltinModule?(name: "node:zlib"): Zlib;
+}
+
+/** The major versions of undici, the library behind `fetch`, whose dispatchers have been checked. */
+const KNOWN_VERSIONS = /^[678]\./;
+const DISPATCHER_KEYS = {
+  1: Symbol.for("undici.globalDispatcher.1"),
+  2: Symbol.for("undici.globalDispatcher.2"),
+};
+/** Other dispatchers may mock a request or resend it, and treat a string differently from the stream of `fetch`. */
+const PLAIN_DISPATCHERS: ReadonlySet<string> = new Set(["Agent", "ProxyAgent", "EnvHttpProxyAgent"]);
+/** `fetch` trims, encodes, normalizes or rejects other values and paths. */
+const PLAIN_VALUE = /^[!-~](?:[ -~]*[!-~])?$/;
+const PLAIN_PATH = /^(?:\/\w[\w.-]*)+(?:\?[\w=&%.-]+)?$/;
+/** More than the nodes of a large fleet. Further URLs use `fetch`. */
+const URLS_MAX = 1_024;
+
+export class NodePool {
+  readonly #zlib: Zlib;
+  readonly #fetch: (url: string, init: RequestInit) => Promise<Response>;
+  /** By node URL. The value is undefined until `fetch` has shown how it would send a request there. */
+  readonly #habits = new Map<string, FetchHabits | undefined>();
+  #checkedFetch: unknown;
+  #isStockFetch = false;
+
+  /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
+  static open(fetch: (url: string, init: RequestInit) => Promise<Response>): NodePool | undefined {
+    const { process: node } = globalThis as { readonly process?: NodeProcess };
+    if ("Deno" in globalThis || !KNOWN_VERSIONS.test(node?.versions?.undici ?? "")) return undefined;
+    // An import would make bundlers look for this module in browsers too.
+    const zlib = node?.getBuiltinModule?.("node:zlib");
+    return zlib && new NodePool(zlib, fetch);
+  }
+
+  constructor(zlib: Zlib, fetch: (url: string, init: RequestInit) => Promise<Response>) {
+    this.#zlib = zlib;
+    this.#fetch = fetch;
+  }
+
+  /** Returns undefined unless the pool would certainly send this request as `fetch` does. */
+  transportFor(url: string, path: string, { headers, body = "" }: NodeRequest): Transport | undefined {
+    const isPlain = typeof body === "string" && PLAIN_PATH.test(path) &&
+      Object.values(headers).every((value) => PLAIN_VALUE.test(value));
+    if (!isPlain || !this.#hasStockFetch()) return undefined;
+    const habits = this.#habits.get(url);
+    if (habits === undefined) return void this.#observeFetch(url);
+    const dispatcher: Dispatcher | undefined = Reflect.get(globalThis, DISPATCHER_KEYS[habits.version]);
+    return isPlainDispatcher(dispatcher) ? poolTransport(dispatcher, habits, this.#zlib) : undefined;
+  }
+
+  /** A mock or a framework can replace `fetch` at any time, and can disguise it with its own `toString`. */
+  #hasStockFetch(): boolean {
+    const { fetch } = globalThis;
+    if (fetch === this.#checkedFetch) return this.#isStockFetch;
+    this.#checkedFetch = fetch;
+    this.#isStockFetch = Function.prototype.toString.call(fetch).includes("internal/deps/undici");
+    return this.#isStockFetch;
+  }
+
+  /** The headers of `fetch` vary by version and scheme, so this copies them from a request that is never sent. */
+  #observeFetch(url: string): void {
+    if (this.#habits.has(url) || this.#habits.size >= URLS_MAX) return;
+    this.#habits.set(url, undefined);
+    const dispatcher: Dispatcher = {
+      dispatch: ({ origin, headers }, handler) => {
+        this.#habits.set(url, {
+          origin,
+          headers: { ...headers },
+          version: "onRequestStart" in handler ? 2 : 1,
+        });
+        throw new Error("This request only shows the headers");
+      },
+    };
+    this.#fetch(`${url}/livez`, { dispatcher } as RequestInit).catch(() => {});
+  }
+}
+
+/** `compose()` keeps the class, but replaces the method. */
+function isPlainDispatcher(dispatcher: Dispatcher | undefined): dispatcher is Dispatcher {
+  return dispatcher !== undefined && PLAIN_DISPATCHERS.has(dispatcher.constructor?.name) &&
+    dispatcher.dispatch === Object.getPrototypeOf(dispatcher).dispatch;
+}

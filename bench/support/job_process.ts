@@ -11,10 +11,13 @@ export class JobProcess<Job, Outcome> {
   readonly #input: WritableStreamDefaultWriter<Uint8Array>;
   readonly #lines: AsyncIterator<string>;
 
-  /** @param script the script's file name */
-  constructor(script: string) {
-    this.#child = new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", fileURLToPath(new URL(script, import.meta.url))],
+  /** @param script the script's file name, or the absolute path of one elsewhere */
+  constructor(
+    script: string,
+    [program, ...flags]: readonly [string, ...string[]] = [Deno.execPath(), "run", "-A"],
+  ) {
+    this.#child = new Deno.Command(program, {
+      args: [...flags, fileURLToPath(new URL(script, import.meta.url))],
       stdin: "piped",
       stdout: "piped",
       stderr: "inherit",

@@ -3,7 +3,7 @@ import type { Check } from "./checks.ts";
 
 /** The files that start a tool with all permissions, each with a pattern for the line that does so. */
 const TOOLS: Readonly<Record<string, RegExp>> = {
-  "bench/support/job_process.ts": /URL\(script/,
+  "bench/support/job_process.ts": /execPath/,
   "bench/smoke_soak.ts": /URL\(script/,
   "tests/build/containers/containers_soak.ts": /UNSHARE/,
   "tests/build/npm_install_test.ts": /const build/,

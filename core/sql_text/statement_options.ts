@@ -80,7 +80,7 @@ export function withComments({ sql, options }: SqlWithOptions): string {
   const { hasMysqlRules, isUntyped, columnTypes, definitions = [], readsDefinitions, dqliteSettings } =
     options;
   const digests = definitions.map(([table, digest]) =>
-    `${encodeURIComponent(table.toWellFormed())}=${digest} `
+    `${encodeURIComponent(table.replace(/\p{Surrogate}/gu, "\ufffd"))}=${digest} `
   );
   const tables = digests.length === 0 ? "" : `${TABLES}${digests.join("")}*/`;
   let text = withDropComments(sql, options);

@@ -389,8 +389,10 @@ export class WriterPool {
 
   #report(database: Database, { tallies, dropEffects }: Results): void {
     this.#deps.statistics?.add(database, tallies);
-    for (const { table, changedRows } of dropEffects ?? []) {
-      this.#deps.events?.event("drop_changed_rows", { database: database.name, table, rows: changedRows });
+    for (const { table, changedRows: rows, keptBy: source } of dropEffects ?? []) {
+      const drop = { database: database.name, table };
+      if (source === undefined) this.#deps.events?.event("drop_changed_rows", { ...drop, rows });
+      else this.#deps.events?.event("drop_kept_rows", { ...drop, source });
     }
   }
 

@@ -1,3 +1,4 @@
+import { crc32 } from "node:zlib";
 import { NodeError } from "../../base/errors.ts";
 import { comparedColumns } from "./evidence/row_sample.ts";
 import { keyOf, quotedTable, type TableCatalog } from "./evidence/table_catalog.ts";
@@ -13,20 +14,21 @@ import {
   referencesTo,
   type TextQuery,
 } from "../../sql_text/table_references.ts";
+import { addToHash, EMPTY_HASH } from "../statistics/text_hash.ts";
 import type { PostponedDrop } from "./drop_settler.ts";
 import type { RebuiltParents } from "./rebuilt_parents.ts";
 
 const FOREIGN_KEY_FAILED = 787;
-/** If an action changes more rows, no script is assumed to restore them all. */
-const REMEMBERED_ROWS_MAX = 10_000;
+/** The hashes of this many rows take 32 MB. If an action changes more, no script is assumed to restore them all. */
+const REMEMBERED_ROWS_MAX = 4_000_000;
 const IS_DEFERRED = `SELECT '' FROM main.sqlite_schema, pragma_defer_foreign_keys
   WHERE name = ?1 AND (defer_foreign_keys OR (?2 = 'NO ACTION' AND sql LIKE '%INITIALLY%DEFERRED%'))`;
 
 /** The rows of one table that an action changed. */
 export interface RemovedRows {
   readonly child: string;
-  /** A text for each row. Undefined if there were too many. */
-  readonly rows: readonly string[] | undefined;
+  /** The sorted hashes of the rows, if they were remembered. */
+  readonly rows: Float64Array | undefined;
 }
 
 export interface ActionRunner {
@@ -34,6 +36,8 @@ export interface ActionRunner {
   readonly write: (sql: string, parameters: readonly string[], parent: string) => void;
   /** Runs the work with foreign keys on, and undoes it if it fails. */
   readonly atomically: (work: () => void) => void;
+  /** Runs a query, and passes on the text in each row without keeping it. */
+  readonly scan: (sql: string, parameters: readonly string[], use: (text: Uint8Array) => void) => void;
   readonly hasDeferredViolations: () => boolean;
   /** The drops whose table may be missing. SQLite rejects any write to a table that refers to a missing one. */
   readonly drops: () => readonly PostponedDrop[];
@@ -87,17 +91,18 @@ export class DropActions {
 
   /**
    * Foreign keys must be on. On failure, the caller must undo the changes.
+   * @param remembers whether later statements could insert the rows again
    * @throws NodeError, SqliteError
    */
-  run(drop: PostponedDrop, references: readonly Reference[]): RemovedRows[] {
+  run(drop: PostponedDrop, references: readonly Reference[], remembers: boolean): RemovedRows[] {
     const { query } = this.#catalog;
     const oldKeys = [this.#parents.oldKeysOf(drop.name)];
     const used = references.filter((reference) => this.countRows(drop, reference) > 0);
     const acting = used.filter((reference) => actionOf(query, reference) !== undefined);
-    const removed = acting.map((reference) => {
-      const rows = this.#rowsOf(reference.child, whereOf(reference), oldKeys, REMEMBERED_ROWS_MAX + 1);
-      return { child: reference.child, rows: rows.length > REMEMBERED_ROWS_MAX ? undefined : rows };
-    });
+    const removed = acting.map((reference) => ({
+      child: reference.child,
+      rows: remembers ? this.#hashesOf(drop, reference) : undefined,
+    }));
     for (const reference of acting) this.#parents.beforeCascade(reference);
     const missing = acting.length === 0
       ? []
@@ -121,20 +126,39 @@ export class DropActions {
   areBack({ child, rows }: RemovedRows, mayBeGone: boolean): boolean {
     if (!this.#catalog.isTable(keyOf("main", child))) return mayBeGone;
     if (rows === undefined) return false;
-    const where = `${this.#rowText(child)} IN (SELECT value FROM json_each(?))`;
-    return this.#rowsOf(child, where, [JSON.stringify(rows)], -1, "DISTINCT").length === new Set(rows).size;
+    const areFound = new Uint8Array(rows.length);
+    this.#forEachHash(child, "1", [], (hash) => {
+      const at = positionOf(hash, rows);
+      if (rows[at] === hash) areFound[at] = 1;
+    });
+    return rows.every((hash, at) => areFound[at] === 1 || hash === rows[at - 1]);
   }
 
-  #rowsOf(
+  #hashesOf(drop: PostponedDrop, reference: Reference): Float64Array | undefined {
+    const count = this.countRows(drop, reference);
+    if (count > REMEMBERED_ROWS_MAX) return undefined;
+    const hashes = new Float64Array(count);
+    const oldKeys = [this.#parents.oldKeysOf(drop.name)];
+    let at = 0;
+    this.#forEachHash(reference.child, whereOf(reference), oldKeys, (hash) => hashes[at++] = hash);
+    return hashes.sort();
+  }
+
+  /** A hash has 53 bits, so that two of millions of rows are unlikely to share one. */
+  #forEachHash(
     table: string,
     where: string,
     parameters: readonly string[],
-    limit: number,
-    distinct = "",
-  ): string[] {
-    const from = `${quotedTable(keyOf("main", table))} AS child`;
-    const sql = `SELECT ${distinct} ${this.#rowText(table)} FROM ${from} WHERE ${where} LIMIT ${limit}`;
-    return this.#catalog.query(sql, parameters).flat();
+    use: (hash: number) => void,
+  ): void {
+    const sql = `SELECT ${this.#rowText(table)} FROM ${
+      quotedTable(keyOf("main", table))
+    } AS child WHERE ${where}`;
+    this.#runner.scan(
+      sql,
+      parameters,
+      (text) => use(crc32(text) * 2 ** 21 + (text.reduce(addToHash, EMPTY_HASH) >>> 11)),
+    );
   }
 
   /** The length and the start of each value stand for the row. A lone primary key column may be a generated ID. */
@@ -160,6 +184,17 @@ export class DropActions {
       { sqlite_code: FOREIGN_KEY_FAILED },
     );
   }
+}
+
+/** Returns the first position at which the sorted hashes are not less than this one. */
+function positionOf(hash: number, sorted: Float64Array): number {
+  let low = 0;
+  for (let high = sorted.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (sorted[middle]! < hash) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** The condition for the rows that had a parent at the drop. Its parameter is `RebuiltParents.oldKeysOf`. */

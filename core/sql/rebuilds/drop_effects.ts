@@ -5,14 +5,21 @@ import type { EncodedFields } from "../values.ts";
 export interface DropEffect {
   readonly table: string;
   readonly changedRows: number;
+  /** Set if it kept the referring rows instead, because this table, which the client did not fill, had the same rows. */
+  readonly keptBy?: string;
 }
 
 /** Adds the `warnings` field to a response in an API format. Other formats have no place for it. */
 export function withDropWarnings(fields: EncodedFields, effects: readonly DropEffect[]): EncodedFields {
   if (effects.length === 0) return fields;
-  const warnings = effects.map(({ table, changedRows }) =>
-    `DROP TABLE ${table} deleted or changed ${changedRows} ${changedRows === 1 ? "row" : "rows"} in other ` +
-    "tables through their foreign keys"
-  );
-  return withFields(fields, { warnings });
+  return withFields(fields, { warnings: effects.map(warningOf) });
+}
+
+function warningOf({ table, changedRows, keptBy }: DropEffect): string {
+  if (keptBy !== undefined) {
+    return `DROP TABLE ${table} kept the rows that refer to it, because it was replaced with the same rows from ` +
+      `${keptBy}; to run their ON DELETE actions, DELETE the rows of ${table} before you drop it`;
+  }
+  const rows = changedRows === 1 ? "1 row" : `${changedRows} rows`;
+  return `DROP TABLE ${table} deleted or changed ${rows} in other tables through their foreign keys`;
 }

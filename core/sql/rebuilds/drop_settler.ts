@@ -1,14 +1,16 @@
 import { NodeError } from "../../base/errors.ts";
-import { type DroppedParent, type Outcome, outcomeOf } from "./evidence/dropped_parent.ts";
+import { type DroppedParent, foundSourceOf, type Outcome, outcomeOf } from "./evidence/dropped_parent.ts";
 import type { Lineage } from "./evidence/lineage.ts";
 import { keyOf, nameOf, type TableCatalog, type TableKey } from "./evidence/table_catalog.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
-import { type Reference, referencesTo } from "../../sql_text/table_references.ts";
+import { findReferringTable, type Reference, referencesTo } from "../../sql_text/table_references.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import type { RowAccess } from "../policy/statement_policy.ts";
 import type { DropActions, RemovedRows } from "./drop_actions.ts";
+import type { DropEffect } from "./drop_effects.ts";
 
 const FOREIGN_KEY_FAILED = 787;
+const USED_ROWS = "a statement after the DROP TABLE used referring rows that its ON DELETE actions change";
 /** Stands for a table that the statement creates. */
 const NEW_TABLE: TableKey = "new";
 
@@ -25,8 +27,10 @@ export interface PostponedDrop extends DroppedParent {
    * - `acted`: a statement needed the actions to have run.
    */
   readonly phase: "open" | "kept" | "superseded" | "acted";
-  /** Whether a statement's result may depend on referring rows that the actions could still change. */
-  readonly isSeen: boolean;
+  /** The referring tables that statements have read values from, which may since be in any of the others. */
+  readonly read: ReadonlySet<string>;
+  /** The referring tables on which a result or an unrelated table may depend. The actions must not change them. */
+  readonly seen: ReadonlySet<string>;
   /** Whether referring rows were inserted or changed while the outcome was open. */
   readonly isWritten?: boolean;
   /** Whether rows from the old table may have been overwritten before the rebuild was complete. */
@@ -36,12 +40,14 @@ export interface PostponedDrop extends DroppedParent {
 
 interface Use {
   readonly readsRows: boolean;
+  /** The referring tables that it reads, except for the foreign keys of a plain DELETE. */
+  readonly sources: readonly string[];
   /** Whether it passes what it has read to the client or to an unrelated table. */
   readonly leaksRows: boolean;
   readonly readsCopy: boolean;
 }
 
-const NO_USE: Use = { readsRows: false, leaksRows: false, readsCopy: false };
+const NO_USE: Use = { readsRows: false, sources: [], leaksRows: false, readsCopy: false };
 
 /** Settles the foreign key actions of postponed drops, as `README.md` describes. */
 export class DropSettler {
@@ -66,16 +72,26 @@ export class DropSettler {
     dropped?: "successor" | "other_parent",
   ): PostponedDrop {
     if (drop.phase === "acted" || drop.phase === "superseded") return drop;
+    if (drop.hasNewKeys && compiled.facts.changedTables.some((table) => foldCase(table) === drop.name)) {
+      // The statement may add an old key, which matters as long as any row still refers to one.
+      if (this.#isComplete(drop, lineage(), "unrelated")) {
+        return { ...drop, phase: "superseded", seen: new Set() };
+      }
+      drop = { ...drop, hasNewKeys: false };
+    }
     if (dropped === "successor" || overwritesCopy(drop, compiled, lineage)) {
       // A complete rebuild changes no referring row, so this statement runs as if there were no drop.
-      if (this.#isComplete(drop, lineage())) return { ...drop, phase: "superseded", isSeen: false };
+      if (this.#isComplete(drop, lineage(), "rebuilt")) {
+        return { ...drop, phase: "superseded", seen: new Set() };
+      }
       drop = { ...drop, isOverwritten: true };
     }
     const own = writesTo(drop, compiled);
     const inserts = own.some(({ event }) => event === "INSERT");
-    const { readsRows, leaksRows, readsCopy } = drop.phase === "kept" && drop.isSeen
-      ? NO_USE
-      : this.#useOf(drop, compiled, lineage);
+    const { readsRows, sources, leaksRows, readsCopy } =
+      drop.phase === "kept" && drop.affected.isSubsetOf(drop.seen)
+        ? NO_USE
+        : this.#useOf(drop, compiled, lineage);
     if (readsCopy) drop = { ...drop, wasCopyRead: true };
     if (own.length === 0 && !readsRows && dropped === undefined) return drop;
     const outcome = drop.phase === "kept" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage());
@@ -86,16 +102,18 @@ export class DropSettler {
       : drop.looksRebuilt && outcome !== "replaced";
     if (!staysOpen && this.#actions.canRun) {
       let removed: readonly RemovedRows[] = [];
-      this.#actions.atomically(() => removed = this.#act(drop, lineage()));
+      this.#actions.atomically(() => removed = this.#act(drop, lineage(), "early"));
       return { ...drop, phase: "acted", removed };
     }
-    const isSeen = drop.isSeen || leaksRows;
+    const read = drop.read.union(new Set(sources));
+    drop = { ...drop, read, seen: leaksRows ? read : drop.seen };
     if (outcome === "rebuilt") {
-      return { ...drop, phase: dropped === "successor" ? "superseded" : "kept", isSeen };
+      return { ...drop, phase: dropped === "successor" ? "superseded" : "kept" };
     }
     return {
       ...drop,
-      isSeen,
+      // `#requireNoHeirs` has compared all referenced keys, before any reference was changed.
+      hasNewKeys: drop.hasNewKeys === true || outcome === "unclear",
       isWritten: drop.isWritten === true || own.some(({ event }) => event !== "DELETE"),
     };
   }
@@ -108,8 +126,10 @@ export class DropSettler {
     const outcome = this.#outcomeOf(drop, lineage);
     const wantsRows = outcome === "rebuilt" || (outcome === "missing" && drop.wasCopied);
     if (drop.phase === "acted") {
-      const lost = drop.removed?.find((rows) => !this.#actions.areBack(rows, outcome === "missing"));
-      if (lost !== undefined && (wantsRows || outcome === "unclear")) {
+      const lost = wantsRows || outcome === "unclear"
+        ? drop.removed?.find((rows) => !this.#actions.areBack(rows, outcome === "missing"))
+        : undefined;
+      if (lost !== undefined) {
         throw failure(drop, `a statement needed the rows of ${lost.child} before its outcome was known`);
       }
       return;
@@ -118,12 +138,12 @@ export class DropSettler {
     // new keys, every row lacks its parent unless the script has changed its reference.
     if (wantsRows || ((outcome === "unrelated" || outcome === "empty") && drop.looksRebuilt)) return;
     if (outcome === "unclear" || drop.phase === "kept") this.#requireNoHeirs(drop, lineage);
-    this.#act(drop, lineage);
+    this.#act(drop, lineage, "commit");
   }
 
-  #act(drop: PostponedDrop, lineage: Lineage): RemovedRows[] {
-    const removed = this.#actions.run(drop, this.#referencesOf(drop, lineage));
-    this.requireUnseen({ ...drop, isSeen: drop.isSeen || drop.isWritten === true }, removed.length > 0);
+  #act(drop: PostponedDrop, lineage: Lineage, when: "early" | "commit"): RemovedRows[] {
+    const removed = this.#actions.run(drop, this.#referencesOf(drop, lineage), when === "early");
+    if (removed.length > 0 && (drop.seen.size > 0 || drop.isWritten)) throw failure(drop, USED_ROWS);
     return removed;
   }
 
@@ -137,22 +157,31 @@ export class DropSettler {
       this.#referencesOf(drop, lineage).some((reference) => this.#actions.countRows(drop, reference) > 0);
   }
 
-  /** @throws NodeError if the actions changed rows that a statement has seen */
-  requireUnseen(drop: PostponedDrop, hasChanged: boolean): void {
-    if (!hasChanged || !drop.isSeen) return;
+  /** @throws NodeError if the actions changed a table that a statement has seen */
+  requireUnseen(drop: PostponedDrop, changedTables: readonly string[]): void {
+    const table = changedTables.find((each) => drop.seen.has(each));
+    if (table === undefined) return;
     throw failure(
       drop,
-      "a statement after the DROP TABLE used referring rows that its ON DELETE actions change",
+      `${USED_ROWS}; read ${table} after the commit, or first delete the rows that lose their parent`,
     );
+  }
+
+  /** Reports referring rows that were kept because of a table that the client did not fill. Call it after the actions. */
+  warningOf(drop: PostponedDrop, lineage: Lineage): DropEffect | undefined {
+    const keptBy = drop.phase === "acted" ? undefined : foundSourceOf(drop, lineage);
+    if (keptBy === undefined || this.#outcomeOf(drop, lineage) !== "rebuilt") return undefined;
+    const hasRows = findReferringTable(this.#catalog.query, drop.name) !== undefined;
+    return hasRows ? { table: drop.name, changedRows: 0, keptBy } : undefined;
   }
 
   #outcomeOf(drop: PostponedDrop, lineage: Lineage): Outcome {
     return drop.phase === "superseded" ? "rebuilt" : outcomeOf(drop, this.#catalog, lineage);
   }
 
-  /** Whether the old rows are back, and every referring row has its parent among them. */
-  #isComplete(drop: PostponedDrop, lineage: Lineage): boolean {
-    return this.#outcomeOf(drop, lineage) === "rebuilt" &&
+  /** Whether the table has this outcome, and every referring row has its parent in it. */
+  #isComplete(drop: PostponedDrop, lineage: Lineage, outcome: Outcome): boolean {
+    return this.#outcomeOf(drop, lineage) === outcome &&
       referencesTo(this.#catalog.query, drop.name)
         .every((reference) => this.#actions.countRows(drop, reference, "without_parent") === 0);
   }
@@ -172,8 +201,10 @@ export class DropSettler {
     const readsRows = flow === undefined || reads.some(isAffected);
     const isElsewhere = (table: TableKey): boolean =>
       !isAffected(table) && table !== keyOf("main", drop.name);
+    const tables = flow === undefined ? [...drop.affected] : reads.filter(isAffected).map(nameOf);
     return {
       readsRows,
+      sources: deletes && !compiled.mayReadTables && !compiled.returnsRows ? [] : tables,
       leaksRows: readsRows &&
         (compiled.returnsRows || [...flow?.fills.keys() ?? [NEW_TABLE]].some(isElsewhere)),
       readsCopy: compiled.returnsRows && reads.some((table) => lineage().sourcesOf(table).has(drop.id)),

@@ -78,17 +78,26 @@ export class Rebuilds {
     const actions = new DropActions(this.#catalog, this.#parents, {
       write: this.#runAction,
       atomically,
+      scan: (sql, parameters, use) =>
+        session.withoutQuotedTexts(() =>
+          session.use({ sql }, ({ engine }) => {
+            bindParameters(engine, parameters);
+            while (engine.step()) use(engine.columnText(0));
+          })
+        ),
       hasDeferredViolations: () => session.connection.hasDeferredViolations(),
       drops: () => this.state.drops,
     });
     this.#settler = new DropSettler(this.#catalog, actions);
   }
 
-  readonly #run = (sql: string, parameters: readonly string[]): void =>
+  /** Returns the tables that the write can change, also through triggers and foreign keys. */
+  readonly #run = (sql: string, parameters: readonly string[]): readonly string[] =>
     this.#session.withoutQuotedTexts(() =>
-      this.#session.use({ sql }, ({ engine }) => {
+      this.#session.use({ sql }, ({ engine, facts }) => {
         bindParameters(engine, parameters);
         engine.step();
+        return facts.changedTables.map(foldCase);
       })
     );
 
@@ -98,11 +107,12 @@ export class Rebuilds {
     finishing(() => this.#run(sql, parameters), () => this.#session.setForeignKeys(true));
   };
 
-  readonly #runAction = (sql: string, parameters: readonly string[], table: string): void => {
+  readonly #runAction = (sql: string, parameters: readonly string[], table: string): readonly string[] => {
     const before = this.#totalChanges();
-    this.#run(sql, parameters);
+    const changed = this.#run(sql, parameters);
     this.#forgetTables();
     this.state = withEffect(this.state, table, this.#totalChanges() - before);
+    return changed;
   };
 
   /** Whether `finish` has work to do. */
@@ -207,7 +217,8 @@ export class Rebuilds {
       standInSql: standInFor(this.#query, name),
       affected: descendantsOf(this.#query, name),
       phase: "open",
-      isSeen: false,
+      read: new Set(),
+      seen: new Set(),
     };
     return { ...this.state, lineage: examined.lineage, drops: [...this.state.drops, drop] };
   }
@@ -254,15 +265,19 @@ export class Rebuilds {
     }
     const [target] = tables;
     const changes = target === undefined ? 0 : Number(this.#session.connection.changes());
-    if (target === undefined || changes === 0 || facts.writes.every(({ event }) => event === "DELETE")) {
-      return;
+    if (target === undefined) return;
+    let { lineage } = this.state;
+    for (const [at, { event }] of facts.writes.entries()) {
+      // SQLite does not count the rows of triggers and foreign key actions.
+      if (event === "DELETE") lineage = lineage.afterDelete(tables[at]!, at === 0 ? changes : Infinity);
     }
-    const inserted = facts.writes[0]?.event === "INSERT" ? changes : 0;
-    const { lineage } = this.state;
-    const next = mayReadTables
-      ? lineage.afterWrite({ sql, options }, target, inserted)
-      : lineage.afterLiteralRows(target, inserted);
-    if (next !== lineage) this.state = { ...this.state, lineage: next };
+    if (changes > 0 && facts.writes.some(({ event }) => event !== "DELETE")) {
+      const inserted = facts.writes[0]?.event === "INSERT" ? changes : 0;
+      lineage = mayReadTables
+        ? lineage.afterWrite({ sql, options }, target, inserted)
+        : lineage.afterLiteralRows(target, inserted, sql);
+    }
+    this.state = { ...this.state, lineage };
   }
 
   /** @returns false if the statement dropped or altered a temporary table, which may hide a permanent one */
@@ -283,10 +298,14 @@ export class Rebuilds {
   /** SQLite updates the references to a renamed table. */
   #noteRename(from: string, to: string): void {
     this.#parents.noteRename(from, to);
+    const renamed = (names: ReadonlySet<string>): ReadonlySet<string> =>
+      names.has(from) ? new Set([...names, to]) : names;
     const drops = this.state.drops.map((drop) => ({
       ...drop,
       name: drop.name === from ? to : drop.name,
-      affected: drop.affected.has(from) ? new Set([...drop.affected, to]) : drop.affected,
+      affected: renamed(drop.affected),
+      read: renamed(drop.read),
+      seen: renamed(drop.seen),
     }));
     this.state = { ...this.state, drops };
   }
@@ -315,10 +334,11 @@ export class Rebuilds {
     const { drops } = this.state;
     for (const drop of drops) this.#settler.settle(drop, this.#resolvedLineage());
     this.#parents.finish((sql, parameters, parent) => {
-      for (const drop of drops) this.#settler.requireUnseen(drop, drop.name === parent);
-      this.#runAction(sql, parameters, parent);
+      const changed = this.#runAction(sql, parameters, parent);
+      for (const drop of drops) if (drop.name === parent) this.#settler.requireUnseen(drop, changed);
     });
-    this.state = { ...this.state, drops: [] };
+    const kept = drops.flatMap((drop) => this.#settler.warningOf(drop, this.state.lineage) ?? []);
+    this.state = { ...this.state, drops: [], effects: [...this.state.effects, ...kept] };
   }
 
   #requireSettled(): void {
@@ -347,7 +367,7 @@ export class Rebuilds {
 
 function withEffect(state: RebuildState, table: string, changedRows: number): RebuildState {
   if (changedRows <= 0) return state;
-  const known = state.effects.find((effect) => effect.table === table);
+  const known = state.effects.find((effect) => effect.table === table && effect.keptBy === undefined);
   const effect = { table, changedRows: changedRows + (known?.changedRows ?? 0) };
   return { ...state, effects: [...state.effects.filter((each) => each !== known), effect] };
 }

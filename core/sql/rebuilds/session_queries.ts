@@ -38,7 +38,7 @@ function programOf({ engine }: CompiledStatement): Instruction[] {
   while (engine.step()) {
     const opcode = textOf(engine, 1);
     // Other instructions have a constant there, which can be large.
-    const p4 = /^(?:Function|PureFunc|AggStep1?)$/.test(opcode) ? textOf(engine, 5) : "";
+    const p4 = /^(?:Function|PureFunc|AggStep1?|NoConflict)$/.test(opcode) ? textOf(engine, 5) : "";
     program.push({ opcode, p1: operand(2), p2: operand(3), p3: operand(4), p4, p5: operand(6) });
   }
   return program;

@@ -129,7 +129,7 @@ export interface WriteBatch {
    */
   readonly systemTables?: SystemTableUpdate | undefined;
   readonly unreserved?: UnreservedRowids | undefined;
-  /** Present only if a committed DROP TABLE changed rows in other tables. */
+  /** Present only if a committed DROP TABLE needs a warning. */
   readonly dropEffects?: readonly DropEffect[] | undefined;
 }
 

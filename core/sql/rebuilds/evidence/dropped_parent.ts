@@ -29,6 +29,12 @@ export interface DroppedParent {
   readonly wasCopied: boolean;
   /** Whether the client has read a copy since the drop, and could thus be inserting changed rows from it. */
   readonly wasCopyRead: boolean;
+  /** Whether the new table was found to have no key that a row referred to. A partial sample cannot show that. */
+  readonly hasNewKeys?: boolean;
+  /** The tables into which the client had copied the rows. */
+  readonly ownCopies: readonly TableId[];
+  /** The tables with the same rows that the transaction, script or connection did not fill. */
+  readonly foundCopies: readonly TableId[];
 }
 
 /**
@@ -108,6 +114,8 @@ export function examineDrop(
     hasOwnCopy: own.some(({ isCertain }) => isCertain),
     wasCopied: looksRebuilt || own.length > 0 || earlier.length > 0 || derived.some(isNewAndFull),
     wasCopyRead: false,
+    ownCopies: [...derived, ...earlier].map((other) => before.idOf(other)),
+    foundCopies: copies.filter((copy) => !isOwn(copy.table)).map((copy) => before.idOf(copy.table)),
   };
   return { drop, lineage };
 }
@@ -125,16 +133,31 @@ export function outcomeOf(drop: DroppedParent, catalog: TableCatalog, lineage: L
   if (sources.has(id)) {
     // A copy may have lost some rows, and received others with their keys.
     const oldKeysMax = sharedKeys + sample.rowCount - sample.size;
-    const addedRows = Math.max(0, catalog.countOf(table) - oldKeysMax);
+    const rowCount = catalog.countOf(table);
+    const addedRows = Math.max(0, rowCount - oldKeysMax);
+    // If every old key was copied, the other rows only overwrote copied ones, as an UPDATE would.
+    if (rowCount - addedRows <= lineage.keysCopiedTo(catalog, table, id, sample.rowCount)) return "rebuilt";
     const otherRows = lineage.rowsUnrelatedTo(table, new Set([id, ...children])) - addedRows;
     return changedKeys > 0 && changedKeys <= otherRows ? "unclear" : "rebuilt";
   }
+  if (sharedKeys === 0 && drop.hasNewKeys) return "unrelated";
   const isStaged = [lineage.idOf(table), ...sources]
     .some((each) => typeof each === "string" || each <= drop.createdCount);
   if (verdict === "same" && (isStaged || drop.hasOwnCopy)) return "rebuilt";
   if (verdict !== "other" && (isStaged || drop.wasCopied)) return "unclear";
   if (sharedKeys === 0) return "unrelated";
   return drop.looksRebuilt && (isStaged || drop.wasCopyRead) ? "unclear" : "replaced";
+}
+
+/** Returns the name of the table that supplied a rebuilt table's rows, if the client did not fill it. */
+export function foundSourceOf(
+  { name, ownCopies, foundCopies }: DroppedParent,
+  lineage: Lineage,
+): string | undefined {
+  const table = keyOf("main", name);
+  const isSource = (id: TableId): boolean => id === lineage.idOf(table) || lineage.sourcesOf(table).has(id);
+  const found = ownCopies.some(isSource) ? undefined : foundCopies.find(isSource);
+  return typeof found === "string" ? nameOf(found) : undefined;
 }
 
 /** Returns the columns that other tables refer to. If there are several such keys, any one will do. */

@@ -1,6 +1,5 @@
 import { schemaStatementOf } from "../../../sql_text/temporary_names.ts";
 import { cacheKeyOf, type SqlWithOptions } from "../../../sql_text/statement_options.ts";
-import type { ProgramFlow } from "./program_flow.ts";
 import { keyOf, nameOf, type TableCatalog, type TableKey } from "./table_catalog.ts";
 
 /** Identifies a table across renames: its key when the transaction began, or its position among the created tables. */
@@ -13,9 +12,13 @@ interface Origin {
   readonly sources: ReadonlySet<TableId>;
   /** The rows that it has received, also through other tables, grouped by where they came from. */
   readonly inserts: ReadonlyMap<string, Insert>;
+  /** At most this many rows were deleted from it. */
+  readonly deletedRows: number;
 }
 
 interface Insert {
+  /** An upsert or a REPLACE may overwrite rows. `inherited` rows were inserted into a table that this one copied. */
+  readonly kind: "insert" | "upsert" | "replace" | "inherited";
   /** Each supplying table, with its own sources. Literal rows have none. */
   readonly suppliers: readonly (readonly TableId[])[];
   readonly rows: number;
@@ -70,17 +73,31 @@ export class Lineage {
 
   /** Counts the inserted rows that did not come entirely from these tables or their copies. */
   rowsUnrelatedTo(table: TableKey, ids: ReadonlySet<TableId>): number {
-    const isRelated = ({ suppliers }: Insert): boolean =>
-      suppliers.length > 0 && suppliers.every((tables) => tables.some((id) => ids.has(id)));
-    return [...this.#originOf(table).inserts.values()].reduce(
-      (sum, each) => sum + (isRelated(each) ? 0 : each.rows),
-      0,
-    );
+    return rowsOf(this.#originOf(table), (insert) => !isRelated(insert, ids));
   }
 
-  afterLiteralRows(table: TableKey, rows: number): Lineage {
+  /** Returns a lower bound for the keys that were copied from a table with `rowCount` rows, and not deleted since. */
+  keysCopiedTo(catalog: TableCatalog, table: TableKey, from: TableId, rowCount: number): number {
     const origin = this.#originOf(table);
-    return this.#with(table, { ...origin, inserts: withInserts(origin, [{ suppliers: [], rows }]) });
+    const isCopy = (insert: Insert): boolean => isRelated(insert, new Set([from]));
+    const lost = origin.deletedRows + rowsOf(origin, (each) => each.kind === "inherited" && !isCopy(each));
+    if (lost === 0 && rowsOf(origin, (each) => each.kind !== "inherited" && isCopy(each)) === rowCount) {
+      return rowCount;
+    }
+    // Through another unique key, REPLACE can delete a copied row and insert a key that was left out.
+    if (rowsOf(origin, ({ kind }) => kind === "replace") > 0 && catalog.hasUniqueKey(table)) return 0;
+    return rowsOf(origin, (each) => each.kind === "insert" && isCopy(each)) - lost;
+  }
+
+  afterLiteralRows(table: TableKey, rows: number, sql = ""): Lineage {
+    const origin = this.#originOf(table);
+    const inserts = withInserts(origin, [{ kind: kindOf(sql), suppliers: [], rows }]);
+    return this.#with(table, { ...origin, inserts });
+  }
+
+  afterDelete(table: TableKey, rows: number): Lineage {
+    const origin = this.#originOf(table);
+    return this.#with(table, { ...origin, deletedRows: origin.deletedRows + rows });
   }
 
   /** Records a statement that changed rows, and that may have read other tables. */
@@ -101,7 +118,7 @@ export class Lineage {
     return this.#with(table, {
       ...origin,
       sources: new Set([...origin.sources, of]),
-      inserts: new Map(),
+      inserts: new Map(origin.inserts.entries().filter(([, each]) => isRelated(each, new Set([of])))),
     });
   }
 
@@ -109,7 +126,7 @@ export class Lineage {
   resolved(catalog: TableCatalog): Lineage {
     let lineage = new Lineage(this.#tables, new Map(), this.createdCount);
     for (const write of this.#unread.values()) {
-      lineage = lineage.#afterFlow(catalog.flowOf(write), write.target, write.insertedRows);
+      lineage = lineage.#afterFlow(catalog, write);
     }
     return lineage;
   }
@@ -140,20 +157,23 @@ export class Lineage {
     const id = this.createdCount + 1;
     const created = new Lineage(new Map(this.#tables).set(table, newOrigin(id)), this.#unread, id);
     if (!/\bSELECT\b/i.test(statement.sql)) return created;
-    return created.#afterFlow(catalog.flowOf(statement, table), table, 0);
+    return created.#afterFlow(catalog, { ...statement, target: table, insertedRows: 0 });
   }
 
-  #afterFlow(flow: ProgramFlow | undefined, target: TableKey, insertedRows: number): Lineage {
+  #afterFlow(catalog: TableCatalog, write: Write): Lineage {
+    const { sql, target, insertedRows } = write;
+    const flow = catalog.flowOf(write, target);
+    if (flow === undefined) return this;
     let lineage = new Lineage(this.#tables, this.#unread, this.createdCount);
-    for (const [table, tables] of flow?.fills ?? []) {
+    for (const [table, tables] of flow.fills) {
       const origin = lineage.#originOf(table);
       const from = Array.from(tables, (each) => lineage.#originOf(each));
-      // The rowid tells whose row it is, even if other tables supply some of its values.
-      const keyed = [...tables].filter((each) => flow?.rowids.get(table)?.has(each));
+      // The key tells whose row it is, even if other tables supply some of its values.
+      const keyed = tables.size > 1 ? [...tables.intersection(catalog.keySourcesOf(table, flow))] : [];
       const suppliers = (keyed.length > 0 ? keyed.map((each) => lineage.#originOf(each)) : from).map(idsOf);
       // Only a copy can bring unrelated rows along. The original's own rows are what the copy is compared with.
       const inherited = from.flatMap((each) => each.sources.size > 0 ? insertsThrough(each) : []);
-      const own = table === target ? [{ suppliers, rows: insertedRows }] : [];
+      const own = table === target ? [{ kind: kindOf(sql), suppliers, rows: insertedRows }] : [];
       lineage = lineage.#with(table, {
         ...origin,
         sources: new Set([...origin.sources, ...from.flatMap(idsOf)]),
@@ -176,7 +196,20 @@ export class Lineage {
 export const NO_LINEAGE: Lineage = new Lineage(new Map(), new Map(), 0);
 
 function newOrigin(id: TableId): Origin {
-  return { id, sources: new Set(), inserts: new Map() };
+  return { id, sources: new Set(), inserts: new Map(), deletedRows: 0 };
+}
+
+/** The words may be in a string, which can only make a rebuild fail. */
+function kindOf(sql: string): Insert["kind"] {
+  return /\bREPLACE\b(?!\s*\()/i.test(sql) ? "replace" : /\bUPDATE\b/i.test(sql) ? "upsert" : "insert";
+}
+
+function isRelated({ suppliers }: Insert, ids: ReadonlySet<TableId>): boolean {
+  return suppliers.length > 0 && suppliers.every((tables) => tables.some((id) => ids.has(id)));
+}
+
+function rowsOf({ inserts }: Origin, counts: (insert: Insert) => boolean): number {
+  return inserts.values().filter(counts).reduce((sum, { rows }) => sum + rows, 0);
 }
 
 function idsOf({ id, sources }: Origin): TableId[] {
@@ -186,6 +219,7 @@ function idsOf({ id, sources }: Origin): TableId[] {
 /** Returns a table's inserts as its copy receives them. Wherever the rows came from, they were this table's too. */
 function insertsThrough({ id, inserts }: Origin): Insert[] {
   return Array.from(inserts.values(), ({ suppliers, rows }) => ({
+    kind: "inherited",
     suppliers: suppliers.length === 0 ? [[id]] : suppliers.map((ids) => [...new Set([...ids, id])]),
     rows,
   }));
@@ -193,9 +227,9 @@ function insertsThrough({ id, inserts }: Origin): Insert[] {
 
 function withInserts({ inserts }: Origin, more: readonly Insert[]): Map<string, Insert> {
   const all = new Map(inserts);
-  for (const { suppliers, rows } of more) {
-    const key = JSON.stringify(suppliers);
-    all.set(key, { suppliers, rows: rows + (all.get(key)?.rows ?? 0) });
+  for (const { kind, suppliers, rows } of more) {
+    const key = kind + JSON.stringify(suppliers);
+    all.set(key, { kind, suppliers, rows: rows + (all.get(key)?.rows ?? 0) });
   }
   return all;
 }

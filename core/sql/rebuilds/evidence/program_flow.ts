@@ -19,13 +19,15 @@ export interface ProgramFlow {
   readonly fills: ReadonlyMap<string, Tables>;
   /** For each table that gets rows, the tables that supply their rowids. */
   readonly rowids: ReadonlyMap<string, Tables>;
+  /** For each unique index that gets rows, its root page and the tables that supply its key. */
+  readonly keys: readonly { readonly table: string; readonly rootPage: number; readonly sources: Tables }[];
 }
 
 /** @returns undefined for a b-tree that belongs to no user's table */
 export type TableAt = (database: number, rootPage: number | "new") => string | undefined;
 
 type Cursor =
-  | { readonly kind: "table"; readonly table: string | undefined }
+  | { readonly kind: "table"; readonly table: string | undefined; readonly rootPage: number }
   /** A sorter, a transient index or a table-valued function. */
   | { readonly kind: "transient"; readonly sources: Set<string> }
   | { readonly kind: "record"; readonly register: number };
@@ -55,6 +57,7 @@ class Tracer implements ProgramFlow {
   readonly reads = new Set<string>();
   readonly fills = new Map<string, Set<string>>();
   readonly rowids = new Map<string, Tables>();
+  readonly keys: ProgramFlow["keys"][number][] = [];
   readonly #tableAt: TableAt;
   readonly #cursors = new Map<number, Cursor>();
   /** Holds only the registers that have a table's values. */
@@ -103,7 +106,7 @@ class Tracer implements ProgramFlow {
     this.#address = this.#foreignKeyScanEnd = 0;
   }
 
-  #useCursor({ opcode, p1, p2, p3, p5 }: Instruction): unknown {
+  #useCursor({ opcode, p1, p2, p3, p4, p5 }: Instruction): unknown {
     switch (opcode) {
       case "OpenRead":
       case "ReopenIdx":
@@ -111,7 +114,7 @@ class Tracer implements ProgramFlow {
         const table = this.#tableAt(p3, opcode === "OpenWrite" && (p5 & ROOT_IS_NEW) !== 0 ? "new" : p2);
         const isRead = opcode !== "OpenWrite" && this.#address >= this.#foreignKeyScanEnd;
         if (isRead && table !== undefined) this.reads.add(table);
-        return this.#cursors.set(p1, { kind: "table", table });
+        return this.#cursors.set(p1, { kind: "table", table, rootPage: p2 });
       }
       case "OpenEphemeral":
       case "OpenAutoindex":
@@ -133,6 +136,8 @@ class Tracer implements ProgramFlow {
       case "Insert":
         this.#noteRowid(p1, this.#read(p3));
         return this.#store(p1, union(this.#read(p2), this.#read(p3)));
+      case "NoConflict":
+        return this.#noteKey(p1, this.#read(p3, Number(p4)));
       case "IdxInsert":
       case "SorterInsert":
         return this.#store(p1, this.#read(p2));
@@ -216,6 +221,12 @@ class Tracer implements ProgramFlow {
     const cursor = this.#cursors.get(number);
     if (cursor?.kind !== "table" || cursor.table === undefined) return;
     this.rowids.set(cursor.table, union(tables, this.rowids.get(cursor.table) ?? NONE));
+  }
+
+  #noteKey(number: number, sources: Tables): void {
+    const cursor = this.#cursors.get(number);
+    if (cursor?.kind !== "table" || cursor.table === undefined) return;
+    this.keys.push({ table: cursor.table, rootPage: cursor.rootPage, sources });
   }
 
   #store(number: number, tables: Tables): void {

@@ -19,6 +19,12 @@ const TABLES = `SELECT 'main.' || name, CAST(rootpage AS TEXT) FROM main.sqlite_
 /** The errors for a table that needs a collation or function of the application that created its file. */
 const UNREADABLE = /no such collation|no query solution|unknown function|no such function/;
 const COLUMNS = "SELECT name, CAST(pk AS TEXT) FROM pragma_table_info(?, ?)";
+/** A WITHOUT ROWID table is the index of its own primary key. */
+const IS_KEY = `SELECT '' FROM main.sqlite_schema AS s, pragma_index_list(s.tbl_name, 'main') AS i
+  WHERE s.rootpage = ? AND (s.type = 'table' OR i.name = s.name) AND (i.origin = 'pk' OR EXISTS (
+    SELECT 1 FROM pragma_index_info(i.name, 'main') WHERE lower(name) IN (
+      SELECT lower(k."to") FROM main.sqlite_schema AS t, pragma_foreign_key_list(t.name, 'main') AS k)))`;
+const UNIQUE_KEYS = `SELECT '' FROM pragma_index_list(?, 'main') WHERE "unique" AND origin <> 'pk'`;
 
 export function keyOf(schema: string, name: string): TableKey {
   return foldCase(`${schema}.${name}`);
@@ -81,6 +87,19 @@ export class TableCatalog {
   columnsOf(table: TableKey): { readonly name: string; readonly pk: number }[] {
     return this.query(COLUMNS, [nameOf(table), table.slice(0, "main".length)])
       .map(([name = "", pk]) => ({ name: foldCase(name), pk: Number(pk) }));
+  }
+
+  /** Whether the table has a unique key besides its primary key. */
+  hasUniqueKey(table: TableKey): boolean {
+    return this.query(UNIQUE_KEYS, [nameOf(table)]).length > 0;
+  }
+
+  /** Returns the tables that supply a table's rowids, or else its primary key and its referenced columns. */
+  keySourcesOf(table: TableKey, { rowids, keys }: ProgramFlow): ReadonlySet<TableKey> {
+    const own = rowids.get(table) ?? new Set();
+    if (own.size > 0 || table.startsWith("temp.")) return own;
+    const isKey = (rootPage: number): boolean => this.query(IS_KEY, [String(rootPage)]).length > 0;
+    return new Set(keys.flatMap((key) => key.table === table && isKey(key.rootPage) ? [...key.sources] : []));
   }
 
   countOf(table: TableKey, limit = -1): number {

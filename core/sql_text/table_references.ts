@@ -13,13 +13,26 @@ export interface Reference {
   readonly onDelete: string;
 }
 
+/** Searching the text is much faster than listing each table's keys, but a name with quotes is escaped there. */
 const REFERENCES = `SELECT s.name, CAST(k.id AS TEXT), k."from", ifnull(k."to", ''), k.on_delete
   FROM main.sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS k
-  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND k."table" = ? COLLATE NOCASE
+  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND k."table" = ?1 COLLATE NOCASE
+    AND (s.sql LIKE '%REFERENCES%' || substr(?1, 1, 64) || '%' OR ?1 GLOB '*["''\`]*')
   ORDER BY s.name, k.id, k.seq`;
 const COLUMNS = `SELECT c.name, CAST(c.pk AS TEXT), ifnull(c.dflt_value, 'NULL')
   FROM main.sqlite_schema AS s, pragma_table_xinfo(s.name, 'main') AS c
   WHERE s.type = 'table' AND s.name = ? COLLATE NOCASE ORDER BY c.pk`;
+
+/** Remembers this module's queries of the schema. The caller must empty the cache when the schema changes. */
+export function withSchemaCache(query: TextQuery, cache: Map<string, ReturnType<TextQuery>>): TextQuery {
+  return (sql, parameters) => {
+    if (sql !== REFERENCES && sql !== COLUMNS) return query(sql, parameters);
+    const key = sql + parameters[0];
+    const rows = cache.get(key) ?? query(sql, parameters);
+    cache.set(key, rows);
+    return rows;
+  };
+}
 
 export function quotedName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;

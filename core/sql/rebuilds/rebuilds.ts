@@ -14,6 +14,7 @@ import {
   findReferringTable,
   referencesTo,
   type TextQuery,
+  withSchemaCache,
 } from "../../sql_text/table_references.ts";
 import { schemaStatementOf } from "../../sql_text/temporary_names.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
@@ -49,6 +50,7 @@ export class Rebuilds {
   readonly repeatedRows: RepeatedRows;
   readonly #session: SqlSession;
   readonly #query: TextQuery;
+  readonly #schemaCache = new Map<string, ReturnType<TextQuery>>();
   readonly #catalog: TableCatalog;
   readonly #finder: CopyFinder;
   readonly #copies: CopiedTables;
@@ -66,7 +68,8 @@ export class Rebuilds {
    * @param atomically runs work with foreign keys on, and undoes it if it fails
    */
   constructor(session: SqlSession, written: Iterable<string>, atomically: (work: () => void) => void) {
-    const query = this.#query = textQueryIn(session);
+    const query = withSchemaCache(textQueryIn(session), this.#schemaCache);
+    this.#query = query;
     this.#session = session;
     this.#written = new Set(Array.from(written, (name) => keyOf("main", name)));
     this.#catalog = new TableCatalog(query, explainIn(session));
@@ -134,6 +137,8 @@ export class Rebuilds {
   beforeStatement(compiled: CompiledStatement, expectation: Expectation): boolean {
     const { sql, facts } = compiled;
     this.#afterChange = undefined;
+    // A table can be redefined without passing through this class.
+    if (this.#schemaCache.size > 0) this.#schemaCache.clear();
     if (compiled.engine.isExplain) return false;
     if (this.state.drops.length > 0) this.#prepareRows(compiled);
     if (compiled.isReadOnly) return false;
@@ -283,6 +288,7 @@ export class Rebuilds {
   /** @returns false if the statement dropped or altered a temporary table, which may hide a permanent one */
   #noteSchemaChange({ sql, facts }: CompiledStatement): boolean {
     this.state = this.#afterChange?.() ?? this.state;
+    this.#schemaCache.clear();
     this.#catalog.forget();
     const isPermanent = facts.changedTables.some((name) => !name.startsWith("sqlite_"));
     const { verb, type, schema, name = "", other } = schemaStatementOf(sql) ?? {};
@@ -331,6 +337,7 @@ export class Rebuilds {
   finish(): void {
     // The commit will fail. Deleting a violating row would hide that error from the client.
     if (this.#session.connection.hasDeferredViolations()) return;
+    this.#schemaCache.clear();
     const { drops } = this.state;
     for (const drop of drops) this.#settler.settle(drop, this.#resolvedLineage());
     this.#parents.finish((sql, parameters, parent) => {
@@ -356,6 +363,7 @@ export class Rebuilds {
   }
 
   #forgetTables(): void {
+    this.#schemaCache.clear();
     this.#catalog.forget();
     this.#finder.forget();
   }

@@ -1,13 +1,17 @@
-import { comparable, comparedColumns, literalOf, type RowSample } from "./row_sample.ts";
+import { comparable, comparedColumns, type KeyedRows, literalOf, type RowSample } from "./row_sample.ts";
 import { quotedTable, type TableCatalog, type TableKey } from "./table_catalog.ts";
 
 /** A copy may begin with a few rows of its own. */
 const HEAD_ROWS = 16;
+/** The whole tables that one transaction keeps have about this many values, which take 15 MB. */
+const CACHED_VALUES_MAX = 100_000;
 
 /** The first rows of a table. */
 interface Head {
   readonly columns: readonly { readonly name: string; readonly pk: number }[];
   readonly rows: readonly { readonly literals: readonly string[]; readonly values: readonly string[] }[];
+  /** The result of `RowSample.readWhole`, by key. */
+  readonly whole: Map<string, KeyedRows | undefined>;
 }
 
 export interface FoundCopy {
@@ -23,6 +27,7 @@ export class CopyFinder {
   readonly #catalog: TableCatalog;
   /** Without this cache, a transaction that drops every table would query each pair of tables. */
   readonly #heads = new Map<TableKey, Head>();
+  #cachedValues = 0;
 
   constructor(catalog: TableCatalog) {
     this.#catalog = catalog;
@@ -47,10 +52,20 @@ export class CopyFinder {
     const known = sample.valuesAt([...new Set(probes.flatMap(({ literals }) => literals))]);
     return probes.flatMap(({ table, key, values }) => {
       if (!sample.hasOnlyNaturalKey && !values.some((value) => known.has(value))) return [];
-      const { verdict, sharedKeys } = sample.compare(table, key);
+      const { verdict, sharedKeys } = sample.compare(table, key, this.#wholeOf(sample, table, key));
       if (verdict === "other" || sharedKeys === 0) return [];
       return [{ table, hasMostRows: sharedKeys * 2 >= sample.size, isCertain: verdict === "same" }];
     });
+  }
+
+  #wholeOf(sample: RowSample, table: TableKey, key: readonly string[]): KeyedRows | undefined {
+    const { columns, whole } = this.#headOf(table);
+    const name = JSON.stringify(key);
+    if (whole.has(name) || this.#cachedValues >= CACHED_VALUES_MAX) return whole.get(name);
+    const rows = sample.readWhole(table, key);
+    whole.set(name, rows);
+    this.#cachedValues += (rows?.length ?? 0) * columns.length;
+    return rows;
   }
 
   #headOf(table: TableKey): Head {
@@ -61,8 +76,9 @@ export class CopyFinder {
     const sql = `SELECT ${[...names.map(literalOf), ...names.map(comparable)]} FROM ${quotedTable(table)}`;
     const rows = this.#catalog.rowsOf(`${sql} LIMIT ${HEAD_ROWS}`)
       .map((row) => ({ literals: row.slice(0, names.length), values: row.slice(names.length) }));
-    this.#heads.set(table, { columns, rows });
-    return { columns, rows };
+    const head: Head = { columns, rows, whole: new Map() };
+    this.#heads.set(table, head);
+    return head;
   }
 }
 

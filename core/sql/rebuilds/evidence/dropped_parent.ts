@@ -72,8 +72,8 @@ export function examineDrop(
   const id = before.idOf(table);
   const children = referencesTo(catalog.query, name).map(({ child }) => keyOf("main", child));
   const isOutside = (other: TableKey): boolean => other !== table && !children.includes(other);
-  const others = catalog.tables()
-    .filter((other) => other !== table && earlierDrops.every((drop) => keyOf("main", drop.name) !== other));
+  const dropped = new Set([table, ...earlierDrops.map((drop) => keyOf("main", drop.name))]);
+  const others = catalog.tables().filter((other) => !dropped.has(other));
   const sample = new RowSample(catalog, table, key);
   const copies = finder.find(sample, others);
   const isOwn = (other: TableKey): boolean =>
@@ -96,12 +96,12 @@ export function examineDrop(
   const namesakes = new Set(script.filled.filter((other) => isNamedAfter(other, name)));
   const looksStaged = looksRebuilt || wasCopiedByRow(catalog.query, name, namesakes);
   if (!looksStaged && copies.length + earlier.length + derived.length === 0) return undefined;
-  let lineage = before;
+  let lineage = before.withCopies(earlier, id);
   for (const other of earlier) {
     const isMixed = script.filled.includes(nameOf(other));
-    lineage = lineage.withCopy(other, id).afterLiteralRows(other, isMixed ? Infinity : 0);
+    lineage = lineage.afterLiteralRows(other, isMixed ? Infinity : 0);
   }
-  for (const copy of copies) if (copy.isCertain) lineage = lineage.withCopy(copy.table, id);
+  lineage = lineage.withCopies(copies.flatMap((copy) => copy.isCertain ? [copy.table] : []), id);
   const isNewAndFull = (other: TableKey): boolean =>
     typeof before.idOf(other) === "number" && catalog.countOf(other, sample.rowCount) === sample.rowCount;
   const drop = {

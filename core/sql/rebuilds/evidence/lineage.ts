@@ -112,14 +112,15 @@ export class Lineage {
     return new Lineage(this.#tables, new Map(this.#unread).set(key, write), this.createdCount);
   }
 
-  /** Records that a table is known to be a copy of another table. */
-  withCopy(table: TableKey, of: TableId): Lineage {
-    const origin = this.#originOf(table);
-    return this.#with(table, {
-      ...origin,
-      sources: new Set([...origin.sources, of]),
-      inserts: new Map(origin.inserts.entries().filter(([, each]) => isRelated(each, new Set([of])))),
-    });
+  /** Records that these tables are known to be copies of another table. */
+  withCopies(copies: readonly TableKey[], of: TableId): Lineage {
+    const tables = new Map(this.#tables);
+    for (const table of copies) {
+      const origin = this.#originOf(table);
+      const inserts = new Map(origin.inserts.entries().filter(([, each]) => isRelated(each, new Set([of]))));
+      tables.set(table, { ...origin, sources: new Set(origin.sources).add(of), inserts });
+    }
+    return new Lineage(tables, this.#unread, this.createdCount);
   }
 
   /** Reads the recorded writes. The schema must not have changed since they ran. */

@@ -25,6 +25,9 @@ interface Row {
   readonly values: readonly string[];
 }
 
+/** Rows, each with the text that identifies its key. */
+export type KeyedRows = readonly (readonly [id: string, row: Row])[];
+
 /** Reduces a value to a short text. Migrations often change type, case and padding, so those do not count. */
 export function comparable(column: string): string {
   const bytes = `CAST(lower(trim(${quotedName(column)})) AS BLOB)`;
@@ -91,8 +94,18 @@ export class RowSample {
     return this.#width === 0 && [...this.#rows.values()].some(({ literal }) => literal.includes("'"));
   }
 
-  compare(table: TableKey, key: readonly string[]): Agreement {
-    const found = this.#lookUp(table, key, Array.from(this.#rows.values(), ({ literal }) => literal));
+  /** Reads a table for `compare`. Returns undefined if it is larger than a sample. */
+  readWhole(table: TableKey, key: readonly string[]): KeyedRows | undefined {
+    const isSmall = this.#catalog.countOf(table, ROWS_MAX + 1) <= ROWS_MAX;
+    return isSmall ? toRows(this.#catalog.rowsOf(this.#select(table, key))) : undefined;
+  }
+
+  /** @param whole all rows of the table, which save a query unless SQLite must compare keys of different types */
+  compare(table: TableKey, key: readonly string[], whole?: KeyedRows): Agreement {
+    const known = whole?.filter(([id]) => this.#rows.has(id));
+    const found = known?.every(([id, { literal }]) => this.#rows.get(id)!.literal === literal)
+      ? known
+      : this.#lookUp(table, key, Array.from(this.#rows.values(), ({ literal }) => literal));
     const pairs = found.flatMap(([id, { values }]) => {
       const old = this.#rows.get(id)?.values;
       return old === undefined ? [] : [[old, values] as const];
@@ -119,7 +132,7 @@ export class RowSample {
     return { sharedKeys, changedKeys, verdict: isSame && isKeyed ? "same" : isUnsure ? "unsure" : "other" };
   }
 
-  #lookUp(table: TableKey, key: readonly string[], literals: readonly string[]): [string, Row][] {
+  #lookUp(table: TableKey, key: readonly string[], literals: readonly string[]): KeyedRows {
     if (literals.length === 0) return [];
     const where = `(${key.map(quotedName)}) IN (VALUES ${literals})`;
     // One more row than there are keys shows that a key repeats.
@@ -144,7 +157,7 @@ export class RowSample {
   }
 }
 
-function toRows(selected: readonly (readonly string[])[]): [id: string, row: Row][] {
+function toRows(selected: readonly (readonly string[])[]): KeyedRows {
   return selected.filter(([, literal]) => literal !== "NULL")
     .map(([id = "", literal, ...values]) => [id, { literal: `(${literal})`, values }]);
 }

@@ -31,3 +31,7 @@ export function eventOf(sql: string): string {
 
 /** The common table expression in which the MySQL translator prepares the rows of an INSERT. */
 export const TRANSLATED_ROWS = "walraft_rows";
+/** The alias of those rows in the translator's own subqueries. */
+export const NEW_ROWS = "walraft_new";
+/** Holds the client's rows while the translator numbers them, which separates the client's reads from its own. */
+export const GIVEN_ROWS = "walraft_given";

@@ -1,5 +1,6 @@
 /** Recognizes SQL whose effect can depend on the order of rowids or times. */
 import { foldCase, nameOf, tokensOf } from "./sql_tokens.ts";
+import { NEW_ROWS } from "./mysql_triggers.ts";
 
 const MAY_ORDER = /[<>]|\b(?:ORDER|MIN|MAX|BETWEEN)\b/i;
 /**
@@ -19,6 +20,8 @@ const COMPARISON = /<(?!>)|(?<![<>-])>/y;
 const PLAIN_OPERAND = /(?:<|(?<=[a-z_"`\]]\s*)>)=?\s*(?:\d+|\?\d*|[:@$]\w+)\s*(?:$|[),;]|(?<=\s)[a-z])/iy;
 const TIME = /^(?:current_(?:time|date|timestamp)|unixepoch|julianday|strftime|datetime|date|time)$/i;
 const ENDS_VALUE = /^(?:[,;]|set|where|from|returning)$/i;
+/** Matches at the call of an aggregate function, except the one with which the MySQL translator numbers rows. */
+const AGGREGATE = /(?:walraft_\w*)?(?:sum|total|count|avg|min|max|group_concat)\s*\((?!_rowid_)/iy;
 const IS_NULL = /\s*(?:IS\s+NULL|ISNULL)\b/iy;
 
 /** A quick test for `ordersRows`, which also matches strings and comments. */
@@ -32,6 +35,31 @@ export function ordersRows(sql: string): boolean {
     ORDERS.lastIndex = start;
     return ORDERS.test(sql);
   });
+}
+
+/** Whether a query in the SQL computes an aggregate from one of these lowercase names. The MySQL translator's do not count. */
+export function summarizes(sql: string, names: ReadonlySet<string>): boolean {
+  const queries: { depth: number; aggregates?: true; hasFrom?: true; reads?: true; isTranslator?: true }[] =
+    [];
+  let open: typeof queries = [];
+  for (const token of tokensOf(sql)) {
+    const word = foldCase(nameOf(token));
+    if (token.text === ")") open = open.filter(({ depth }) => depth <= token.depth);
+    if (word === "select") {
+      queries.push({ depth: token.depth });
+      open = [...open.filter(({ depth }) => depth < token.depth), queries.at(-1)!];
+    }
+    const inner = open.at(-1);
+    if (inner === undefined) continue;
+    AGGREGATE.lastIndex = token.start;
+    if (AGGREGATE.test(sql)) inner.aggregates = true;
+    if (word === "from") inner.hasFrom = true;
+    for (const query of open) {
+      if (query.hasFrom && names.has(word)) query.reads = true;
+      if (word === NEW_ROWS) query.isTranslator = true;
+    }
+  }
+  return queries.some(({ aggregates, reads, isTranslator }) => aggregates && reads && !isTranslator);
 }
 
 /** A quick test for `boundedNamesOf`, which also matches strings and comments. */

@@ -252,6 +252,7 @@ test(
   async ({ clients: [a, b] }) => {
     await a.run("CREATE TABLE ledger (id INT AUTO_INCREMENT PRIMARY KEY, ref INT UNIQUE, balance INT)");
     await a.run("CREATE VIEW latest AS SELECT balance FROM ledger ORDER BY id DESC LIMIT 1");
+    await a.run("CREATE VIEW whole AS SELECT SUM(balance) FROM ledger");
     await a.run("INSERT INTO ledger VALUES (1, 1, 0)");
     const insert = "INSERT INTO ledger (balance) VALUES (10)";
     const next = "SELECT NULL, balance + 1 FROM ledger ORDER BY id DESC LIMIT 1";
@@ -260,6 +261,10 @@ test(
         `INSERT IGNORE INTO ledger (ref, balance) ${next}`,
         `INSERT INTO ledger (ref, balance) ${next} ON DUPLICATE KEY UPDATE ref = NULL`,
         "INSERT IGNORE INTO ledger (ref, balance) VALUES (NULL, 1 + (SELECT balance FROM latest)), (1, 0)",
+        "INSERT IGNORE INTO ledger (balance) VALUES ((SELECT SUM(balance) FROM ledger x)), (0)",
+        "INSERT IGNORE INTO ledger (balance) VALUES ((SELECT COUNT(*) FROM (SELECT ref FROM ledger) x)), (0)",
+        "INSERT IGNORE INTO ledger (balance) VALUES ((SELECT * FROM whole)), (0)",
+        "REPLACE INTO ledger (balance) SELECT MAX(balance) + 1 FROM ledger",
       ]
     ) {
       await a.run("BEGIN", insert);

@@ -9,7 +9,7 @@ import { type JournalEntry, SQLITE_BUSY_SNAPSHOT } from "./journal_entry.ts";
 import type { ReservedRowids } from "./reserved_rowids.ts";
 import type { RowidTable } from "./rowid_rewriter.ts";
 import { TouchedTables } from "./touched_tables.ts";
-import type { WriteOrder } from "./write_order.ts";
+import { namesSequences, type WriteOrder } from "./write_order.ts";
 
 /**
  * Concurrent transactions commit rowids and times out of order. A write that reads rows by that order takes the write
@@ -27,6 +27,10 @@ export class OrderedWrites {
   readonly #lateRowids = new Map<string, number>();
   /** The columns that may have later times than this transaction stored. See `WriteOrder`. */
   readonly #lateTimes = new Set<string>();
+  /** A table whose sequence is beyond this transaction's rowids, even if the later rows have been deleted. */
+  #lateSequence: string | undefined;
+  /** Whether the transaction may have computed its next rowids from `sqlite_sequence`, and so must skip none. */
+  predictsRowids = false;
 
   constructor(session: SqlSession, rowids: ReservedRowids) {
     this.#rowids = rowids;
@@ -38,6 +42,8 @@ export class OrderedWrites {
   }
 
   beginTransaction(): void {
+    this.#lateSequence = undefined;
+    this.predictsRowids = false;
     if (this.#numbered.size > 0) this.#numbered.clear();
     if (this.#lateRowids.size > 0) this.#lateRowids.clear();
     if (this.#lateTimes.size > 0) this.#lateTimes.clear();
@@ -59,8 +65,10 @@ export class OrderedWrites {
     let isLate = entry.recorded.isLate === true;
     if (table !== undefined && entry.rowids!.isExact) {
       this.#numbered.set(table.name, table);
+      const next = entry.rowids!.first + insertOf(entry.sql)!.rowCount;
+      if (this.#rowids.sequence(table) >= next) this.#lateSequence = table.name;
       // An insert gets its time together with its rowids, so these show whether a later time has committed.
-      isLate = this.#rowids.largestRowid(table.name) >= entry.rowids!.first + insertOf(entry.sql)!.rowCount;
+      isLate = this.#rowids.largestRowid(table.name) >= next;
       if (isLate && !this.#lateRowids.has(table.name)) this.#lateRowids.set(table.name, entry.rowids!.first);
     }
     if (!isLate || entry.recorded.usesTime !== true) return;
@@ -72,12 +80,14 @@ export class OrderedWrites {
    * @throws NodeError transaction_conflict, after which the transaction must be rolled back
    */
   beforeStatement(statement: Statement): void {
+    this.predictsRowids ||= namesSequences(statement.sql);
     const own = this.#rowids.tableOf(statement);
     if (own !== undefined) this.#numbered.set(own.name, own);
     if (this.#numbered.size === 0 && this.#lateTimes.size === 0) return;
     this.#checkQuery(statement);
     const order = this.#tables.mayOrder(statement.sql) ? this.#orderOf(statement) : undefined;
-    const { columns = [], byRowid = [] } = order ?? {};
+    const { columns = [], byRowid = [], readsSequences } = order ?? {};
+    if (readsSequences && this.#lateSequence !== undefined) throw overtaken(this.#lateSequence);
     const late = byRowid.find((name) => this.#lateRowids.has(name)) ??
       columns.find((name) => this.#lateTimes.has(name))?.replace(/\.[^.]*$/, "");
     if (late !== undefined) throw overtaken(late);

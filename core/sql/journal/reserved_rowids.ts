@@ -125,7 +125,7 @@ export class ReservedRowids {
     table: RowidTable,
     { first, isExact }: NonNullable<Statement["rowids"]>,
   ): number {
-    const free = (): number => Math.max(this.largestRowid(table.name), this.#sequence(table)) + 1;
+    const free = (): number => Math.max(this.largestRowid(table.name), this.sequence(table)) + 1;
     this.#substitute = undefined;
     if (!isExact) return Math.max(first, free());
     // A MySQL client receives no rowid unless the table has a column for it.
@@ -156,11 +156,11 @@ export class ReservedRowids {
     if (skipping === undefined || compiled.sql !== this.#reservedSql) return run();
     const { table, first } = skipping;
     this.#skipping = undefined;
-    const sequence = this.#sequence(table);
+    const sequence = this.sequence(table);
     if (sequence >= first - 1) return this.#watching(compiled, skipping, run);
     this.#setSequence(table.name, first - 1);
     const result = this.#watching(compiled, skipping, run);
-    if (this.#sequence(table) < first) {
+    if (this.sequence(table) < first) {
       this.#setSequence(table.name, Math.max(sequence, this.largestRowid(table.name)));
     }
     return result;
@@ -233,7 +233,7 @@ export class ReservedRowids {
   #track(table: RowidTable, series: number): void {
     const { name, key, isAutoincrement } = table;
     if (this.#unreserved.get(name)?.series === series) return;
-    const largest = this.#sequence(table);
+    const largest = this.sequence(table);
     this.#unreserved.set(name, { name, key, isAutoincrement, series, largest, hasUnreserved: false });
   }
 
@@ -248,7 +248,7 @@ export class ReservedRowids {
     return this.#integer(`SELECT max(_rowid_) FROM main.${quoted(table)}`, []);
   }
 
-  #sequence({ name, isAutoincrement }: RowidTable): number {
+  sequence({ name, isAutoincrement }: RowidTable): number {
     return isAutoincrement ? this.#integer("SELECT max(seq) FROM sqlite_sequence WHERE name = ?", [name]) : 0;
   }
 

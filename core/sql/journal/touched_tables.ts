@@ -3,13 +3,14 @@ import { mayOrderRows } from "../../sql_text/row_order.ts";
 import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { COUNTS_CHANGES, keywordOf } from "../../sql_text/statements.ts";
 import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
+import { insertOf } from "../../sql_text/insert_statement.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import type { EngineStatement } from "../engine.ts";
 import { explaining } from "../policy/inline_program.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { normalizedText } from "../statistics/normalized_text.ts";
 import type { JournalEntry } from "./journal_entry.ts";
-import { type Accesses, SchemaPrograms, type WriteOrder } from "./write_order.ts";
+import { type Accesses, namesSequences, SchemaPrograms, type WriteOrder } from "./write_order.ts";
 
 /** The tables that a statement opens, directly or through triggers and foreign keys. */
 interface Touched {
@@ -82,6 +83,7 @@ export class TouchedTables {
    */
   dependsOnOrder(statement: SqlWithOptions, usesTime: boolean, earlier: readonly JournalEntry[]): boolean {
     const { scanned, numbered, order } = this.#touchedBy(statement);
+    if (order.readsSequences) return true;
     if (overlap(scanned, numbered) || (usesTime && (scanned.length > 0 || order.endsPeriod))) return true;
     if (numbered.length === 0 && order.columns.length === 0) return false;
     return earlier.some((entry) => {
@@ -94,9 +96,11 @@ export class TouchedTables {
     });
   }
 
-  /** A quick test of whether `orderOf` could find any columns. */
+  /** A quick test of whether `orderOf` could find any dependence. */
   mayOrder(sql: string): boolean {
-    return (mayOrderRows(sql) || this.#loadSchema().programs.hasOrdering) &&
+    const mayStoreTotal = /\bFROM\b/i.test(sql) && insertOf(sql) !== undefined;
+    return (mayOrderRows(sql) || mayStoreTotal || namesSequences(sql) ||
+      this.#loadSchema().programs.hasOrdering) &&
       COUNTS_CHANGES.test(keywordOf(sql));
   }
 

@@ -86,3 +86,38 @@ Deno.test("TouchedTables follows a schema change after forget()", async () => {
   tables.forget();
   deepStrictEqual([needed("SELECT * FROM c", [B]), needed("SELECT * FROM d", [B])], [[B], [B]]);
 });
+
+Deno.test("TouchedTables finds the inserts that store a total of their table or read a sequence", async () => {
+  using fixture = await open();
+  const totals = {
+    "SELECT sum(x) FROM b": true,
+    "SELECT (SELECT 1) + count(*) FROM (SELECT x FROM b)": true,
+    "WITH w AS (SELECT x FROM b) SELECT avg(x) FROM w": true,
+    "VALUES ((SELECT sum(x) FROM b))": false,
+    "SELECT x FROM b": false,
+    "SELECT (SELECT sum(x) FROM c) FROM b": false,
+    "SELECT sum(x) AS b FROM c UNION SELECT x FROM b": false,
+    "SELECT sum(x) FROM b AS walraft_new": false,
+  };
+  for (const [rows, isTotal] of Object.entries(totals)) {
+    deepStrictEqual(
+      fixture.tables.orderOf({ sql: `INSERT INTO b ${rows}` }).byRowid,
+      isTotal ? ["b"] : [],
+      rows,
+    );
+  }
+  deepStrictEqual(fixture.tables.orderOf({ sql: "INSERT INTO c SELECT sum(x) FROM b" }).byRowid, []);
+  const reads = {
+    "SELECT seq FROM sqlite_sequence": true,
+    "WITH walraft_given AS (SELECT seq FROM sqlite_sequence) SELECT * FROM walraft_given": true,
+    "WITH walraft_given AS (SELECT 1 AS n) SELECT seq + n FROM sqlite_sequence, walraft_given": false,
+    "SELECT 'sqlite_sequence' FROM c": false,
+  };
+  for (const [rows, needsLock] of Object.entries(reads)) {
+    deepStrictEqual(
+      fixture.tables.dependsOnOrder({ sql: `INSERT INTO b ${rows}` }, false, []),
+      needsLock,
+      rows,
+    );
+  }
+});

@@ -1,7 +1,7 @@
 /** Finds out how a write depends on the order of generated rowids and times. When in doubt, it does. */
 import { insertOf } from "../../sql_text/insert_statement.ts";
-import { TRANSLATED_ROWS } from "../../sql_text/mysql_triggers.ts";
-import { boundedNamesOf, ordersRows, timeColumnsOf } from "../../sql_text/row_order.ts";
+import { GIVEN_ROWS, TRANSLATED_ROWS } from "../../sql_text/mysql_triggers.ts";
+import { boundedNamesOf, ordersRows, summarizes, timeColumnsOf } from "../../sql_text/row_order.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { RowAccess } from "../policy/statement_policy.ts";
@@ -12,7 +12,7 @@ import { ROWID_ALIAS, ROWID_NAME } from "./rowid_rewriter.ts";
 export interface WriteOrder {
   /** The columns that the write reads in a scan, if it also sorts or compares for more than equality. */
   readonly columns: readonly string[];
-  /** The tables whose rowids are among those columns. */
+  /** The tables whose rowids are among those columns, and the table whose total an insert stores in it. */
   readonly byRowid: readonly string[];
   /** The tables that the statement, which may be a query, scans for rowids below some value. */
   readonly belowRowid: readonly string[];
@@ -20,6 +20,8 @@ export interface WriteOrder {
   readonly assigned: readonly string[];
   /** Whether it sets a column to the current time, and either archives the old value or requires that to be NULL. */
   readonly endsPeriod: boolean;
+  /** Whether it reads `sqlite_sequence`, where another transaction can have stored a later rowid. */
+  readonly readsSequences: boolean;
 }
 
 /** What the authorizer reported for a statement and its triggers. */
@@ -36,6 +38,12 @@ interface Program {
 }
 
 const UTF8 = new TextDecoder();
+const SEQUENCES = /\bsqlite_sequence\b/i;
+
+/** Whether the client's own SQL names `sqlite_sequence`. The MySQL translator also does so, in order to number rows. */
+export function namesSequences(sql: string): boolean {
+  return SEQUENCES.test(sql) && !sql.includes(GIVEN_ROWS);
+}
 
 /** The triggers and views of one version of the schema. */
 export class SchemaPrograms {
@@ -56,7 +64,7 @@ export class SchemaPrograms {
         },
       ),
     );
-    this.hasOrdering = this.#programs.values().some(({ orders }) => orders);
+    this.hasOrdering = this.#programs.values().some(({ orders, sql }) => orders || namesSequences(sql));
   }
 
   /** @param scanned the tables in which the statement does more than look up a unique key */
@@ -68,7 +76,8 @@ export class SchemaPrograms {
     const byRowid = [...scanned].filter((name) => {
       const own = reads.filter(({ table }) => table === name);
       const key = own.length === 0 ? undefined : this.#keyOf(name);
-      return own.some(({ column }) => column === "ROWID" || column === key);
+      return own.some(({ column }) => column === "ROWID" || column === key) ||
+        this.#storesTotal(statement.sql, accesses, name);
     });
     return {
       columns: [...new Set(reads.flatMap(({ table, column }) => [`${table}.${column}`, `${table}.`]))],
@@ -78,7 +87,25 @@ export class SchemaPrograms {
         event === "DELETE" ? [] : [`${table}.${column}`]
       ),
       endsPeriod: this.#endsPeriod(statement.sql, accesses),
+      readsSequences: accesses.reads.some(({ table, inner }) =>
+        table === "sqlite_sequence" &&
+        ((inner !== "" && inner !== TRANSLATED_ROWS) || namesSequences(statement.sql))
+      ),
     };
+  }
+
+  /** An insert that skips reserved rowids must not store a total that omits the rows with those rowids. */
+  #storesTotal(sql: string, { reads }: Accesses, table: string): boolean {
+    const insert = insertOf(sql);
+    if (insert?.table !== foldCase(table) || insert.plain !== undefined) return false;
+    const inner = new Set(reads.flatMap((read) => read.table === table ? [read.inner] : []));
+    const names = new Set(
+      [table, ...inner].filter((name) => name !== "" && !name.startsWith("walraft_")).map(foldCase),
+    );
+    const views = [...inner].flatMap((name) => this.#programs.get(name) ?? []).filter((each) =>
+      !each.isTrigger
+    );
+    return [{ sql }, ...views].some((each) => summarizes(each.sql, names));
   }
 
   #belowRowid(sql: string, scanned: ReadonlySet<string>): readonly string[] {

@@ -164,6 +164,7 @@ export class StatementRunner {
     if (this.changedSchema) statement = { ...statement, rowids: undefined };
     return this.#session.meter.measure(statement.sql, () => {
       this.order.beforeStatement(statement);
+      if (this.order.predictsRowids) statement = { ...statement, rowids: undefined };
       return (this.dryRun ?? this.#session).use(this.rowids.apply(statement), work);
     });
   }

@@ -411,3 +411,30 @@ Deno.test("concurrent transactions: changing the setting needs schema permission
   await cluster.finish(session.run(read!, []));
   await cluster.close();
 });
+
+test("a write that reads sqlite_sequence gets its own transaction's ID, or conflicts", async ([a, b]) => {
+  const latest = "(SELECT seq FROM sqlite_sequence WHERE name = 'parent')";
+  await a.run(
+    `CREATE TABLE parent (id INTEGER PRIMARY KEY AUTOINCREMENT, name); CREATE TABLE child (id, name);
+    CREATE VIEW latest AS SELECT ${latest}; INSERT INTO parent VALUES (1, '')`,
+  );
+  const parent = (name: string) => `INSERT INTO parent (name) VALUES ('${name}')`;
+  for (const id of [latest, "(SELECT * FROM latest)"]) {
+    const child = (name: string) => `INSERT INTO child VALUES (${id}, '${name}')`;
+    for (
+      const other of [`${parent("b")}; ${child("b")}`, `${parent("x")}; DELETE FROM parent WHERE name = 'x'`]
+    ) {
+      await a.run(`BEGIN; ${parent("a")}`);
+      await b.run(`BEGIN; ${other}; COMMIT`);
+      await rejects(a.run(`${child("a")}; COMMIT`), CONFLICT);
+      await a.run(`ROLLBACK; BEGIN; ${parent("a")}`);
+      await b.run(`BEGIN; ${parent("b")}`);
+      await a.run(`${child("a")}; COMMIT`);
+      await b.run(`${child("b")}; COMMIT`);
+    }
+  }
+  await a.run(`BEGIN; ${parent("a")}`);
+  await b.run(`BEGIN; INSERT INTO child VALUES (${latest} + 1, 'b'); ${parent("b")}; COMMIT`);
+  await rejects(a.run("COMMIT"), CONFLICT);
+  deepStrictEqual(await b.run("SELECT * FROM child EXCEPT SELECT * FROM parent"), []);
+});

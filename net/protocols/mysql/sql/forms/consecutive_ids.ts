@@ -2,6 +2,7 @@
  * Assigns the ids of an INSERT IGNORE or upsert. SQLite uses up an id for each duplicate, whereas MySQL numbers the
  * inserted rows consecutively.
  */
+import { GIVEN_ROWS as GIVEN, NEW_ROWS as NEW } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { noteOf } from "../definition/notes.ts";
 import { isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { quoted, toBinary } from "../literals.ts";
@@ -10,10 +11,6 @@ import { type Column, schemaOf, type TableFacts } from "../table_facts.ts";
 import { hasTrigger } from "./assignments.ts";
 import type { Insertion, Rows } from "./inserted_rows.ts";
 import { omittedValue, repeatsKey, type RowValues, rowWithKey, sqlName } from "./key_lookups.ts";
-
-const NEW = "walraft_new";
-/** The name separates the client's reads of the table from those that number the rows. See `write_order.ts`. */
-const GIVEN = "walraft_given";
 
 /**
  * Gives the last ids to the rows that are expected to be duplicates, so the ids are unique even if that expectation

@@ -1,6 +1,6 @@
 /** Writes the SQLite INSERT for a list of rows or a query. */
 import type { SqlValue } from "../../../../../core/sql/values.ts";
-import { TRANSLATED_ROWS as ROWS } from "../../../../../core/sql_text/mysql_triggers.ts";
+import { NEW_ROWS as NEW, TRANSLATED_ROWS as ROWS } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { warn } from "../../values/assignment.ts";
 import { type MysqlType, UNKNOWN } from "../../values/types.ts";
@@ -74,7 +74,6 @@ export interface Rows {
 }
 
 export const DO_NOTHING = " ON CONFLICT DO NOTHING";
-const NEW = "walraft_new";
 /**
  * A REPLACE with more rows than this does not count the rows that it deletes, so loading a dump needs no
  * extra lookups.

@@ -96,6 +96,9 @@ export interface Spooling {
   readonly totalMs: Milliseconds;
 }
 
+/** Reading this part returns no bytes, and only keeps a result from expiring. Release 0.8 rejects it harmlessly. */
+export const KEEPALIVE_PART = -1;
+
 /** Identifies rows on a node's disk. Read them with `Sql.readSpooled`, and release them with `Sql.closeSpooled`. */
 export interface SpooledResult {
   readonly holder: NodeId;

@@ -6,7 +6,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Clock, Disk } from "../../base/ports.ts";
 import { isWithinFairShare } from "../../base/resources/fair_share.ts";
 import type { Database, View } from "../../pages/database.ts";
-import type { EncodedFields, Spooling } from "../../sql/values.ts";
+import { type EncodedFields, KEEPALIVE_PART, type Spooling } from "../../sql/values.ts";
 import type { PartReceiver, PoolQuery } from "../pool/job.ts";
 import type { PoolOptions } from "../pool/pool_options.ts";
 import { spillQuotaError } from "../scheduling/spilled_bytes.ts";
@@ -146,6 +146,11 @@ export class SpooledResults {
   /** See `Sql.readSpooled`. */
   async read(id: number, part: number): Promise<Uint8Array> {
     const spool = this.#spools.get(id);
+    if (spool !== undefined && part === KEEPALIVE_PART) {
+      spool.usedMs = Math.max(spool.usedMs, this.#deps.clock.nowMs());
+      spool.onProgress();
+      return new Uint8Array();
+    }
     if (spool?.file === undefined || spool.nextPart !== part || spool.usedMs === Infinity) throw this.#gone();
     spool.usedMs = Infinity;
     try {

@@ -75,6 +75,8 @@ export interface SessionOptions {
   readonly isConnection?: boolean;
   /** False for a dialect whose ALTER TABLE makes any change, so that a table with the same rows is no sign of a rebuild. */
   readonly rebuildsTables?: boolean;
+  /** Whether a transaction's snapshot starts only when a statement reads rows. See `RunOptions.readsRows`. */
+  readonly defersSnapshot?: boolean;
 }
 
 /** The options of one statement. */
@@ -88,6 +90,8 @@ export interface RunOptions {
    * read the rows with `spooledParts`.
    */
   readonly isSpooled?: boolean | undefined;
+  /** False for a query that reads no table's rows. With `defersSnapshot`, it does not start the snapshot. */
+  readonly readsRows?: boolean | undefined;
   /** For BEGIN, the isolation of this transaction and of later ones that specify none. */
   readonly isolation?: Isolation | undefined;
   /**
@@ -170,6 +174,10 @@ export class Session {
       ...(total !== undefined && { totalChanges: total }),
     };
     return mode === "guarded" ? { ...client, guardsForeignKeys: true } : client;
+  }
+
+  get #isBeforeSnapshot(): boolean {
+    return this.#options.defersSnapshot === true && this.transaction.isUnused;
   }
 
   get #format(): ResultFormat {
@@ -338,6 +346,9 @@ export class Session {
       case "savepoint":
         return this.#savepoint(statement, parameters, signal);
       case "read":
+        if (this.#running.readsRows === false && this.#isBeforeSnapshot && !this.#asksForState(text)) {
+          return andThen(this.#ask(this.#queryOf(bound, signal)), this.#withSpace);
+        }
         if (isBegun) return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
         if (this.#asksForState(text)) return this.#write(bound);
         if (keyword === "PRAGMA" && concurrentSwitch(text) !== undefined) {
@@ -380,7 +391,7 @@ export class Session {
     const bound = bind(verdict.kind === "drop" ? { text: verdict.sql } : statement, []);
     // Never compile a PRAGMA inside the transaction. Some PRAGMAs take effect during compilation and could
     // affect other clients.
-    const isInside = this.transaction.isOpen && keyword !== "PRAGMA";
+    const isInside = this.transaction.isOpen && keyword !== "PRAGMA" && !this.#isBeforeSnapshot;
     const options = { ...RESPONSE, format: "json", isDescribed: true, signal };
     return toDescription(
       isInside

@@ -22,6 +22,7 @@ interface OpenState {
   readonly hasKey: boolean;
   /** Whether the transaction is known to hold the write lock, unless it is concurrent. */
   hasWriter: boolean;
+  hasRun: boolean;
 }
 
 /** A phase, and the data that exists only in that phase. */
@@ -77,6 +78,11 @@ export class SessionTransaction {
   /** True from BEGIN until the client ends the transaction, even if the server has already rolled it back. */
   get isBegun(): boolean {
     return this.isOpen || this.phase === "aborted" || this.phase === "lost";
+  }
+
+  /** Whether a transaction is open, but has neither run a statement nor taken the write lock. */
+  get isUnused(): boolean {
+    return this.#state.phase === "open" && !this.#state.hasRun && !this.#state.hasWriter;
   }
 
   get isReadOnly(): boolean {
@@ -156,7 +162,8 @@ export class SessionTransaction {
         await transaction.rollback();
         throw sessionClosed();
       }
-      this.#enter({ phase: "open", transaction, hasKey: key !== undefined, hasWriter: access === "write" });
+      const hasWriter = access === "write";
+      this.#enter({ phase: "open", transaction, hasKey: key !== undefined, hasWriter, hasRun: false });
     } finally {
       if (this.phase === "beginning") this.#enter(IDLE);
     }
@@ -173,6 +180,7 @@ export class SessionTransaction {
     assert(state.phase !== "beginning", "A statement overlaps BEGIN");
     if (state.phase !== "open") return Promise.reject(transactionLost());
     const { transaction } = state;
+    state.hasRun = true;
     const reserveMs = this.#reserveMsFor(statement);
     const own = reserveMs === undefined ? options : { ...options, reserveMs };
     const response = catching(() => transaction.run(statement, own), (error) => {

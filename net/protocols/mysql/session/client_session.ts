@@ -88,6 +88,7 @@ export class ClientSession {
     translate: () => ClientStatement,
     call: Invocation,
   ): MaybePromise<Result> {
+    this.facts.locks.beginStatement();
     return withCurrentTables(
       this.facts.knownTables,
       statement,
@@ -114,15 +115,16 @@ export class ClientSession {
   }
 
   #withLocks(statement: ClientStatement, call: Invocation): MaybePromise<Result> {
-    const { action, locking, sources } = statement;
+    const { action, locking, more } = statement;
     const { values, signal } = call;
     return andThen(locking && this.transactions.lock(statement, locking, signal), () => {
       if (action.kind === "set") return this.#setAll(statement, call);
-      const evaluated = this.facts.locks.evaluate(sources, values, this.facts.database, signal);
-      const dispatch = (): MaybePromise<Result> => this.#dispatch(statement, call);
-      if (locking?.waitSeconds !== 0) return andThen(evaluated, dispatch);
+      const context = { values, signal, database: this.facts.database };
+      const dispatch = (): MaybePromise<Result> =>
+        this.facts.locks.withCalls([statement, ...more], context, () => this.#dispatch(statement, call));
+      if (locking?.waitSeconds !== 0) return dispatch();
       // A concurrent transaction finds out only now whether another one has the rows.
-      return catching(() => andThen(evaluated, dispatch), (error) => Promise.reject(asNoWaitFailure(error)));
+      return catching(dispatch, (error) => Promise.reject(asNoWaitFailure(error)));
     });
   }
 
@@ -200,13 +202,15 @@ export class ClientSession {
   /** Applies the assignments in order, because each may use the values set before it. */
   async #setAll(statement: ClientStatement, { values, signal }: Invocation): Promise<Done> {
     const warnings = [...statement.warnings];
+    const context = { values, signal, database: this.facts.database };
     for (const each of [statement, ...statement.more]) {
-      await this.facts.locks.evaluate(each.sources, values, this.facts.database, signal);
-      const parameters = valuesOf(each.sources, values, this.facts);
-      if (each.into !== undefined) await this.runner.selectInto(statement, each, parameters, signal);
-      else {
+      const parameters = (): readonly SqlParameter[] => valuesOf(each.sources, values, this.facts);
+      if (each.into !== undefined) {
+        const assign = (): Promise<Done> => this.runner.selectInto(statement, each, parameters(), signal);
+        await this.facts.locks.withCalls([each], context, assign);
+      } else {
         const isComputed = each.sources.some((source) => !Object.hasOwn(Object(source), "value"));
-        for (const setting of settingsOf(withValues(each.text, parameters))) {
+        for (const setting of settingsOf(withValues(each.text, parameters()))) {
           const warning = await this.transactions.set({ ...setting, isComputed });
           if (warning) warn(warnings, warning.code, warning.message);
         }

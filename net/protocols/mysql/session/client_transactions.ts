@@ -494,6 +494,7 @@ export class ClientTransactions {
       timeout: this.#timeout,
       temporary: this.temporaryNames.get(database),
       rebuildsTables: false,
+      defersSnapshot: !(node instanceof DatabaseLock),
     };
     return this.#withSettings(new Session(node, database, options));
   }

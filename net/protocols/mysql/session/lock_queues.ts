@@ -23,6 +23,11 @@ const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (position INTEGER PRIMARY KE
 const NOW = "CAST(unixepoch('subsec') * 1000 AS INTEGER)";
 const FIRST_TICKETS =
   `SELECT ticket FROM (SELECT min(position), process, ticket FROM ${TABLE} GROUP BY name) WHERE process = ?`;
+/** Lists each waiting entry, oldest first, with its connection and the connection that holds the lock. */
+const WAITS = `WITH holder AS MATERIALIZED
+    (SELECT min(position) AS position, name, process, connection FROM ${TABLE} GROUP BY name)
+  SELECT w.process || w.connection, holder.process || holder.connection, iif(w.process = ?, w.ticket, NULL)
+  FROM ${TABLE} w JOIN holder USING (name) WHERE w.position > holder.position ORDER BY w.position`;
 const REQUEST = { database: SETTINGS_DATABASE, timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS } as const;
 
 /** How long an entry lasts after it was last stored, on the leader's clock. */
@@ -72,20 +77,38 @@ export class LockQueues {
 
   /** Returns this process's tickets that are first in their queues. */
   async firstTickets(): Promise<ReadonlySet<number>> {
-    return new Set(await this.#read(FIRST_TICKETS, [this.#process]));
+    return new Set((await this.#read<[number]>(FIRST_TICKETS, [this.#process])).flat());
+  }
+
+  /** Returns this process's tickets that close a cycle of waits. All nodes choose a cycle's newest entry. */
+  async deadlockedTickets(): Promise<ReadonlySet<number>> {
+    const tickets = new Set<number>();
+    /** Maps a connection to one that it waits for, directly or not. It never has a cycle. */
+    const waitsFor = new Map<string, string>();
+    const waits = await this.#read<[string, string, number | null]>(WAITS, [this.#process]);
+    for (const [waiter, holder, ticket] of waits) {
+      let last = holder;
+      while (waitsFor.has(last)) last = waitsFor.get(last)!;
+      if (last !== waiter) waitsFor.set(waiter, last);
+      else if (ticket !== null) tickets.add(ticket);
+    }
+    return tickets;
   }
 
   /** Returns the ID of the connection that holds the lock. */
   async ownerOf(name: string): Promise<number | null> {
     const sql = `SELECT connection FROM ${TABLE} WHERE name = ? AND expires_ms >= ${NOW}
       AND (node <> ? OR process = ?) ORDER BY position LIMIT 1`;
-    return (await this.#read(sql, [name, this.#node.nodeId, this.#process]))[0] ?? null;
+    return (await this.#read<[number]>(sql, [name, this.#node.nodeId, this.#process]))[0]?.[0] ?? null;
   }
 
-  async #read(sql: string, parameters: readonly SqlParameter[]): Promise<readonly number[]> {
+  async #read<Row extends unknown[]>(
+    sql: string,
+    parameters: readonly SqlParameter[],
+  ): Promise<readonly Row[]> {
     try {
       const { fields } = await this.#node.query({ ...REQUEST, sql, parameters, level: "linearizable" });
-      return toRows<[number]>(fields.bytes).map(([value]) => value);
+      return toRows<Row>(fields.bytes);
     } catch (error) {
       if (isNothingSet(error)) return [];
       throw error;

@@ -31,6 +31,7 @@ const [POLL_MS_MIN, POLL_MS_MAX] = [5, 200];
 const WATCH_MS = 500;
 const FOREVER_MS = 2 ** 31 - 1;
 const PROCESS_ID_BYTES = 8;
+const DEADLOCK = "Deadlock found when trying to get user-level lock; release the other locks and try again";
 
 /**
  * Implements GET_LOCK and related functions for one node. A single loop stores the claims of all its connections in the
@@ -210,6 +211,9 @@ export class NamedLocks {
     try {
       if (writes) await this.#queues.store(claims, this.#lastTicket);
       const first = claims.length === 0 ? undefined : await this.#queues.firstTickets();
+      await this.#breakDeadlocks(
+        claims.filter(({ ticket, storedMs }) => storedMs === undefined && !first!.has(ticket)),
+      );
       for (const claim of claims.filter((claim) => this.#has(claim))) {
         const isFirst = first!.has(claim.ticket);
         // If an overdue entry expired, another connection may have held the lock in between.
@@ -229,6 +233,16 @@ export class NamedLocks {
       return false;
     } finally {
       stopWatching();
+    }
+  }
+
+  /** Only a new request can close a cycle, and only if its connection holds another lock. */
+  async #breakDeadlocks(newWaiters: readonly Claim[]): Promise<void> {
+    const suspects = newWaiters.filter(({ connectionId }) => (this.#claims.get(connectionId)?.size ?? 0) > 1);
+    if (suspects.length === 0) return;
+    const tickets = await this.#queues.deadlockedTickets();
+    for (const { ticket, wake } of suspects) {
+      if (tickets.has(ticket)) wake(new MysqlFailure(3058, "HY000", DEADLOCK));
     }
   }
 

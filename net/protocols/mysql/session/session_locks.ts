@@ -1,21 +1,26 @@
+import { isUtf8 } from "node:buffer";
 import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { NamedLocks } from "./named_locks.ts";
-import { isLockCall, type LockCall, type ParameterSource } from "../sql/parameter_sources.ts";
+import { NAME_LENGTH_MAX, NOT_CALLED, reachedCall } from "../sql/lock_calls.ts";
+import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
+import type { SqliteStatement } from "../sql/sql_writer.ts";
 
-/** MySQL's limit on the length of a lock name. */
-const NAME_LENGTH_MAX = 64;
+interface LockContext {
+  /** The parameter values that the client sent. */
+  readonly values: readonly SqlParameter[];
+  readonly database: string;
+  readonly signal: CancelSignal;
+}
 
-/**
- * Handles the named locks of one connection. A statement's lock functions are evaluated before the statement
- * runs.
- */
+/** Calls the lock functions in one connection's statements. See `lock_calls.ts`. */
 export class SessionLocks {
   readonly #locks: NamedLocks;
   readonly #owner: number;
-  #responses = new Map<LockCall, number | null>();
+  /** The results in the current statement, by `LockCall.start`. */
+  readonly #results = new Map<number, number | null>();
 
   /** @param owner the connection's id */
   constructor(locks: NamedLocks, owner: number) {
@@ -23,50 +28,58 @@ export class SessionLocks {
     this.#owner = owner;
   }
 
-  /**
-   * Evaluates a statement's lock functions in order.
-   * @param values the parameter values that the client sent
-   */
-  evaluate(
-    sources: readonly ParameterSource[],
-    values: readonly SqlParameter[],
-    database: string,
-    signal: CancelSignal,
-  ): MaybePromise<void> {
-    if (sources.some(isLockCall)) return this.#callAll(sources.filter(isLockCall), values, database, signal);
+  /** Results last until the next statement, so that a second translation does not repeat a call. */
+  beginStatement(): void {
+    if (this.#results.size > 0) this.#results.clear();
   }
 
-  async #callAll(
+  /** Runs `work`, which runs `parts` atomically, and makes the calls that it needs. */
+  withCalls<T>(
+    parts: readonly SqliteStatement[],
+    context: LockContext,
+    work: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const calls = parts.flatMap(({ sources }) => sources.filter(isLockCall));
+    return calls.length === 0 ? work() : this.#withCalls(calls, context, work);
+  }
+
+  async #withCalls<T>(
     calls: readonly LockCall[],
-    values: readonly SqlParameter[],
-    database: string,
-    signal: CancelSignal,
-  ): Promise<void> {
-    this.#responses = new Map();
-    for (const source of calls) {
-      const [name, seconds] = source.values.map((value) =>
-        typeof value === "object" ? values[value.value] ?? null : value
+    context: LockContext,
+    work: () => MaybePromise<T>,
+  ): Promise<T> {
+    for (const { lock, start, values } of calls) {
+      if (values === undefined || this.#results.has(start)) continue;
+      const given = values.map((each) =>
+        typeof each === "object" ? context.values[each.value] ?? null : each
       );
-      this.#responses.set(
-        source,
-        await this.#call(source.lock, name, Number(seconds ?? 0), database, signal),
-      );
+      this.#results.set(start, await this.#call(lock, given, context));
+    }
+    // Each failed run adds a result, so the number of calls bounds the loop.
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        const reached = reachedCall(error);
+        const call = calls.find(({ start }) => start === reached?.start);
+        if (call === undefined || this.#results.has(call.start)) throw error;
+        this.#results.set(call.start, await this.#call(call.lock, reached!.values, context));
+      }
     }
   }
 
-  resultOf(call: LockCall): number | null {
-    return this.#responses.get(call) ?? null;
+  resultOf({ start }: LockCall): number | null {
+    const result = this.#results.get(start);
+    return result === undefined ? NOT_CALLED : result;
   }
 
   async #call(
     word: string,
-    given: SqlParameter | undefined,
-    seconds: number,
-    database: string,
-    signal: CancelSignal,
+    given: readonly SqlParameter[],
+    { database, signal }: LockContext,
   ): Promise<number | null> {
     if (word === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll(this.#owner);
-    const name = String(given ?? "");
+    const [name = "", seconds] = given.map(argumentText);
     if (name === "" || name.length > NAME_LENGTH_MAX) {
       throw new MysqlFailure(
         3057,
@@ -78,7 +91,7 @@ export class SessionLocks {
     const own = `${database}/${name.toLowerCase()}`;
     switch (word) {
       case "GET_LOCK":
-        return await this.#locks.take(own, this.#owner, seconds, signal);
+        return await this.#locks.take(own, this.#owner, Number(seconds) || 0, signal);
       case "RELEASE_LOCK":
         return await this.#locks.release(own, this.#owner);
       case "IS_USED_LOCK":
@@ -90,4 +103,10 @@ export class SessionLocks {
   close(): void {
     void this.#locks.releaseAll(this.#owner);
   }
+}
+
+function argumentText(value: SqlParameter): string {
+  if (!(value instanceof Uint8Array)) return String(plainValue(value) ?? "");
+  // Decoding a binary name, such as a hash, would make different names equal.
+  return isUtf8(value) ? new TextDecoder().decode(value) : value.toHex();
 }

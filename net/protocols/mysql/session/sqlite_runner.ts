@@ -161,7 +161,8 @@ export class SqliteRunner {
     const options = checksTables ? withTableCheck(query, query.options) : query.options;
     const sent = query.isSqliteDialect ? toSqlite(query, query.text) : { ...query, options };
     const queryTimeoutMs = query.fillsTable ? undefined : queryTimeoutOf(this.facts);
-    const fields = await session.run(sent, parameters, signal, { format: AS_ROWS.format, queryTimeoutMs });
+    const how = { format: AS_ROWS.format, queryTimeoutMs, readsRows: query.readsRows };
+    const fields = await session.run(sent, parameters, signal, how);
     return toRows(fields!.bytes);
   }
 
@@ -226,7 +227,7 @@ export class SqliteRunner {
       return this.#write(plan, bind, warnings, call, session);
     }
     const { format, signal } = call;
-    const options = { format, queryTimeoutMs };
+    const options = { format, queryTimeoutMs, readsRows: statement.readsRows };
     statement.ownText?.report(this.node, database, statement.text);
     const values = bind(statement.sources);
     const run = (session: Session, own: RunOptions = options): MaybePromise<EncodedFields | undefined> =>

@@ -24,11 +24,14 @@ export interface ClientValue {
   readonly convert?: (value: SqlValue, warnings?: Warning[]) => SqlValue;
 }
 
-/** A call such as `GET_LOCK('name', 10)`, whose arguments are literals or client parameters. */
+/** A call such as `GET_LOCK('name', 10)`. See `lock_calls.ts`. */
 export interface LockCall {
   /** The uppercase function name. */
   readonly lock: string;
-  readonly values: readonly (string | number | { readonly value: number })[];
+  /** Identifies the call in its statement, because the translation may repeat it. */
+  readonly start: number;
+  /** The literals or client parameters. Undefined for a deferred call, whose arguments SQLite reports. */
+  readonly values: readonly (string | { readonly value: number })[] | undefined;
 }
 
 export function isLockCall(source: ParameterSource): source is LockCall {

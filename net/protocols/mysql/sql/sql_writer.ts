@@ -150,6 +150,12 @@ export class SqlWriter implements Context {
   storedTimes: "forbidden" | "allowed" | "used" = "allowed";
   /** Whether the statement reads a source whose columns are unknown, such as a table-valued function. */
   hasUnknownColumns = false;
+  /** Whether the statement has a table-valued function or `IN table`, which `namesTables` does not cover. */
+  hasSqliteSources = false;
+  /** The number of column references that have been translated. */
+  columnCount = 0;
+  /** Whether the statement may skip its lock functions. Undefined if it has none. See `lock_calls.ts`. */
+  defersLocks: boolean | undefined;
   /** The number of references to tables, views and WITH queries that have been translated. */
   tableCount = 0;
   zoneTrial: Set<string> | undefined;

@@ -35,7 +35,7 @@ import { OwnText } from "./own_text.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import { decidePipes, hasUndecidedPipes } from "./pipes.ts";
 import type { QueryTables } from "./query_tables.ts";
-import { requireSupportedSettings } from "./setting_effects.ts";
+import { hasWord, requireSupportedSettings } from "./setting_effects.ts";
 import type { Overrides } from "./settings.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
 import { digestOf } from "./table_facts.ts";
@@ -71,6 +71,8 @@ export interface Translated extends SqliteStatement {
   readonly database: string | undefined;
   /** Whether the statement references tables outside `information_schema`. */
   readonly namesTables: boolean;
+  /** False if the statement reads only values or metadata, and so starts no snapshot. */
+  readonly readsRows: boolean;
   readonly tables: QueryTables;
   /** The digests of the tables that a query or a write of rows was translated for. */
   readonly definitions: NonNullable<StatementOptions["definitions"]>;
@@ -140,6 +142,8 @@ const ACTIONS: ReadonlyMap<string, Action> = new Map<string, Action>([
   ),
 ]);
 const USES_ROWS = /^(?:|SELECT|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
+const EVALUATES = /^(?:|SELECT|WITH|VALUES|SET|DO|PREPARE|DEALLOCATE)$/;
+const DESCRIBES = /^(?:SHOW|DESCRIBE|DESC|EXPLAIN)$/;
 const EXPLAINED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 
 /**
@@ -182,6 +186,7 @@ export function translate(
     emptied: writer.isSqliteDialect ? [] : writer.emptied,
     database: writer.database,
     namesTables: writer.namesTables,
+    readsRows: readsRows(writer, command),
     tables: writer.tables,
     definitions: (USES_ROWS.test(command) || command === "SET") && !writer.isSqliteDialect
       ? definitionsOf(writer)
@@ -213,6 +218,12 @@ function written(
     if (!needsLocalTimes()) throw error;
   }
   return needsLocalTimes() ? written(create, create("forbidden")) : writer;
+}
+
+function readsRows(writer: SqlWriter, command: string): boolean {
+  if (!EVALUATES.test(command)) return !DESCRIBES.test(command);
+  return writer.namesTables || writer.hasSqliteSources ||
+    (writer.isSqliteDialect && hasWord(writer.statement.tokens, /^(?:FROM|IN)$/));
 }
 
 /** Only its own client can change a temporary table. */

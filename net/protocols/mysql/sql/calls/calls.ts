@@ -3,12 +3,13 @@ import { syntaxFailure, unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
 import { BIGINT, UNKNOWN } from "../../values/types.ts";
 import { compile } from "../expressions/compiler.ts";
-import { forSqlite } from "../expressions/conversions.ts";
+import { asString, forSqlite } from "../expressions/conversions.ts";
 import { stringLiteral } from "../expressions/literal_values.ts";
 import { asRead, onInstants } from "../expressions/session_zone.ts";
 import { builtIn, notInSchema, type Value } from "../expressions/value.ts";
 import type { Call, Expression } from "../grammar/expression_tree.ts";
 import { keyOf, toBinary, toText } from "../literals.ts";
+import { deferredCall, LOCK_FUNCTION, needsDeferredLocks } from "../lock_calls.ts";
 import type { LockCall } from "../parameter_sources.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { isAggregate, translateAggregate } from "./aggregates.ts";
@@ -30,7 +31,6 @@ const FORMS: ReadonlyMap<string, CallForm> = new Map(Object.entries({
   ...JSON_CALLS,
 }));
 
-const LOCK = /^(?:GET_LOCK|RELEASE_LOCK|IS_FREE_LOCK|IS_USED_LOCK|RELEASE_ALL_LOCKS)$/;
 /** No SQLite build accepts more arguments than this. Several times as many would overflow the stack. */
 const ARGUMENTS_MAX = 32_767;
 
@@ -75,7 +75,8 @@ export function sqliteName(name: string): string {
 }
 
 /** Translates a function that depends on the connection or the statement. Returns undefined for other functions. */
-function connectionCall(writer: SqlWriter, { name, values }: Call): Value | undefined {
+function connectionCall(writer: SqlWriter, call: Call): Value | undefined {
+  const { name, values } = call;
   const [first] = values;
   if (name === "VALUES" && writer.isUpsert) {
     if (first?.kind !== "column" || values.length > 1) throw syntaxFailure("VALUES() takes a column name");
@@ -83,13 +84,7 @@ function connectionCall(writer: SqlWriter, { name, values }: Call): Value | unde
     const value = { sql: `excluded.${first.path.at(-1)!.text}`, type };
     return asRead(writer, value, writer.scope.column("excluded", keyOf(first.path.at(-1)!.text))?.column);
   }
-  if (LOCK.test(name)) {
-    if (writer.isDefinition) throw notInSchema(name);
-    return {
-      sql: writer.placeholder({ lock: name, values: values.map((value) => lockArgument(name, value)) }),
-      type: BIGINT,
-    };
-  }
+  if (LOCK_FUNCTION.test(name)) return { sql: lockCall(writer, call), type: BIGINT };
   if (name === "LAST_INSERT_ID" && first !== undefined) {
     throw unsupported("LAST_INSERT_ID with an argument, except in SET column = LAST_INSERT_ID(value),");
   }
@@ -99,11 +94,24 @@ function connectionCall(writer: SqlWriter, { name, values }: Call): Value | unde
   return writer.fact(name);
 }
 
-function lockArgument(name: string, node: Expression): LockCall["values"][number] {
+function lockCall(writer: SqlWriter, { name, values, start = 0 }: Call): string {
+  if (writer.isDefinition) throw notInSchema(name);
+  writer.defersLocks ??= needsDeferredLocks(writer.statement.tokens);
+  if (!writer.defersLocks) {
+    return writer.placeholder({ lock: name, start, values: values.map((node) => lockArgument(name, node)) });
+  }
+  const { columnCount } = writer;
+  const texts = values.map((node) => asString(writer, compile(writer, node)).sql);
+  // A call has one result for the whole statement.
+  if (writer.columnCount > columnCount) throw unsupported(`${name} with a column in its arguments`);
+  return deferredCall(writer.placeholder({ lock: name, start, values: undefined }), start, texts);
+}
+
+function lockArgument(name: string, node: Expression): NonNullable<LockCall["values"]>[number] {
   if (node.kind === "string") return toText(node.text) ?? node.text;
-  if (node.kind === "number") return Number(node.text);
+  if (node.kind === "number") return node.text;
   if (node.kind === "parameter") return { value: Number(node.text) };
   const negated = node.kind === "operator" && node.name === "NEGATE" ? node.operands[0] : undefined;
-  if (negated?.kind === "number") return -Number(negated.text);
+  if (negated?.kind === "number") return `-${negated.text}`;
   throw unsupported(`${name} with an argument other than a string, a number or a parameter`);
 }

@@ -16,6 +16,7 @@ import { columnNearLateral } from "../forms/lateral.ts";
 import type { Case, Expression } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
+import { shortCircuited } from "../lock_calls.ts";
 import { eitherPipes } from "../pipes.ts";
 import { hasWord } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
@@ -74,11 +75,13 @@ function compileNode(writer: SqlWriter, node: Expression): Value {
     case "sqlite":
       return { sql: node.text, type: UNKNOWN };
     case "column":
+      writer.columnCount++;
       return column(writer, node.path);
     case "operator": {
       const values = node.operands.map((each) => compile(writer, each));
       writer.scope.hasIndexedFilter ||= writer.isFilter &&
         values.some((each) => (each.utc ?? each).column?.isIndexed === true);
+      writer.hasSqliteSources ||= node.name === "IN TABLE";
       return node.name === "EITHER" ? eitherPipes(writer, values) : operation(writer, node.name, values);
     }
     case "call":
@@ -147,11 +150,9 @@ export function operation(context: Context, name: string, given: readonly Value[
     case "AND":
     case "OR": {
       const level = name === "AND" ? Level.and : Level.or;
-      return {
-        sql: values.map((each) => operand(asCondition(context, each), level)).join(` ${name} `),
-        type: BOOLEAN,
-        level,
-      };
+      const terms = values.map((each) => operand(asCondition(context, each), level));
+      const sql = (context.defersLocks ? shortCircuited(name, terms) : terms).join(` ${name} `);
+      return { sql, type: BOOLEAN, level };
     }
     case "XOR":
       return infix(

@@ -98,6 +98,8 @@ export interface Context {
   readonly mode: string;
   /** Set if the SQL only tests whether a trigger depends on the time zone. It holds the triggers tested so far. */
   readonly zoneTrial: ReadonlySet<string> | undefined;
+  /** See `SqlWriter.defersLocks`. */
+  readonly defersLocks?: boolean | undefined;
   readonly parameterTyping: ParameterTyping;
   isAtLeast(release: Release): boolean;
   /** See `spellingsIn`. Returns undefined if SQLite could not use an index to find them. */

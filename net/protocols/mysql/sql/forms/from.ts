@@ -156,6 +156,7 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean, firs
     if (table.word === "JSON_TABLE") {
       throw unsupported("JSON_TABLE (use json_each, or MEMBER OF in a condition)");
     }
+    writer.hasSqliteSources = true;
     text = `${table.text}(${
       writer.parser.list(values.inner).map((each) => forSqlite(writer, compile(writer, each)).sql).join(", ")
     })`;

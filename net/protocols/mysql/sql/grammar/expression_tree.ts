@@ -27,6 +27,8 @@ export interface Call {
   /** The uppercase function name. */
   readonly name: string;
   readonly values: readonly Expression[];
+  /** The call's offset in the client's text, if the client wrote it. */
+  readonly start?: number;
   readonly isDistinct?: boolean;
   /** The ORDER BY inside an aggregate call. */
   readonly order?: readonly Ordering[];

@@ -344,7 +344,7 @@ export class ExpressionParser implements Parser {
     const isFiltered = this.#tokens[this.#at + 1]?.inner[0]?.word === "WHERE" && this.#accept("FILTER");
     const filter = isFiltered ? this.whole(this.#next().inner.slice(1)) : undefined;
     const window = this.#at + 1 < this.#tokens.length && this.#accept("OVER") ? this.#next() : undefined;
-    return { ...parsed, filter, window };
+    return { ...parsed, filter, window, start: token.start };
   }
 
   /** Parses `MATCH (a, b) AGAINST ('words' IN BOOLEAN MODE)`. */

@@ -1,0 +1,76 @@
+/**
+ * SQLite cannot wait for a named lock, so the session makes each call and binds its result as a parameter.
+ *
+ * If a statement always evaluates its calls, the session makes them first. Otherwise, the calls are deferred: when
+ * SQLite reaches one that has no result yet, it fails with an error that identifies the call and its arguments. The
+ * session then makes that call, and runs the statement again.
+ */
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { tooLong } from "../failure.ts";
+import type { Token } from "./grammar/statement.ts";
+
+export const LOCK_FUNCTION = /^(?:GET_LOCK|RELEASE_LOCK|IS_FREE_LOCK|IS_USED_LOCK|RELEASE_ALL_LOCKS)$/;
+/** MySQL's limit on the length of a lock name. */
+export const NAME_LENGTH_MAX = 64;
+/** The parameter value of a call that the session has not made. No lock function returns it. */
+export const NOT_CALLED = -1;
+
+/** The words that can skip or delay an expression. */
+const CONDITIONAL: ReadonlySet<string> = new Set(
+  "IF IIF CASE IFNULL COALESCE FIELD AND && OR || IN EXISTS FROM WHERE HAVING LIMIT UPDATE EXPLAIN DESCRIBE DESC SLEEP"
+    .split(" "),
+);
+const MARK = "deferred lock call";
+const REACHED = new RegExp(`'${MARK} (\\d+)((?: (?:[0-9A-F]{2})*)*)'`);
+
+/** Whether a statement may skip a lock function, or computes the arguments of one. */
+export function needsDeferredLocks(tokens: readonly Token[]): boolean {
+  return tokens.some(({ word, inner }, at) =>
+    CONDITIONAL.has(word) || needsDeferredLocks(inner) ||
+    (LOCK_FUNCTION.test(word) && tokens[at + 1]?.inner.every(isPlainArgument) === false)
+  );
+}
+
+function isPlainArgument({ kind, word }: Token, at: number, all: readonly Token[]): boolean {
+  if (word === "-") return all[at - 1]?.word === "," && all[at + 1]?.kind === "number";
+  return word === "," || kind === "string" || kind === "number" || kind === "parameter";
+}
+
+/**
+ * An invalid JSON path raises the error, so every release can run this SQL. The subquery keeps SQLite from evaluating
+ * a constant condition before it has found a row.
+ */
+export function deferredCall(placeholder: string, start: number, values: readonly string[]): string {
+  // A character has up to four bytes, so a name that is too long remains too long.
+  const encoded = values.map((sql) =>
+    ` || ' ' || hex(substr(CAST(${sql} AS BLOB), 1, ${4 * NAME_LENGTH_MAX + 1}))`
+  );
+  const raise = `json_extract('0', '${MARK} ${start}'${encoded.join("")})`;
+  return `(SELECT CASE ${placeholder} WHEN ${NOT_CALLED} THEN ${raise} ELSE ${placeholder} END)`;
+}
+
+/** Returns the deferred call that caused an error, if any. */
+export function reachedCall(
+  error: unknown,
+): { readonly start: number; readonly values: readonly Uint8Array[] } | undefined {
+  const match = error instanceof NodeError && error.code === "sql_error" ? REACHED.exec(error.message) : null;
+  if (match === null) return undefined;
+  return {
+    start: Number(match[1]),
+    values: match[2]!.split(" ").slice(1).map((hex) => Uint8Array.fromHex(hex)),
+  };
+}
+
+/** Makes each term with a deferred call depend on the terms before it. SQLite may evaluate all terms, in any order. */
+export function shortCircuited(operator: "AND" | "OR", terms: readonly string[]): readonly string[] {
+  let skips = "";
+  let length = 0;
+  return terms.map((term) => {
+    const sql = skips !== "" && term.includes(MARK) ? `CASE${skips} ELSE ${term} END` : term;
+    skips += operator === "AND" ? ` WHEN NOT (${term}) THEN 0` : ` WHEN ${term} THEN 1`;
+    length += sql.length;
+    if (length > LIMITS.statementBytesMax) throw tooLong();
+    return sql;
+  });
+}

@@ -278,6 +278,16 @@ export interface TransactionRunOptions {
    * transaction continues without it. An older leader ignores this option.
    */
   readonly reserveMs?: Milliseconds | undefined;
+  /**
+   * For the query that starts a snapshot, reads the database as of this committed index. If that state is gone, or
+   * the leader is too old for this option, the query reads the latest state, so check `Transaction.shownIndex`.
+   */
+  readonly preferredIndex?: LogIndex | undefined;
+  /**
+   * For the query that starts a snapshot, also keeps the present state of all other databases for as long, on the node
+   * that runs the transaction. The log's size limit takes precedence. An older leader ignores this option.
+   */
+  readonly holdsPresent?: boolean | undefined;
   /** With `keepsLock`, the first statement after a commit sets the client state for the next transaction. */
   readonly client?: ClientState | undefined;
   /** See `QueryRequest.isDescribed`. */
@@ -310,7 +320,7 @@ export interface Transaction {
   readonly isOpen: boolean;
   /**
    * The log index at which the transaction's queries read. Undefined before the first query and after the
-   * first write.
+   * first write. With `preferredIndex`, it is the index of the last change that the queries see.
    */
   readonly shownIndex?: LogIndex | undefined;
   /** When a part of a spooled result of this transaction was last written or read, on the clock of the node that runs it. */

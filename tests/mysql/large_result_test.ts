@@ -108,6 +108,7 @@ Deno.test("large results", async (test) => {
         await admin.run("INSERT INTO t (id) VALUES (0)");
         deepStrictEqual(rowsOf(await client.query(ALL)), ROWS, beginning.join());
         await admin.run("DELETE FROM t WHERE id = 0");
+        await client.run("UNLOCK TABLES");
       }
     }
   });

@@ -8,6 +8,7 @@ import { HEAD_BYTES } from "../../net/protocols/mysql/packets/packet_writer.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { Reply } from "../../net/protocols/mysql/packets/reply.ts";
 import { NamedLocks } from "../../net/protocols/mysql/session/named_locks.ts";
+import { ReadLocks } from "../../net/protocols/mysql/session/read_locks.ts";
 import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
 import { NodeCluster } from "../support/node_cluster.ts";
 import { openAccess } from "../support/open_access.ts";
@@ -70,6 +71,7 @@ function connect(cluster: NodeCluster, id: number): Commands {
     kill: () => Promise.resolve(false),
     login: { capabilities: 0, user: "admin", token: new Uint8Array(), database: "", plugin: "" },
     locks: new NamedLocks({ node, clock, random: new SeededRandom(1), onLost: () => {} }),
+    readLocks: new ReadLocks({ node, clock, random: new SeededRandom(1) }),
     memory: new ClientMemory(),
   });
 }

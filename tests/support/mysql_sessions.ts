@@ -13,6 +13,7 @@ import { Reply } from "../../net/protocols/mysql/packets/reply.ts";
 import { NULL_VALUE } from "../../net/protocols/mysql/packets/result_writer.ts";
 import type { ClientSessionDeps } from "../../net/protocols/mysql/session/client_session.ts";
 import { NamedLocks } from "../../net/protocols/mysql/session/named_locks.ts";
+import { ReadLocks } from "../../net/protocols/mysql/session/read_locks.ts";
 import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
 import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
 import { openAccess } from "./open_access.ts";
@@ -26,7 +27,7 @@ export class MysqlSessions implements AsyncDisposable {
   readonly cluster: NodeCluster;
   /** Replaces methods of every node, as the connections see them. */
   readonly faults: Partial<NodeService> = {};
-  readonly #locks = new Map<NodeId, Pick<ClientSessionDeps, "locks">>();
+  readonly #locks = new Map<NodeId, Pick<ClientSessionDeps, "locks" | "readLocks">>();
   #lastId = 0;
 
   constructor(cluster: NodeCluster) {
@@ -36,7 +37,7 @@ export class MysqlSessions implements AsyncDisposable {
   static async start(size = 1, tuning: NodeTuning = {}): Promise<MysqlSessions> {
     const sessions = new MysqlSessions(await NodeCluster.start(size, tuning));
     const { cluster } = sessions;
-    await cluster.until(() => cluster.members.every(({ node }) => node.isUpgraded(11)));
+    await cluster.until(() => cluster.members.every(({ node }) => node.supports("text_order")));
     await sessions.createDatabase("main");
     return sessions;
   }
@@ -56,7 +57,11 @@ export class MysqlSessions implements AsyncDisposable {
     const { principal = ADMIN } = deps;
     const access = openAccess(node, clock);
     const random = new SeededRandom(id);
-    const locks = this.#locks.get(id) ?? { locks: new NamedLocks({ node, clock, random, onLost: () => {} }) };
+    const locks = this.#locks.get(id) ??
+      {
+        locks: new NamedLocks({ node, clock, random, onLost: () => {} }),
+        readLocks: new ReadLocks({ node, clock, random }),
+      };
     this.#locks.set(id, locks);
     const capabilities = Capability.multiStatements;
     const commands = new Commands({

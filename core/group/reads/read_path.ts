@@ -268,6 +268,11 @@ export class ReadPath {
     );
   }
 
+  /** See `PageStore.holdPresent`. */
+  holdPresent(): () => void {
+    return this.#deps.store.holdPresent();
+  }
+
   #intact(database: Database): Database {
     if (database.droppedAt === undefined || !this.#maybeDeleted.has(database)) return database;
     throw new NodeError(

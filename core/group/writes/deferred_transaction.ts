@@ -98,7 +98,7 @@ export class DeferredTransaction implements Transaction, Participant {
 
   /** A follower that receives this index acknowledges the commit without asking the leader. */
   get shownIndex(): LogIndex | undefined {
-    return this.#phase === "reading" ? this.#snapshot.pointInTime?.index : undefined;
+    return this.#phase === "reading" ? this.#snapshot.shownIndex : undefined;
   }
 
   get isReadOnly(): boolean {
@@ -294,7 +294,7 @@ export class DeferredTransaction implements Transaction, Participant {
     this.#mayBeConcurrent = isOn !== false && await isOn;
     // From now on, other writers reserve their rowids, so that this transaction's inserts can avoid them.
     if (this.#mayBeConcurrent && this.#snapshot.isWanted) concurrent.join(this.#name, this);
-    return this.#snapshot.open(() => this.#onViewLimit());
+    return this.#snapshot.open(() => this.#onViewLimit(), options);
   }
 
   /** A spooled result restarts the limit, so that a dump can continue with its next table. */

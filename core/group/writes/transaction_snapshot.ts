@@ -41,9 +41,12 @@ export class TransactionSnapshot {
   #view: View | undefined;
   #isWanted = true;
   #cancelLimit = (): void => {};
+  #releasePresent: (() => void) | undefined;
   reservation: Reservation | undefined;
   /** The index of the first view, which is older than every time that the transaction has stored. */
   firstIndex: LogIndex | undefined;
+  /** See `Transaction.shownIndex`. */
+  shownIndex: LogIndex | undefined;
 
   constructor(name: string, options: SnapshotOptions, deps: SnapshotDeps) {
     this.#name = name;
@@ -122,19 +125,30 @@ export class TransactionSnapshot {
   }
 
   /** @param onLimit called at the view's time limit. It returns the time to add, if any. */
-  open(onLimit: () => Milliseconds | undefined): PointInTime {
+  open(
+    onLimit: () => Milliseconds | undefined,
+    { preferredIndex, holdsPresent }: TransactionRunOptions,
+  ): PointInTime {
     const { reads, clock } = this.#deps;
-    const { database, index } = this.#view = reads.openView(
-      this.#name,
-      undefined,
-      this.#options.mayBeMissing,
-    );
+    this.#view = this.#openView(preferredIndex);
+    if (holdsPresent === true) this.#releasePresent = reads.holdPresent();
+    const { database, index, namedAt } = this.#view;
+    this.shownIndex = preferredIndex === undefined ? index : Math.max(index, namedAt);
     const limit = (delayMs: Milliseconds | undefined): void => {
       if (delayMs !== undefined) this.#cancelLimit = clock.after(delayMs, () => limit(onLimit()));
     };
     limit(LIMITS.transactionAloneMsMax);
     this.firstIndex = index;
     return this.#pointInTime = { database, index, wallMs: clock.wallMs() };
+  }
+
+  #openView(preferredIndex = Infinity): View {
+    const latest = this.#deps.reads.openView(this.#name, undefined, this.#options.mayBeMissing);
+    const { database, index, namedAt } = latest;
+    const oldest = Math.max(database.historyFrom, namedAt);
+    if (preferredIndex >= index || preferredIndex < oldest) return latest;
+    latest.close();
+    return database.openView(Math.max(database.changeIndexAt(preferredIndex), oldest));
   }
 
   moveToLatest(): void {
@@ -154,6 +168,7 @@ export class TransactionSnapshot {
 
   close(): void {
     this.#cancelLimit();
+    this.#releasePresent?.();
     this.#view?.close();
     this.#view = undefined;
   }

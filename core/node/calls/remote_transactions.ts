@@ -1,7 +1,7 @@
 import { assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import { isWithinFairShare } from "../../base/resources/fair_share.ts";
-import type { Milliseconds, NodeId } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { unconfirmed } from "../../group/writes/open_transaction.ts";
@@ -248,6 +248,10 @@ export class RemoteTransaction implements Transaction {
 
   get isReadOnly(): boolean {
     return this.#beginning.options.isReadOnly === true;
+  }
+
+  get shownIndex(): LogIndex | undefined {
+    return this.#last?.index;
   }
 
   get isKeyed(): boolean {

@@ -102,6 +102,8 @@ export class Commands {
       case Command.useDatabase:
         await this.#session.transactions.use(new TextDecoder().decode(reader.rest()));
         break;
+      // `mariadb-dump --flush-logs` sends this older form of FLUSH.
+      case Command.refresh:
       case Command.ping:
         break;
       case Command.setOption:

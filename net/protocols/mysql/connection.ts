@@ -23,6 +23,7 @@ import {
   readLogin,
 } from "./packets/handshake.ts";
 import type { NamedLocks } from "./session/named_locks.ts";
+import type { ReadLocks } from "./session/read_locks.ts";
 import type { Packet, PacketReader } from "./packets/packet_reader.ts";
 import { HEAD_BYTES } from "./packets/packet_writer.ts";
 import { Capability, Command, Status } from "./packets/protocol.ts";
@@ -41,6 +42,7 @@ interface MysqlConnectionDeps extends ServedMessagesDeps {
   readonly rejection: string | undefined;
   readonly memory: ClientMemory;
   readonly locks: NamedLocks;
+  readonly readLocks: ReadLocks;
   readonly clock: Clock;
   /** The client's IP address. */
   readonly address: string;
@@ -210,6 +212,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
         locks,
         memory,
         principal,
+        readLocks: this.#deps.readLocks,
         snapshotIsolation: this.#deps.snapshotIsolation,
       });
       this.admit();

@@ -15,6 +15,7 @@ import { MysqlConnection } from "./connection.ts";
 import { ConnectionTable } from "./connection_table.ts";
 import { NONCE_BYTES, nonceOf } from "./packets/handshake.ts";
 import { NamedLocks } from "./session/named_locks.ts";
+import { ReadLocks } from "./session/read_locks.ts";
 import { PacketReader } from "./packets/packet_reader.ts";
 
 export interface MysqlServerOptions {
@@ -40,6 +41,7 @@ export class MysqlServer {
   readonly port: number;
   readonly #acceptor: Acceptor;
   readonly #locks: NamedLocks;
+  readonly #readLocks: ReadLocks;
 
   constructor(options: MysqlServerOptions) {
     const { listener, node, access, createDatabases = true, tls, clock, random, events, limits } = options;
@@ -47,6 +49,7 @@ export class MysqlServer {
     this.port = listener.addr.port;
     const connections = new ConnectionTable(node);
     this.#locks = new NamedLocks({ node, clock, random, onLost: (id) => connections.abort(id) });
+    this.#readLocks = new ReadLocks({ node, clock, random });
     const shared = {
       access,
       createDatabases,
@@ -55,6 +58,7 @@ export class MysqlServer {
       connections,
       memory,
       locks: this.#locks,
+      readLocks: this.#readLocks,
       clock,
       loginWarnings: new LoginWarnings(events),
       onFailure: (error: unknown) => events.event("mysql_command_failed", { error: stackOf(error) }),
@@ -87,6 +91,6 @@ export class MysqlServer {
   /** See Acceptor.stop(). */
   async stop(drainMs: Milliseconds): Promise<void> {
     await this.#acceptor.stop(drainMs);
-    await this.#locks.stop();
+    await Promise.all([this.#locks.stop(), this.#readLocks.stop()]);
   }
 }

@@ -443,6 +443,20 @@ export class Session {
       .finally(() => transaction.rollback());
   }
 
+  /**
+   * Starts the open transaction's snapshot, unless it has one.
+   * @returns `Transaction.shownIndex`, or undefined if the transaction reads no fixed state
+   */
+  async pinSnapshot(preferredIndex: LogIndex, signal: CancelSignal): Promise<LogIndex | undefined> {
+    const { transaction } = this;
+    if (!transaction.isOpen || transaction.holdsLock || transaction.isConcurrent) return undefined;
+    if (transaction.shownIndex === undefined) {
+      const options = { ...AS_ROWS, timeoutMs: this.timeout.ms, needsWriter: false, preferredIndex, signal };
+      await transaction.run(PIN_SNAPSHOT, options);
+    }
+    return transaction.shownIndex;
+  }
+
   /** Closes the session and rolls back any open transaction. */
   close(): Promise<void> {
     return this.transaction.close();
@@ -706,5 +720,6 @@ function bind(
 const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
 const NO_OPTIONS: RunOptions = {};
 const NO_OP: Statement = { sql: "SELECT 1", parameters: [] };
+const PIN_SNAPSHOT: Statement = { sql: "SELECT 1 FROM sqlite_schema LIMIT 0", parameters: [] };
 /** The first words of the statements that a concurrent transaction can rehearse. */
 const REHEARSED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;

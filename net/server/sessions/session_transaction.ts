@@ -94,6 +94,11 @@ export class SessionTransaction {
     return this.#state.phase === "open" && this.#state.hasWriter && !this.isConcurrent;
   }
 
+  /** See `Transaction.shownIndex`. */
+  get shownIndex(): LogIndex | undefined {
+    return this.#state.phase === "open" ? this.#state.transaction.shownIndex : undefined;
+  }
+
   /** See `Transaction.isConcurrent`. */
   get isConcurrent(): boolean {
     return this.#state.phase === "open" && this.#state.transaction.isConcurrent === true;

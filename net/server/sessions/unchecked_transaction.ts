@@ -59,6 +59,10 @@ export class UncheckedTransaction implements Transaction {
     return this.#options.access === "read";
   }
 
+  get shownIndex(): LogIndex | undefined {
+    return this.#current?.shownIndex;
+  }
+
   get isProvisional(): boolean {
     return this.#current?.isProvisional === true;
   }

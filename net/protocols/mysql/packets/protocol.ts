@@ -35,6 +35,7 @@ export const Command = {
   useDatabase: 0x02,
   query: 0x03,
   fieldList: 0x04,
+  refresh: 0x07,
   statistics: 0x09,
   ping: 0x0e,
   changeUser: 0x11,

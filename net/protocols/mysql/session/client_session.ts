@@ -89,7 +89,8 @@ export class ClientSession {
     call: Invocation,
   ): MaybePromise<Result> {
     this.facts.locks.beginStatement();
-    return withCurrentTables(
+    this.transactions.warnings.length = 0;
+    const result = withCurrentTables(
       this.facts.knownTables,
       statement,
       { translate, translateForSnapshot: () => this.facts.translateForSnapshot(statement, translate) },
@@ -98,7 +99,19 @@ export class ClientSession {
           ? this.runner.executeDirect(direct, call)
           : this.#inScope(current, call),
     );
+    return andThen(result, this.#withTransactionWarnings);
   }
+
+  readonly #withTransactionWarnings = (result: Result): Result => {
+    const added = this.transactions.warnings;
+    if (added.length === 0) return result;
+    const warnings = [
+      ...("bytes" in result ? this.facts.warnings : result.warnings ?? []),
+      ...added.splice(0),
+    ];
+    this.facts.warnings = warnings;
+    return "bytes" in result ? { ...result, warningCount: warnings.length } : { ...result, warnings };
+  };
 
   /** Applies the statement's hints and the rules for temporary tables. */
   #inScope(statement: ClientStatement, call: Invocation): MaybePromise<Result> {
@@ -166,7 +179,7 @@ export class ClientSession {
         return killOther(node, this.facts.database, id, action.isQueryOnly, kill).then(() => DONE);
       }
       case "begin":
-        return this.transactions.start(action).then(() => DONE);
+        return this.transactions.start(action, signal).then(() => DONE);
       case "end":
         return this.transactions.finish(action.commits, action.chains).then(() => {
           this.isReleased = action.disconnects;

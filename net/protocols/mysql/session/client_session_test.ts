@@ -8,6 +8,7 @@ import { Accounts } from "../accounts.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";
 import { ClientSession } from "./client_session.ts";
 import { NamedLocks } from "./named_locks.ts";
+import { ReadLocks } from "./read_locks.ts";
 
 Deno.test("a transaction's short query returns synchronously, and still checks the token", async () => {
   const cluster = await NodeCluster.start(1);
@@ -35,6 +36,7 @@ Deno.test("a transaction's short query returns synchronously, and still checks t
       createDatabases: false,
       kill: () => Promise.resolve(false),
       locks: new NamedLocks({ node: cluster.node(1), clock, random: new SeededRandom(1), onLost: () => {} }),
+      readLocks: new ReadLocks({ node: cluster.node(1), clock, random: new SeededRandom(1) }),
       memory: new ClientMemory(),
       principal,
       snapshotIsolation,

@@ -2,14 +2,16 @@ import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch
 import { isWritingPragma } from "../../../../core/sql_text/pragma.ts";
 import { TemporaryNames } from "../../../../core/sql_text/temporary_names.ts";
 import type { Begin } from "../sql/actions.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { LogIndex } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { andThen, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
-import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
+import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Fleet } from "../../../../core/service/fleet.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
-import { may, mayCallSome, type Principal, requireTimeout } from "../../../common/principal.ts";
+import { may, mayCallSome, requireTimeout } from "../../../common/principal.ts";
 import type { ClientMemory } from "../../../server/sessions/client_memory.ts";
 import type { CompatibilitySettings } from "../../../server/sessions/compatibility.ts";
 import { type LockWait, Session, type SessionNode } from "../../../server/sessions/session.ts";
@@ -32,6 +34,7 @@ import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
 import { DATABASE_DEFAULT } from "./default_database.ts";
 import { OtherReads } from "./other_reads.ts";
+import { type Reading, SessionSnapshots, type SessionSnapshotsDeps } from "./session_snapshots.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
 import { asNoWaitFailure, withinWait, type WriterWait } from "./writer_wait.ts";
@@ -39,19 +42,14 @@ import { TimeoutSetting } from "../../../server/sessions/timeout_setting.ts";
 
 const TIMEOUT = "walraft_statement_timeout";
 
-export interface ClientTransactionsDeps {
+export interface ClientTransactionsDeps extends SessionSnapshotsDeps {
   readonly node: Databases & Sql & Pick<Cluster, "supports"> & Fleet;
   readonly compatibility: CompatibilitySettings;
-  readonly connectionId: number;
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
-  readonly clock: Clock;
-  readonly principal: Principal;
   /** The listener's default for `innodb_snapshot_isolation`. */
   readonly snapshotIsolation: boolean;
 }
-
-const PIN_SNAPSHOT = only("SELECT 1 FROM sqlite_schema LIMIT 0");
 
 /**
  * Tracks a client's current database, transaction and locks. The session variables determine when a transaction
@@ -67,6 +65,9 @@ export class ClientTransactions {
   hasCommitted = false;
   /** See `RunOptions.endsInRequest`. `Commands` sets this while it runs several statements. */
   endsInRequest: (() => boolean) | undefined;
+  /** The warnings about locks and snapshots for the current statement. `ClientSession` takes them. */
+  readonly warnings: Warning[] = [];
+  readonly #snapshots: SessionSnapshots;
   readonly #timeout: TimeoutSetting;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
@@ -84,6 +85,7 @@ export class ClientTransactions {
   constructor(deps: ClientTransactionsDeps) {
     this.#deps = deps;
     this.#otherReads = new OtherReads(deps.node, deps.clock);
+    this.#snapshots = new SessionSnapshots(deps, this.warnings, (database) => this.#open(database));
     this.#timeout = new TimeoutSetting(deps.principal, `SET ${TIMEOUT} = MS`);
     this.variables = new Variables(
       deps.snapshotIsolation,
@@ -114,7 +116,7 @@ export class ClientTransactions {
 
   /** Whether a transaction is open or tables are locked. */
   get isInTransaction(): boolean {
-    return !this.session.isAutocommit || this.#tables.isActive;
+    return !this.session.isAutocommit || this.#tables.isActive || this.#snapshots.hasGlobalLock;
   }
 
   /** Whether each statement runs in its own transaction. */
@@ -127,6 +129,10 @@ export class ClientTransactions {
    * the client's transaction.
    */
   sessionFor(database: string | undefined): Session {
+    if (this.#snapshots.hasGlobalLock && !this.session.transaction.isBegun) {
+      const pinned = this.#snapshots.lockedReads.get(database ?? this.#database);
+      if (pinned !== undefined) return pinned;
+    }
     if (database === undefined || database === this.#database) return this.session;
     const locked = this.#tables.get(database);
     if (locked !== undefined) return this.#withSettings(locked.session);
@@ -186,7 +192,7 @@ export class ClientTransactions {
   }
 
   /** Extends the open transaction to another database that a statement names. */
-  async #include(database: string, { kind }: ClientStatement): Promise<void> {
+  async #include(database: string, kind: ClientStatement["kind"]): Promise<void> {
     if (kind !== "read") throw unsupported(`Changing ${database} in a transaction on ${this.#database}`);
     await this.#otherReads.closeIfOld(database);
     if (this.#otherReads.get(database) !== undefined || this.#tables.get(database) !== undefined) return;
@@ -197,6 +203,9 @@ export class ClientTransactions {
 
   /** Rolls back the open transaction and releases all table locks. */
   async close(): Promise<void> {
+    this.#snapshots.noteEnd();
+    // Removing the record of a read lock needs a leader, for which closing must not wait.
+    void this.#snapshots.unlock();
     await Promise.all([this.#tables.release(), this.#unlocked.close(), this.#otherReads.close()]);
   }
 
@@ -217,6 +226,27 @@ export class ClientTransactions {
    * @returns false if the statement needs no further execution
    */
   enter(statement: ClientStatement, signal: CancelSignal): MaybePromise<boolean> {
+    const { kind, readsRows, database = this.#database } = statement;
+    if (!this.#snapshots.isActive) return this.#enter(statement, signal);
+    if (kind === "begin_immediate") this.#requireNoGlobalLock();
+    const reading = readsRows && (kind === "read" || kind === "call") ? "rows" : "nothing";
+    return andThen(
+      this.#enter(statement, signal),
+      (runs) => this.enterSnapshot(database, reading, signal).then(() => runs),
+    );
+  }
+
+  /** Makes `sessionFor(database)` read from the consistent snapshot or the global read lock, if there is one. */
+  async enterSnapshot(database: string, reading: Reading, signal: CancelSignal): Promise<void> {
+    if (!this.#snapshots.isActive) return;
+    const { isBegun } = this.session.transaction;
+    if (isBegun && reading !== "nothing" && database !== this.#database) {
+      await this.#include(database, "read");
+    }
+    await this.#snapshots.enter(database, isBegun ? this.sessionFor(database) : undefined, reading, signal);
+  }
+
+  #enter(statement: ClientStatement, signal: CancelSignal): MaybePromise<boolean> {
     const { kind, keyword, text, database = this.#database } = statement;
     if (keyword === "SELECT" && database === this.#database && this.session.transaction.isBegun) {
       this.#otherReads.admitRead(database, text);
@@ -228,7 +258,7 @@ export class ClientTransactions {
     }
     const included = andThen(this.#beginImplicitly(statement), () => {
       if (database !== this.#database && this.session.transaction.isBegun) {
-        return this.#include(database, statement);
+        return this.#include(database, kind);
       }
     });
     const checked = andThen(included, () => {
@@ -268,8 +298,19 @@ export class ClientTransactions {
         return await this.#lockRows(statement, locking, signal);
       case "tables":
         return await this.#lockTables(locking, signal);
+      case "global":
+        if (this.#tables.isActive) {
+          throw new MysqlFailure(
+            1192,
+            "HY000",
+            "Cannot take the global read lock while tables are locked; run UNLOCK TABLES first",
+          );
+        }
+        await this.#commitAndUnlock();
+        return await this.#snapshots.lockAll(this.#database, signal);
       case "unlock":
         if (this.#tables.isActive) await this.#commitAndUnlock();
+        else await this.#snapshots.unlock();
     }
   }
 
@@ -281,16 +322,18 @@ export class ClientTransactions {
   }
 
   /** Runs START TRANSACTION or BEGIN. */
-  async start({ isReadOnly, pinsSnapshot }: Begin): Promise<void> {
+  async start({ isReadOnly, pinsSnapshot }: Begin, signal: CancelSignal): Promise<void> {
     await this.#commitAndUnlock();
     await this.#begin(isReadOnly);
     if (!pinsSnapshot) return;
     this.#savepoints = new DeferredSavepoints();
-    await this.session.run(PIN_SNAPSHOT, []);
+    await this.#snapshots.pin(this.#database, this.session, signal);
   }
 
   async #begin(isReadOnly = this.#settings.isReadOnly, isolation = this.#settings.isolation): Promise<void> {
     this.#settings.consume();
+    this.#snapshots.noteBegin();
+    if (this.#snapshots.hasGlobalLock && isolation === "read_committed") isolation = "repeatable_read";
     this.#hasWritten = false;
     this.#wantsLock = false;
     // A serializable transaction does not defer savepoints. Taking the write lock early prevents later
@@ -320,9 +363,13 @@ export class ClientTransactions {
       // The client has already received an error for that transaction.
       await this.end(this.session.isAutocommit ? ROLLBACK : COMMIT);
     } finally {
-      await this.#tables.release();
+      await this.#unlockTables();
       this.#withSettings(this.#unlocked);
     }
+  }
+
+  async #unlockTables(): Promise<void> {
+    if (this.#tables.isActive) await Promise.all([this.#tables.release(), this.#snapshots.unlock()]);
   }
 
   /** Takes the write lock for a locking read. A client that cannot write never blocks other writers. */
@@ -336,7 +383,7 @@ export class ClientTransactions {
     if (kind === "write" && command !== "SET" && waitSeconds === undefined) return;
     if (!this.#mayWrite(database) || isSystemSchema(database)) return;
     if (isExclusive) this.requireWritePermission(database);
-    if (this.#isReadOnly || this.#tables.get(database) !== undefined) return;
+    if (this.#isReadOnly || this.#snapshots.hasGlobalLock || this.#tables.get(database) !== undefined) return;
     if (database !== this.#database && !this.commitsEachStatement) {
       throw unsupported(
         `Locking rows of ${database} in a transaction on ${this.#database} (USE ${database} first)`,
@@ -361,11 +408,16 @@ export class ClientTransactions {
   ): Promise<void> {
     await this.#commitAndUnlock();
     if (tables.some(({ isExclusive }) => isExclusive)) this.requireWritePermission();
+    if (this.#snapshots.hasGlobalLock) return await this.#snapshots.lockSome([], signal);
+    const recorded: [string, LogIndex][] = [];
+    let hasSnapshot = false;
     const seconds = waitSeconds ?? this.variables.get("lock_wait_timeout");
-    await this.#tables.lock(tables, this.#database, async (database, isExclusive) => {
+    await this.#tables.lock(tables, this.#database, async (database, { isExclusive, isLocal }) => {
       const access = isExclusive && this.#mayWrite(database) ? "write" : "read";
       // Taking the write lock would create a missing database.
       if (access === "write" && database !== this.#database) await this.#deps.node.describeDatabase(database);
+      hasSnapshot ||= access === "read";
+      if (access === "read" && !isLocal) recorded.push([database, await this.#changeIndex(database)]);
       const options = {
         access,
         activityId: this.activityId,
@@ -375,6 +427,20 @@ export class ClientTransactions {
       const lock = await this.#waitFor(take, database, seconds, signal);
       return { lock, session: this.#open(database, lock) };
     });
+    if (!hasSnapshot) return;
+    await this.#snapshots.lockSome(recorded, signal).catch(async (error) => {
+      await this.#unlockTables();
+      throw error;
+    });
+  }
+
+  async #changeIndex(database: string): Promise<LogIndex> {
+    try {
+      return (await this.#deps.node.describeDatabase(database)).index;
+    } catch (error) {
+      if (error instanceof NodeError && error.code === "database_not_found") return 0;
+      throw error;
+    }
   }
 
   /** @param seconds the lock wait timeout, 0 for NOWAIT, or undefined for `innodb_lock_wait_timeout` */
@@ -396,12 +462,16 @@ export class ClientTransactions {
       await this.session.run(statement, []);
       this.hasCommitted ||= statement === COMMIT;
     } finally {
-      if (!this.session.transaction.isBegun) await this.#otherReads.close();
+      if (!this.session.transaction.isBegun) {
+        this.#snapshots.noteEnd();
+        await this.#otherReads.close();
+      }
     }
   }
 
   /** @throws MysqlFailure if the transaction is read-only, or the client locked the database for reading */
   requireWritePermission(database = this.#database): void {
+    this.#requireNoGlobalLock();
     if (this.#tables.get(database)?.lock.isExclusive === false && this.#mayWrite(database)) {
       throw new MysqlFailure(
         1099,
@@ -414,6 +484,15 @@ export class ClientTransactions {
     }
   }
 
+  #requireNoGlobalLock(): void {
+    if (!this.#snapshots.hasGlobalLock) return;
+    throw new MysqlFailure(
+      1223,
+      "HY000",
+      "Can't execute the query because you have a conflicting read lock; run UNLOCK TABLES first",
+    );
+  }
+
   /** Records that the current transaction contains a write, so that a later USE cannot discard the transaction. */
   noteWrite(): void {
     this.#hasWritten = true;
@@ -422,6 +501,7 @@ export class ClientTransactions {
   /** Records that a part of a spooled result was read, which restarts the time limit of its snapshot. */
   noteSpooledPart(database: string): void {
     if (this.session.transaction.isBegun) this.#otherReads.noteSpooledPart(database);
+    else if (this.#snapshots.hasGlobalLock) this.#snapshots.lockedReads.noteSpooledPart(database);
   }
 
   async set({ name, value, isComputed }: Setting): Promise<Warning | void> {

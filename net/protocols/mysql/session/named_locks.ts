@@ -2,6 +2,7 @@ import { ERROR_CODES, NodeError } from "../../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import type { CancelSignal, Clock, Random } from "../../../../core/base/ports.ts";
 import type { NodeService } from "../../../../core/service/node_service.ts";
+import { TRANSIENT_TABLES } from "../../../common/transient_tables.ts";
 import { MysqlFailure } from "../failure.ts";
 import { ENTRY_MS, LockQueues, type QueueEntry } from "./lock_queues.ts";
 
@@ -13,10 +14,14 @@ interface Claim extends QueueEntry {
   wake(error?: unknown): void;
 }
 
-interface NamedLocksDeps {
+export interface NamedLocksDeps {
   readonly node: NodeService;
   readonly clock: Clock;
   readonly random: Random;
+  /** Defaults to the table for GET_LOCK. Each instance on a node needs its own. */
+  readonly table?: string;
+  /** Whether a request fails immediately if the disk is full, instead of waiting for space. */
+  readonly failsIfFull?: boolean;
   /** Must close the connection, which has no other way to learn that it lost a lock. */
   onLost(connectionId: number): void;
 }
@@ -53,7 +58,8 @@ export class NamedLocks {
 
   constructor(deps: NamedLocksDeps) {
     this.#deps = deps;
-    this.#queues = new LockQueues(deps.node, deps.random.bytes(PROCESS_ID_BYTES).toHex());
+    const { node, random, table = TRANSIENT_TABLES.namedLocks } = deps;
+    this.#queues = new LockQueues(node, random.bytes(PROCESS_ID_BYTES).toHex(), table);
   }
 
   /**
@@ -128,6 +134,12 @@ export class NamedLocks {
   async ownerOf(name: string): Promise<number | null> {
     await this.#stored();
     return await this.#queues.ownerOf(name);
+  }
+
+  /** See `LockQueues.namesWith`. */
+  async namesWith(prefix: string): Promise<readonly string[]> {
+    await this.#stored();
+    return await this.#queues.namesWith(prefix);
   }
 
   /** Whether the connection may still rely on its locks. After the process was suspended, a command can precede the loop. */
@@ -225,7 +237,8 @@ export class NamedLocks {
       }
       return true;
     } catch (error) {
-      const isTemporary = error instanceof NodeError && ERROR_CODES[error.code].retry !== "never";
+      const isTemporary = error instanceof NodeError && ERROR_CODES[error.code].retry !== "never" &&
+        !(error.code === "disk_full" && this.#deps.failsIfFull === true);
       for (const claim of claims.filter((claim) => this.#has(claim))) {
         if (claim.count === 0 && (!isTemporary || this.#isOverdue(claim))) claim.wake(error);
         else if (this.#isOverdue(claim)) this.#lose(claim);

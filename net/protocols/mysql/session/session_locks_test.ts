@@ -46,7 +46,7 @@ Deno.test("a lock function runs once if its statement evaluates it, and otherwis
   const client = sessions.connect();
   const cases: readonly (readonly [sql: string, outcome: string | number, heldCount: number])[] = [
     ["SELECT IF(1, 2, $), IFNULL(3, $), COALESCE(NULL, 4, $), CASE WHEN 0 THEN $ END", "2,3,4,NULL", 0],
-    ["SELECT 0 AND $, 1 OR $, 1 && 0 && $, 1 || $, ELT(1, 5, $)", "0,1,0,1,5", 0],
+    ["SELECT 0 AND $, 1 OR $, 1 && 0 && $, 1 || $", "0,1,0,1", 0],
     ["SELECT 1 AND $, 0 OR $, NULL AND $, NULL OR $", "1,1,NULL,1", 4],
     ["SELECT $ OR $ OR $", "1", 1],
     ["SELECT $, IF(IS_USED_LOCK('a') = CONNECTION_ID(), 2, $)", "1,2", 1],

@@ -117,7 +117,8 @@ export class SqliteRunner {
 
   /** Runs a statement about the server or schema. Returns undefined for other statements. */
   show(statement: ClientStatement, call: Invocation): Promise<Result> | undefined {
-    return this.#shown(statement, valuesOf(statement.sources, call.values, this.facts))?.then(
+    const parameters = valuesOf(statement.sources, call.values, this.facts);
+    return this.#shown(statement, parameters, call.signal)?.then(
       async (query) => {
         const result = await this.#planAndSend(query, () => query.parameters, call);
         // Announce the warning of a partial listing, because no client would otherwise ask for it.
@@ -128,9 +129,16 @@ export class SqliteRunner {
     );
   }
 
-  #shown(statement: ClientStatement, parameters: readonly SqlParameter[]): Promise<ShownQuery> | undefined {
-    return this.#browser.query(statement, parameters, this.facts.database)
-      ?.then((query) => ({ ...statement, ...only(query.text), ...query, definitions: [] }));
+  #shown(
+    statement: ClientStatement,
+    parameters: readonly SqlParameter[],
+    signal: CancelSignal,
+  ): Promise<ShownQuery> | undefined {
+    return this.#browser.query(statement, parameters, this.facts.database)?.then(async (query) => {
+      const reading = statement.readsRows ? "rows" : query.readsSchema ? "schema" : "nothing";
+      await this.transactions.enterSnapshot(query.database ?? this.facts.database, reading, signal);
+      return { ...statement, ...only(query.text), ...query, definitions: [] };
+    });
   }
 
   /** Runs a single-row query and stores the row in user variables or as the value of FOUND_ROWS(). */
@@ -141,7 +149,7 @@ export class SqliteRunner {
     signal: CancelSignal,
   ): Promise<Done> {
     const asked = { ...statement, ...only(part.text) };
-    const shown = await this.#shown(asked, parameters);
+    const shown = await this.#shown(asked, parameters, signal);
     if (shown === undefined && statement.command === "SET") await this.transactions.enter(asked, signal);
     const query = shown ?? { ...asked, parameters };
     // A failed check runs the whole statement again, so it must precede all assignments.

@@ -2,7 +2,7 @@ import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";
-import type { LockedTable } from "../sql/locking.ts";
+import type { LockedTable, LockType } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import type { DatabaseLock } from "./database_lock.ts";
 
@@ -33,7 +33,7 @@ export class TableLocks {
   async lock(
     tables: readonly LockedTable[],
     current: string,
-    take: (database: string, isExclusive: boolean) => Promise<Locked>,
+    take: (database: string, type: LockType) => Promise<Locked>,
   ): Promise<void> {
     const groups = Map.groupBy(tables, ({ database = current }) => database);
     try {
@@ -41,7 +41,10 @@ export class TableLocks {
       for (const database of [...groups.keys()].sort()) {
         if (isSystemSchema(database)) continue;
         const own = groups.get(database)!;
-        const locked = await take(database, own.some(({ isExclusive }) => isExclusive));
+        const locked = await take(database, {
+          isExclusive: own.some(({ isExclusive }) => isExclusive),
+          isLocal: own.every(({ isLocal }) => isLocal),
+        });
         this.#locked.set(database, locked);
         await requireTables(locked.lock, database, own);
       }

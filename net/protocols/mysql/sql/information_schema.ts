@@ -3,6 +3,8 @@
  * are prepended to any statement that references an `information_schema` table, so they read the same
  * database state as the rest of the statement.
  */
+import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { TRANSIENT_TABLES } from "../../../common/transient_tables.ts";
 import { MysqlFailure } from "../failure.ts";
 import { CASE_SENSITIVE, HIDDEN } from "./definition/marker.ts";
 import { NOW_WITH_FRACTION } from "./definition/names.ts";
@@ -32,7 +34,9 @@ const FACTS: Readonly<Record<string, string>> = {
   schema_tables: `SELECT s.name, l.type, l.wr, iif(l.type = 'table', s.sql, NULL) AS definition
     FROM main.sqlite_schema s CROSS JOIN pragma_table_list(s.name) l
     WHERE s.type IN ('table', 'view') AND l.schema = 'main' AND l.type <> 'shadow'
-      AND s.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND s.name NOT LIKE '${HIDDEN}%'`,
+      AND s.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND s.name NOT LIKE '${HIDDEN}%'
+      -- A dump must not include the record of its own read lock.
+      AND ($database <> '${SETTINGS_DATABASE}' OR s.name <> '${TRANSIENT_TABLES.readLocks}')`,
 
   schema_columns:
     `SELECT DISTINCT t.name AS of_table, t.type AS of_type, t.definition, c.cid + 1 AS position, c.name, c.pk, c.hidden,

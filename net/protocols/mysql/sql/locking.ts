@@ -7,11 +7,16 @@ import { plainName, toText } from "./literals.ts";
 
 type Tokens = readonly Token[];
 
-export interface LockedTable {
+export interface LockType {
+  readonly isExclusive: boolean;
+  /** READ LOCAL allows concurrent inserts in MySQL, so other connections cannot rely on it. */
+  readonly isLocal: boolean;
+}
+
+export interface LockedTable extends LockType {
   /** Undefined for the client's current database. */
   readonly database: string | undefined;
   readonly name: string;
-  readonly isExclusive: boolean;
 }
 
 export type Locking =
@@ -19,6 +24,8 @@ export type Locking =
     /** FOR UPDATE is exclusive. FOR SHARE and LOCK IN SHARE MODE are not. */
     | { readonly kind: "rows"; readonly isExclusive: boolean; readonly skipsLocked?: true }
     | { readonly kind: "tables"; readonly tables: readonly LockedTable[] }
+    /** FLUSH TABLES WITH READ LOCK. */
+    | { readonly kind: "global" }
     | { readonly kind: "unlock" }
   )
   & {
@@ -37,6 +44,7 @@ const LOCK_TYPE = /(?:^| )(READ(?: LOCAL)?|(?:LOW_PRIORITY )?WRITE(?: CONCURRENT
 export function lockingOf(tokens: Tokens): Locking | undefined {
   const command = tokens[0]?.word ?? "";
   if (RUNS_QUERIES.test(command)) return rowLocks(tokens, undefined);
+  if (command === "FLUSH") return flushLock(tokens);
   if (!TABLES.test(tokens[1]?.word ?? "")) return undefined;
   if (command === "UNLOCK") return { kind: "unlock" };
   return command === "LOCK" ? tableLocks(tokens.slice(2)) : undefined;
@@ -98,12 +106,32 @@ function tableLocks(tokens: Tokens): Locking {
   return { kind: "tables", tables, waitSeconds };
 }
 
+/** With a list of tables, WITH READ LOCK and FOR EXPORT act like LOCK TABLES … READ. */
+function flushLock(tokens: Tokens): Locking | undefined {
+  const end = tokens.findIndex((_, at) =>
+    isNext(tokens, at, "WITH", "READ") || isNext(tokens, at, "FOR", "EXPORT")
+  );
+  if (end < 0) return undefined;
+  const names = listOf(tokens.slice(tokens.findIndex(({ word }) => TABLES.test(word)) + 1, end));
+  const tables = names.map((part): LockedTable => {
+    const { database, table } = tableNameAt(part, 0);
+    return {
+      database: database && nameOf(database),
+      name: nameOf(table),
+      isExclusive: false,
+      isLocal: false,
+    };
+  });
+  return tables.length === 0 ? { kind: "global" } : { kind: "tables", tables };
+}
+
 function lockedTable(tokens: Tokens): LockedTable {
   const { database, table, end } = tableNameAt(tokens, 0);
   const name = nameOf(table);
   const [, type] = LOCK_TYPE.exec(tokens.slice(end).map(({ word }) => word).join(" ")) ?? [];
   if (type === undefined) throw syntaxFailure(`LOCK TABLES needs READ or WRITE after ${name}`);
-  return { database: database && nameOf(database), name, isExclusive: type.includes("WRITE") };
+  const isLocal = type === "READ LOCAL";
+  return { database: database && nameOf(database), name, isExclusive: type.includes("WRITE"), isLocal };
 }
 
 function nameOf({ text }: Token): string {

@@ -1,0 +1,9 @@
+/**
+ * The tables of the settings database whose rows belong to open connections and expire. They are not an operator's
+ * data, so a restore may replace them. Each name includes its format version.
+ */
+export const TRANSIENT_TABLES = {
+  namedLocks: "named_locks_1",
+  readLocks: "read_locks_1",
+  foreignKeySwitches: "foreign_key_switches_1",
+} as const;

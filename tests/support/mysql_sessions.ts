@@ -5,13 +5,12 @@ import { replacing } from "../../core/base/replacing.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { ADMIN } from "../../net/common/principal.ts";
 import { Accounts } from "../../net/protocols/mysql/accounts.ts";
-import { Commands } from "../../net/protocols/mysql/commands.ts";
+import { Commands, type CommandsDeps } from "../../net/protocols/mysql/commands.ts";
 import { HEAD_BYTES } from "../../net/protocols/mysql/packets/packet_writer.ts";
 import { PayloadReader } from "../../net/protocols/mysql/packets/payload_reader.ts";
 import { Capability, Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { Reply } from "../../net/protocols/mysql/packets/reply.ts";
 import { NULL_VALUE } from "../../net/protocols/mysql/packets/result_writer.ts";
-import type { ClientSessionDeps } from "../../net/protocols/mysql/session/client_session.ts";
 import { NamedLocks } from "../../net/protocols/mysql/session/named_locks.ts";
 import { ReadLocks } from "../../net/protocols/mysql/session/read_locks.ts";
 import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
@@ -27,7 +26,7 @@ export class MysqlSessions implements AsyncDisposable {
   readonly cluster: NodeCluster;
   /** Replaces methods of every node, as the connections see them. */
   readonly faults: Partial<NodeService> = {};
-  readonly #locks = new Map<NodeId, Pick<ClientSessionDeps, "locks" | "readLocks">>();
+  readonly #locks = new Map<NodeId, Pick<CommandsDeps, "locks" | "readLocks">>();
   #lastId = 0;
 
   constructor(cluster: NodeCluster) {
@@ -51,7 +50,7 @@ export class MysqlSessions implements AsyncDisposable {
     );
   }
 
-  connect(id: NodeId = 1, deps: Partial<ClientSessionDeps> = {}): MysqlSession {
+  connect(id: NodeId = 1, deps: Partial<CommandsDeps> = {}): MysqlSession {
     const node = replacing<NodeService>(this.cluster.node(id), this.faults);
     const { clock } = this.cluster.network;
     const { principal = ADMIN } = deps;

@@ -29,7 +29,7 @@ import { PreparedStatement } from "./sql/prepared_statement.ts";
 /** The default value (NULL) that follows each column in a COM_FIELD_LIST response. */
 const NO_DEFAULT = new Uint8Array([NULL_VALUE]);
 
-interface CommandsDeps extends ClientSessionDeps {
+export interface CommandsDeps extends ClientSessionDeps {
   readonly login: Login;
 }
 
@@ -187,7 +187,22 @@ export class Commands {
     return andThen(response, (result) => this.#send(result, reply, signal, true, true));
   }
 
+  /** This client's `--all-databases` dumps nothing until it has seen a database named `mysql`, and still exits with 0. */
+  async #listForDump(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
+    const [first] = await this.#deps.node.listDatabases("stale", { prefix: "mysql", limit: 1 });
+    if (first?.name === "mysql") return await this.#queryScript(text, reply, signal);
+    throw new MysqlFailure(
+      1235,
+      "42000",
+      "This mysqldump would write an empty dump with --all-databases, because there is no database named mysql; " +
+        "list the databases after --databases, or use mariadb-dump",
+    );
+  }
+
   #query(text: string, reply: Reply, signal: CancelSignal): MaybePromise<void> {
+    if (this.#deps.login.isMysqldump8 && text === "SHOW DATABASES") {
+      return this.#listForDump(text, reply, signal);
+    }
     const session = this.#session;
     const translated = session.facts.knownTables.withTables(() =>
       session.controlStatements.translate(text) ?? session.pointReads.translate(text) ??

@@ -56,6 +56,8 @@ export interface Login {
   readonly plugin: string;
   /** The collation that the client requested, if it is case-sensitive. */
   readonly collation?: string | undefined;
+  /** Whether the client is the `mysqldump` of MySQL 8 or later. */
+  readonly isMysqldump8?: boolean;
 }
 
 const EXACT_COLLATIONS: ReadonlyMap<number, string> = new Map([[46, "utf8mb4_bin"], [63, "binary"], [
@@ -104,6 +106,13 @@ function requireSafeCharset(charset: number): void {
   }
 }
 
+/** Matches connection attributes, in which a length byte precedes each value. */
+const MYSQLDUMP_8 = [
+  /program_name.mysqldump/s,
+  /_client_name.libmysql/s,
+  /_client_version.(?:[89]|[2-9]\d)\./s,
+];
+
 function readUser(reader: PayloadReader, capabilities: number): Omit<Login, "capabilities"> {
   const has = (flag: number): boolean => (capabilities & flag) !== 0;
   const user = reader.text();
@@ -111,7 +120,9 @@ function readUser(reader: PayloadReader, capabilities: number): Omit<Login, "cap
   // Some clients set the database flag but end the packet without a database name.
   const database = has(Capability.connectWithDatabase) && reader.left > 0 ? textAtEnd(reader) : "";
   const plugin = has(Capability.pluginAuth) && reader.left > 0 ? textAtEnd(reader) : "";
-  return { user, token, database, plugin };
+  const attributes = UTF8.decode(reader.rest());
+  const isMysqldump8 = MYSQLDUMP_8.every((pattern) => pattern.test(attributes));
+  return { user, token, database, plugin, isMysqldump8 };
 }
 
 /** Reads a NUL-terminated string. Some clients omit the terminator at the end of the packet. */

@@ -230,6 +230,20 @@ Deno.test("restore overwrites a database only with --replace and reports what it
   });
 });
 
+Deno.test("the tables of locks do not keep a restore from replacing the settings", async () => {
+  await withScene(async ({ node, run }) => {
+    await run("backup URL main DIR/main.db");
+    await run("restore URL _walraft DIR/main.db");
+    for (const [name, code] of [["_walraft", 0], ["main", 1]] as const) {
+      node.databases.get(name)!.exec(
+        "DROP TABLE t; CREATE TABLE named_locks_1 (a); CREATE TABLE read_locks_1 (a); CREATE TABLE foreign_key_switches_1 (a)",
+      );
+      assert.equal((await run(`restore URL ${name} DIR/main.db`)).code, code, name);
+    }
+    assert.equal((await run("restore URL _walraft DIR/main.db")).code, 1);
+  });
+});
+
 Deno.test("restore uploads only SQLite databases", async () => {
   await withScene(async ({ node, directory, run }) => {
     await Deno.mkdir(`${directory}/none`);

@@ -1,8 +1,10 @@
 /** Uploads a SQLite file, with checks against uploading an incomplete file or overwriting existing data. */
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { formatBytes } from "../../common/table_format.ts";
+import { TRANSIENT_TABLES } from "../../common/transient_tables.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import { checkForkLog, forkModeOf } from "./fork_logs.ts";
 import { checkNoLeftovers } from "./leftovers.ts";
@@ -34,6 +36,7 @@ interface Content {
 
 /** The hidden view that records a text order. It does not make a database non-empty. */
 const IS_ORDER = "name LIKE 'walraft mysql order %'";
+const IS_TRANSIENT = `tbl_name IN ('${Object.values(TRANSIENT_TABLES).join("', '")}')`;
 
 export async function findContent(
   client: Client,
@@ -41,10 +44,11 @@ export async function findContent(
   { timeoutMs = LOOK_MS_MAX, signal }: LookOptions,
 ): Promise<Content> {
   const call = { timeoutMs: Math.min(timeoutMs, LOOK_MS_MAX), ...(signal && { signal }) };
+  const isContent = name === SETTINGS_DATABASE ? `${IS_USER_OBJECT} AND NOT ${IS_TRANSIENT}` : IS_USER_OBJECT;
   try {
     const { rows: [row], index } = await client.database(name).query<{ count: number; view: string | null }>(
       `SELECT count(*) FILTER (WHERE NOT ${IS_ORDER}) AS count, max(sql) FILTER (WHERE ${IS_ORDER}) AS view
-        FROM sqlite_schema WHERE ${IS_USER_OBJECT}`,
+        FROM sqlite_schema WHERE ${isContent}`,
       [],
       call,
     );

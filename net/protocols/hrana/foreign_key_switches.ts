@@ -6,6 +6,7 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Statement } from "../../../core/sql/values.ts";
+import { TRANSIENT_TABLES } from "../../common/transient_tables.ts";
 
 /** `other` covers `@libsql/client` and every client that does not identify itself. */
 const DRIVERS = ["replica", "python", "go", "other"] as const;
@@ -39,7 +40,7 @@ export type LostSetting =
 /** Follows the random part of a used switch's ID, and precedes a JSON list. Releases before 0.8 treat it as unused. */
 const USED = " used ";
 /** The name includes the format version. `node` received the PRAGMA, and is NULL in the state `closed`. */
-const TABLE = "foreign_key_switches_1";
+const TABLE = TRANSIENT_TABLES.foreignKeySwitches;
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (client TEXT NOT NULL, id TEXT NOT NULL, node INTEGER,
   created_ms INTEGER NOT NULL, UNIQUE (client, id)) STRICT`;
 /** Each write reads its client's rows, and one client must not displace the rows of others. */

@@ -32,6 +32,8 @@ export interface ClientSessionDeps extends SessionFactsDeps {
   readonly kill: (connectionId: number, ends: boolean) => Promise<boolean>;
 }
 
+const COMMITS_IN_MYSQL = /^(?:ANALYZE|CHECK|FLUSH|OPTIMIZE|REPAIR|RESET)$/;
+
 /** Dispatches each of one client's statements to the part of the session that handles it. */
 export class ClientSession {
   readonly transactions: ClientTransactions;
@@ -146,6 +148,7 @@ export class ClientSession {
     const { values, signal } = call;
     const parameters = (): readonly SqlParameter[] => valuesOf(sources, values, this.facts);
     const respond = (sql: string): MaybePromise<Result> => this.runner.respond(statement, sql, call);
+    this.#warnIfUncommitted(statement);
     switch (action.kind) {
       case "account": {
         const warnings: Warning[] = [];
@@ -186,7 +189,7 @@ export class ClientSession {
           return DONE;
         });
       case "nothing":
-        return DONE;
+        return this.#acknowledge(statement);
       case "query": {
         const isPlain = statement.into !== undefined ||
           (statement.command === "WITH" && statement.kind === "write");
@@ -195,10 +198,29 @@ export class ClientSession {
       }
     }
     if (statement.command === "SAVEPOINT" && this.transactions.commitsEachStatement) return DONE;
-    if (CHANGES_SCHEMA.test(statement.command)) return changeSchema(this.runner, statement, call);
+    if (CHANGES_SCHEMA.test(statement.command)) {
+      return changeSchema(this.runner, statement, call).then((result) =>
+        result === DONE ? this.#acknowledge(statement) : result
+      );
+    }
     this.runner.requireAllowed(statement);
     const entered = this.transactions.enter(statement, signal);
     return andThen(entered, (runs) => runs ? this.runner.execute(statement, call) : DONE);
+  }
+
+  #acknowledge({ warnings }: ClientStatement): Done {
+    this.facts.warnings = warnings;
+    return { ...DONE, warnings };
+  }
+
+  #warnIfUncommitted({ command, action }: ClientStatement): void {
+    const commitsInMysql = action.kind === "account" ? command !== "SHOW" : COMMITS_IN_MYSQL.test(command);
+    const { session, warnings } = this.transactions;
+    if (!commitsInMysql || !(session.holdsLock || session.transaction.isConcurrent)) return;
+    warnings.push({
+      code: 1235,
+      message: "Unlike in MySQL, this statement does not commit the open transaction",
+    });
   }
 
   /** Runs a statement such as `EXECUTE s USING @a`. */

@@ -65,7 +65,7 @@ export function sessionAction(writer: SqlWriter, tokens: Tokens): Action | undef
       return { kind: "execute", name: toText(second.text) ?? second.text };
     case "KILL":
       return kill(writer, tokens);
-    // The session handles table locks separately. FLUSH and RESET have no effect.
+    // The session handles table locks separately. See `ignored.ts` for the other forms.
     case "LOCK":
     case "UNLOCK":
     case "FLUSH":

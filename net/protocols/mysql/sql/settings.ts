@@ -12,6 +12,7 @@ import {
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
 import { offsetOf } from "../values/time_zones.ts";
+import { ignoredSetting } from "./ignored.ts";
 import { appliesSettings, hasEffect } from "./setting_effects.ts";
 import { DEFAULTS, FIXED, HAS_CHOSEN_PIPES, isKnown, UNMARKED_TABLES } from "./system_variables.ts";
 import { splitList } from "./top_level.ts";
@@ -124,7 +125,7 @@ export class Variables {
 
   /**
    * Sets a variable. Variables for features that this server lacks are accepted and ignored.
-   * @returns a warning if the value would have an effect, or be rejected, without the compatibility settings
+   * @returns a warning if the value is ignored, although the client may depend on it
    * @throws MysqlFailure for an unknown variable, or an invalid value
    */
   set(name: string, value: string, isComputed = false): Warning | undefined {
@@ -134,7 +135,9 @@ export class Variables {
     const valid = value.toUpperCase() === "DEFAULT" ? value : validated(name, value);
     if (applies && typeof valid !== "string") throw valid;
     this.#store(name, applies ? String(valid) : value, isComputed);
-    if (applies || (typeof valid === "string" && !hasEffect(name, this.get(name)))) return undefined;
+    if (applies || (typeof valid === "string" && !hasEffect(name, this.get(name)))) {
+      return ignoredSetting(name, value);
+    }
     const message = `${name} = ${value} is ignored in whole or in part, as before walraft 0.5; ` +
       "to apply it, run walraft compat --release 0.5 and use the mysql dialect";
     return { code: 1235, message };

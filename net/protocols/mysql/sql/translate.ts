@@ -30,6 +30,7 @@ import { update } from "./forms/update.ts";
 import { listOf } from "./grammar/clauses.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
 import { overridesOf, withOverrides } from "./hints.ts";
+import { ignoredParts } from "./ignored.ts";
 import { type Locking, lockingOf } from "./locking.ts";
 import { OwnText } from "./own_text.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
@@ -155,7 +156,7 @@ export function translate(
   session: ServerFacts,
   parameterTypes: readonly MysqlType[],
 ): Translated {
-  const warnings: Warning[] = [];
+  const warnings = [...ignoredParts(statement.tokens)];
   const overrides = overridesOf(statement, session, warnings);
   const facts = overrides === undefined ? session : withOverrides(session, overrides);
   const writer = written((storedTimes) => {

@@ -20,6 +20,7 @@ import type { ColumnDefinition, ColumnPart, ColumnType } from "../grammar/column
 import type { Token } from "../grammar/statement.ts";
 import type { TableOption } from "../grammar/table_definition.ts";
 import { tableNameAt } from "../grammar/tables.ts";
+import { noEffect } from "../ignored.ts";
 import { asName, inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import { requireDefault, settingOf, unsupportedMode } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
@@ -92,6 +93,9 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
   const has = (kind: ColumnPart["kind"]): boolean => column.parts.some((part) => part.kind === kind);
   const comment = commentOf(column.parts.findLast(({ kind }) => kind === "COMMENT")?.value[0]);
   const head = `${quoted} ${optionsNote({ comment })}`.trimEnd();
+  if (column.parts.some(({ tokens }) => tokens[0]!.word === "INVISIBLE")) {
+    writer.warnings.push(noEffect("INVISIBLE", "SELECT * includes the column"));
+  }
   const updatesTimestamp = has("ON UPDATE");
   // UNIQUE stays inline if a SQLite-only clause such as ON CONFLICT follows it.
   const isUnique = column.parts.some(({ kind }, at) =>

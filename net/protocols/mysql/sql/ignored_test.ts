@@ -1,0 +1,24 @@
+import { match } from "node:assert/strict";
+import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
+
+const WARNED = `FLUSH TABLES; FLUSH LOCAL TABLE t; FLUSH PRIVILEGES, BINARY LOGS; FLUSH STATUS; RESET MASTER;
+  LOCK INSTANCE FOR BACKUP; ALTER DATABASE main READ ONLY = 1; CREATE DATABASE secret DEFAULT ENCRYPTION 'y';
+  CREATE TABLE a (n INT, KEY (n)) ENGINE = 'Blackhole'; CREATE TABLE b (n INT) PARTITION BY HASH (n);
+  CREATE TABLE c (n INT, m INT INVISIBLE); CREATE TABLE d ENGINE MEMORY SELECT 1 AS n; ALTER TABLE t ORDER BY n;
+  ALTER TABLE t ADD m INT INVISIBLE; ALTER TABLE t DATA DIRECTORY '/data'; SET sql_log_bin = OFF; SET wait_timeout = 5;
+  SET max_join_size = 100; SET gtid_next = 'source:1'; SET default_storage_engine = blackhole`;
+const UNWARNED =
+  `FLUSH PRIVILEGES; RESET QUERY CACHE; UNLOCK INSTANCE; ALTER DATABASE main READ ONLY 0 ENCRYPTION 'N';
+  CREATE TABLE e (n INT) ENGINE = InnoDB COMMENT 'not ENGINE MEMORY'; ALTER TABLE t DISABLE KEYS;
+  CREATE TABLE f SELECT * FROM (SELECT 'a' AS engine) e WHERE engine = 'csv'; SET wait_timeout = 2147483;
+  SET sql_log_bin = 1; SET gtid_next = AUTOMATIC; SET max_join_size = DEFAULT; SET default_storage_engine = InnoDB`;
+
+Deno.test("an ignored statement or option warns only if a program could depend on it", async () => {
+  await using sessions = await MysqlSessions.start();
+  const client = sessions.connect();
+  for (const sql of WARNED.split(";")) {
+    await client.expect(sql, "ok", 1);
+    match(String(await client.query("SHOW WARNINGS")), /has no effect/, sql);
+  }
+  for (const sql of UNWARNED.split(";")) await client.expect(sql, "ok", 0);
+});

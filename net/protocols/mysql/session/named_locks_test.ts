@@ -1,8 +1,11 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { NodeError } from "../../../../core/base/errors.ts";
+import { replacing } from "../../../../core/base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import type { NodeService } from "../../../../core/service/node_service.ts";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { LockQueues } from "./lock_queues.ts";
 import { NamedLocks } from "./named_locks.ts";
 
 const { signal } = new AbortController();
@@ -100,5 +103,71 @@ Deno.test("v11/named_locks.sql: a stored lock is respected, unless it is from be
   strictEqual(await cluster.finish(locks.ownerOf("main/held")), 2097153);
   strictEqual(await cluster.finish(locks.take("main/held", 1, 0.05, signal)), 0);
   strictEqual(await cluster.finish(locks.take("main/restarted", 1, 0, signal)), 1);
+  await cluster.close();
+});
+
+Deno.test("acquisitions are counted and limited, and a wait can be canceled", async () => {
+  const cluster = await NodeCluster.start(1);
+  const locks = locksOf(cluster, 1);
+  const take = (name: string): Promise<number> => locks.take(name, 1, 5, signal);
+  for (const name of ["x", "x"]) await cluster.finish(take(name));
+  const { index } = await cluster.finish(cluster.node(1).describeDatabase(SETTINGS_DATABASE));
+  strictEqual(await cluster.finish(locks.take("x", 2, 0, signal)), 0);
+  strictEqual(cluster.node(1).changeIndex(SETTINGS_DATABASE), index);
+  await rejects(cluster.finish(locks.take("x", 2, 1, AbortSignal.abort())), { number: 1317 });
+  for (const [id, result] of [[2, 0], [1, 1], [1, 1], [1, null]] as const) {
+    strictEqual(await cluster.finish(locks.release("x", id)), result);
+  }
+  await cluster.finish(Promise.all(Array.from({ length: 1_000 }, (_, at) => take(`lock ${at}`))));
+  await rejects(cluster.finish(take("more")), { number: 1206 });
+  void locks.releaseAll(1);
+  await cluster.finish(locks.stop());
+  deepStrictEqual(await cluster.rows(1, "SELECT * FROM named_locks_1", { database: SETTINGS_DATABASE }), []);
+  await cluster.close();
+});
+
+Deno.test("a lock's writes are retried while that can help, and a failure never grants or keeps a lock", async () => {
+  const cluster = await NodeCluster.start(1, { electionTimeoutMs: 10_000 });
+  const { clock } = cluster.network;
+  const faults: Partial<NodeService> = {};
+  const lost: number[] = [];
+  const node = replacing<NodeService>(cluster.node(1), faults);
+  const locks = new NamedLocks({ node, clock, random: new SeededRandom(1), onLost: (id) => lost.push(id) });
+  const failOnce = (code: NodeError["code"]): void => {
+    faults.write = () => {
+      delete faults.write;
+      return Promise.reject(new NodeError(code, "Failed"));
+    };
+  };
+  failOnce("forbidden");
+  await rejects(cluster.finish(locks.take("x", 1, 0, signal)), { code: "forbidden" });
+  await cluster.advance(100);
+  failOnce("commit_unknown");
+  strictEqual(await cluster.finish(locks.take("x", 1, 0, signal)), 1);
+  failOnce("no_leader");
+  await cluster.finish(locks.release("x", 1));
+  await cluster.advance(300);
+  strictEqual(await cluster.finish(locks.ownerOf("x")), null);
+
+  await cluster.finish(locks.take("x", 1, 0, signal));
+  faults.write = () => Promise.reject(new NodeError("no_leader", "Failed"));
+  const waiter = rejects(locks.take("y", 2, -1, signal), { code: "no_leader" });
+  await cluster.advance(14_000, 1_000);
+  ok(locks.areValid(1));
+  clock.advance(2_000);
+  ok(!locks.areValid(1));
+  await cluster.finish(waiter);
+  deepStrictEqual(lost, [1]);
+  faults.query = () => Promise.reject(new NodeError("no_leader", "Failed"));
+  await rejects(cluster.finish(locks.ownerOf("x")), { code: "no_leader" });
+  await cluster.close();
+});
+
+Deno.test("a write that commits late removes no newer entry", async () => {
+  const cluster = await NodeCluster.start(1);
+  const queues = new LockQueues(cluster.node(1), "process", "named_locks_1");
+  await cluster.finish(queues.store([{ ticket: 2, name: "x", connectionId: 7, count: 0 }], 2));
+  await cluster.finish(queues.store([], 1));
+  strictEqual(await cluster.finish(queues.ownerOf("x")), 7);
   await cluster.close();
 });

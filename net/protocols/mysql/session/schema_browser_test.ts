@@ -1,0 +1,50 @@
+import { match } from "node:assert/strict";
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { FleetView } from "../../../../core/service/fleet.ts";
+import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
+
+const TABLES = "SELECT TABLE_SCHEMA FROM information_schema.TABLES";
+
+Deno.test("a listing skips a dropped database, but fails rather than omit an unavailable one", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await sessions.createDatabase("shop");
+  await a.expect(TABLES, "main|shop");
+  await a.expect(`${TABLES}, t WHERE TABLE_SCHEMA = 'shop'`, 1235);
+  for (
+    const [code, tables, processes] of [["database_not_found", "main", "1"], [
+      "no_leader",
+      1290,
+      1290,
+    ]] as const
+  ) {
+    const fail = (): Promise<never> => Promise.reject(new NodeError(code, "Failed"));
+    sessions.faults.query = (request) =>
+      request.database === "shop" ? fail() : sessions.cluster.node(1).query(request);
+    sessions.faults.activity = fail;
+    await a.expect(TABLES, tables);
+    await a.expect("SELECT COUNT(*) FROM information_schema.PROCESSLIST", processes);
+  }
+});
+
+Deno.test("in a fleet, a listing warns that it is partial, and fails if a named database cannot be located", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await a.expect("SHOW DATABASES", "main", 0);
+  const fleet = { cluster: "west", clusters: [{ name: "west" }, { name: "east" }] } as unknown as FleetView;
+  sessions.faults.fleetView = () => Promise.resolve(fleet);
+  sessions.faults.hasFleetStore = () => true;
+  await a.expect("SHOW DATABASES", "main", 1);
+  await a.expect(`${TABLES} WHERE TABLE_SCHEMA = 'main'`, "main", 0);
+  sessions.faults.describeDatabase = () => Promise.reject(new NodeError("fleet_unavailable", "No response"));
+  await a.expect("SHOW TABLES FROM away", 1205);
+});
+
+Deno.test("SHOW describes the server and its system schemas", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await a.expect("SHOW VARIABLES LIKE 'autocommit'", "autocommit,1");
+  match(String(await a.query("SHOW STATUS")), /Uptime/);
+  match(String(await a.query("SHOW TABLES FROM mysql")), /user/);
+  await a.run("SELECT * FROM mysql.user");
+});

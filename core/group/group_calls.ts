@@ -8,7 +8,7 @@ import type { NameRange } from "../base/names/name_range.ts";
 import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
-import type { DatabaseDescription, RestoreAsOfResponse } from "../service/databases.ts";
+import type { BackupFailure, DatabaseDescription, RestoreAsOfResponse } from "../service/databases.ts";
 import type { FleetStep, FleetSteps, FleetView, Location } from "../service/fleet.ts";
 import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../service/sql.ts";
 import type {
@@ -83,6 +83,8 @@ export interface GroupMethods extends WriteMethods {
   /** Like `copy_template`, but older nodes would ignore `firstUse`. */
   copy_on_first_use: { request: FirstUseRequest; response: RestoreAsOfResponse | null };
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
+  /** Goes to the node that issued the ID. Nodes older than version 0.9 issue none. */
+  backup_failure: { request: { database: string; id: string }; response: BackupFailure | null };
   /** Returns the node's free disk space, or null if it is unknown. */
   free_bytes: { request: Record<string, never>; response: number | null };
   /** Returns the node's fitness to lead and its Unix time. Nodes older than version 0.6 lack this method. */

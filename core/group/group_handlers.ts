@@ -74,6 +74,7 @@ export function groupHandlers(group: Group): GroupHandlers {
       return Promise.resolve(null);
     },
     ...readHandlers(group),
+    backup_failure: ({ database, id }) => group.backups.failure(database, id),
     free_bytes: () => Promise.resolve([group.options.reserve.spareBytes].find(Number.isFinite) ?? null),
     health: () => Promise.resolve({ fitness: group.health.fitnessAsSuccessor, wallMs: clock.wallMs() }),
     log_entry: ({ index }) => Promise.try(() => readEntry(log, index, storage.repair)),

@@ -1,6 +1,7 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_cluster.ts";
 import { LIMITS } from "../base/limits.ts";
+import { fileChunks } from "../group/reads/file_view.ts";
 import type { SqlParameters } from "../sql/values.ts";
 import type { Transaction, TransactionAccess } from "../service/sql.ts";
 
@@ -225,7 +226,7 @@ Deno.test("installing a snapshot expires a deferred transaction's view without a
   withCluster(3, async (cluster, write) => {
     const reader = await Client.begin(cluster, 3, "read");
     await reader.run(SUM);
-    const { chunks } = await cluster.finish(cluster.node(3).backup("main", 5_000));
+    const chunks = fileChunks(await cluster.finish(cluster.node(3).openPages("main", undefined, 5_000)));
     cluster.network.partition([3], [1, 2]);
     await write("CREATE TABLE filler (b BLOB)");
     for (let i = 0; i < 12; i++) await write("INSERT INTO filler VALUES (randomblob(100000))");

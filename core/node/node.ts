@@ -13,7 +13,6 @@ import type { Group } from "../group/group.ts";
 import type { WriteMethod } from "../group/group_calls.ts";
 import { requireOwnPoint } from "../group/reads/arrival.ts";
 import { watchStopped } from "../group/reads/database_watches.ts";
-import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory, FORWARDING_FAILURES } from "../group/reads/read_path.ts";
 import { schemaIndexOf } from "../pages/file_shape.ts";
 import type { MemberPreferences } from "../raft/membership.ts";
@@ -51,6 +50,8 @@ import type {
 } from "../service/cluster.ts";
 import type { Consumers } from "../service/consumers.ts";
 import type {
+  Backup,
+  BackupFailure,
   BackupLevel,
   BranchOptions,
   CheckpointMode,
@@ -439,7 +440,8 @@ export class Node implements NodeService {
     timeoutMs: Milliseconds,
     level: BackupLevel = "linearizable",
     asOf?: AsOf,
-  ): Promise<{ index: LogIndex; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }> {
+    tokenId?: string,
+  ): Promise<Backup> {
     const { reads, options: { store } } = this.#group;
     this.#requireDatabases("back up");
     const deadlineMs = this.#deadline(timeoutMs);
@@ -452,7 +454,11 @@ export class Node implements NodeService {
     const { index, pages } = asOf === undefined
       ? { index: store.publishedIndex, pages: await reads.openFile(name, undefined, deadlineMs) }
       : await this.member.past.open(name, asOf, deadlineMs);
-    return { index, bytes: pages.pageSize * pages.pageCount, chunks: fileChunks(pages) };
+    return { index, ...this.#group.backups.open(name, pages, tokenId) };
+  }
+
+  backupFailure(name: string, id: string): Promise<BackupFailure | null> {
+    return this.#group.backups.failure(name, id);
   }
 
   async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfResponse> {

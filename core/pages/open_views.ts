@@ -31,6 +31,16 @@ export class OpenViews {
     return oldest;
   }
 
+  /** Calls `beforeExpiry` of the views before `limit`. Returns the oldest index that must be kept, at most `limit`. */
+  announceExpiry(limit: LogIndex): LogIndex {
+    let oldest = limit;
+    for (const [index, views] of this.#byIndex) {
+      if (index >= limit) continue;
+      for (const view of views) if (view.beforeExpiry?.()) oldest = Math.min(oldest, index);
+    }
+    return oldest;
+  }
+
   /** @param presentAt the end of the log, if the view shows the present */
   open(database: Database, index: LogIndex, namedAt: LogIndex, presentAt: LogPosition = -Infinity): View {
     const view = database.holdLog(
@@ -63,6 +73,7 @@ export class OpenViews {
 
 class OpenView implements View, LogHold {
   isExpired = false;
+  beforeExpiry?: () => boolean;
   onExpired?: () => void;
   readonly holdsFrom: LogPosition;
   #isOpen = true;

@@ -1,4 +1,5 @@
 import type { NodeError } from "../base/errors.ts";
+import type { ErrorCode } from "../base/errors.ts";
 import type { FirstUseLimits } from "../base/tables/first_use.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { NameRange } from "../base/names/name_range.ts";
@@ -67,13 +68,17 @@ export interface Databases {
    * @param level `stale` returns this node's local copy and needs no leader
    * @param asOf the point in time to back up, taken from this node's history or else from the archive; the
    * call fails with `view_expired` if neither has it
+   * @param tokenId the token whose share of the temporary files a long backup uses
    */
   backup(
     name: string,
     timeoutMs: Milliseconds,
     level?: BackupLevel,
     asOf?: AsOf,
-  ): Promise<{ index: LogIndex; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }>;
+    tokenId?: string,
+  ): Promise<Backup>;
+  /** Returns why a node cut off a recent backup, or null if none did or that node is unreachable. */
+  backupFailure(name: string, id: string): Promise<BackupFailure | null>;
   /**
    * Validates a `.db` file and atomically creates or replaces a database with it.
    * @param replacing by default, an existing database is replaced unconditionally
@@ -282,4 +287,17 @@ export interface CheckpointResponse {
   readonly index: LogIndex;
   /** Whether the file contains every published change. */
   readonly complete: boolean;
+}
+
+export interface Backup {
+  /** `NODE-NUMBER`, for `backupFailure`. */
+  readonly id: string;
+  readonly index: LogIndex;
+  readonly bytes: number;
+  readonly chunks: AsyncIterableIterator<Uint8Array>;
+}
+
+export interface BackupFailure {
+  readonly code: ErrorCode;
+  readonly message: string;
 }

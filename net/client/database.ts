@@ -1,4 +1,5 @@
 import { isOptimize, listingOptimize } from "../../core/sql_text/pragma.ts";
+import { backupFailure } from "./calls/backup_failure.ts";
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
 import { type AnyTables, ChangeFeed, type ChangesOptions } from "./changes.ts";
 import { downloadStream } from "./calls/bounded_body.ts";
@@ -473,7 +474,12 @@ export class Database {
         signal,
       });
     const { startTimer } = this.#runner.runtime;
-    return downloadStream(open, { signal: options.signal, idleMs: timeoutMs, startTimer });
+    return downloadStream(open, {
+      signal: options.signal,
+      idleMs: timeoutMs,
+      startTimer,
+      explain: (response, signal) => backupFailure(this.#runner, this.#path, response, signal),
+    });
   }
 
   /**

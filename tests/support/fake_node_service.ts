@@ -202,19 +202,23 @@ export class FakeNodeService implements NodeService {
     });
   }
 
+  backupFailure(): Promise<null> {
+    return Promise.resolve(null);
+  }
+
   backup(
     name: string,
     timeoutMs: number,
     level = "linearizable",
     asOf?: AsOf,
-  ): Promise<{ index: number; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }> {
+  ): ReturnType<NodeService["backup"]> {
     this.calls.push(
       `backup(${name}, ${timeoutMs}, ${level}${asOf === undefined ? "" : `, ${JSON.stringify(asOf)}`})`,
     );
     return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
       const bytes = this.backupChunks.reduce((sum, chunk) => sum + chunk.length, 0);
-      return { index: 16, bytes, chunks: this.#backupIterator() };
+      return { id: "1-1", index: 16, bytes, chunks: this.#backupIterator() };
     });
   }
 

@@ -25,7 +25,7 @@ export const SQL_LIMITS = {
    * several queries, `backup` or the MySQL protocol.
    */
   resultBytesMax: 64 * MIB,
-  /** Maximum number of results that a node spools to disk at a time. Each uses an open file, and memory for one part. */
+  /** Maximum number of results and backups that a node spools to disk at a time. Each uses an open file, and memory for one part. */
   spooledResultsMax: 32,
   /** Size at which a part of a spooled result ends. A client that stops reading holds one part in memory. */
   spoolPartBytes: 256 * KIB,
@@ -36,7 +36,7 @@ export const SQL_LIMITS = {
    * database. A runaway join therefore still times out.
    */
   spoolRenewalFactor: 8,
-  /** Maximum total time of a spooled query with the default timeout, because it occupies an executor. */
+  /** Maximum total time of a spooled query with the default timeout, or of spooling a backup, because it occupies an executor. */
   spoolMsMax: 3_600_000,
   /** Time after which a node deletes a spooled result that is not being read, for example because the client's node failed. */
   spoolIdleMsMax: 120_000,

@@ -112,6 +112,7 @@ const STORAGE = {
   format_not_recorded: ["warn", "The node could not record which formats its data directory uses."],
   index_range_started: ["info", "The Raft log skipped to a new range of indexes."],
   checkpoint_done: ["debug", "A checkpoint copied pages into a database file."],
+  backup_failed: ["warn", "The node cut off a backup download because of an error."],
   views_expired: ["warn", "Reads that held old pages for too long were expired."],
   scrub_done: ["debug", "A background pass over the stored data finished."],
   log_damaged: ["error", "The Raft log is corrupt. The node tries to recover from its peers."],

@@ -9,7 +9,7 @@ const DIRECTORY = "tmp";
 const LENGTH_BYTES = 4;
 
 /**
- * A temporary file of parts, which are all written and then read once, in order. Each part follows its length, so
+ * A temporary file of parts, each of which is written and then read once, in order. Each part follows its length, so
  * the memory use is constant. The file never outlives the process that wrote it, so its layout needs no version.
  */
 export class SpoolFile {
@@ -44,6 +44,10 @@ export class SpoolFile {
     return this.#bytes;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   get partCount(): number {
     return this.#partCount;
   }
@@ -56,11 +60,13 @@ export class SpoolFile {
   add(part: Uint8Array): Promise<void> | undefined {
     const length = new Uint8Array(LENGTH_BYTES);
     new DataView(length.buffer).setUint32(0, part.length, true);
+    const isNextToRead = this.#next.offset === this.#bytes + LENGTH_BYTES;
     for (const bytes of [length, part]) {
       if (!this.#space.write(this.#file, bytes, this.#bytes)) throw this.#diskFull();
       this.#bytes += bytes.length;
     }
-    if (this.#partCount++ === 0) this.#next.length = part.length;
+    this.#partCount++;
+    if (isNextToRead) this.#next.length = part.length;
     if (this.#bytes - this.#syncedBytes < LIMITS.unsyncedBytesMax) return undefined;
     if (this.#sync !== undefined) return this.#sync;
     this.#syncedBytes = this.#bytes;

@@ -41,6 +41,8 @@ interface Spool {
 export class SpooledResults {
   readonly #deps: SpooledResultsDeps;
   readonly #spools = new Map<number, Spool>();
+  /** The files from `openFile`. Closed ones are removed when the capacity is checked. */
+  #lent: { readonly file: SpoolFile; readonly tokenId: string | undefined }[] = [];
   #lastId: number;
   #fileCount = 0;
 
@@ -110,12 +112,23 @@ export class SpooledResults {
     }
   }
 
+  /**
+   * Returns an empty file, which counts as a result until the caller closes it.
+   * @throws NodeError `queue_full`, `disk_full`
+   */
+  openFile(tokenId: string | undefined): SpoolFile {
+    this.#requireCapacity(tokenId);
+    const file = new SpoolFile(this.#deps.disk, ++this.#fileCount);
+    this.#lent.push({ file, tokenId });
+    return file;
+  }
+
   #requireCapacity(tokenId: string | undefined): void {
-    const { size } = this.#spools;
+    this.#lent = this.#lent.filter(({ file }) => !file.isClosed);
+    const all = [...this.#spools.values(), ...this.#lent];
+    const size = all.length;
     const value = LIMITS.spooledResultsMax;
-    const own = [...this.#spools.values()].filter((spool) =>
-      tokenId !== undefined && spool.tokenId === tokenId
-    );
+    const own = all.filter((spool) => tokenId !== undefined && spool.tokenId === tokenId);
     if (isWithinFairShare(value, size, own.length)) return;
     throw new NodeError(
       "queue_full",

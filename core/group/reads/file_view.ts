@@ -6,6 +6,7 @@ import type { View } from "../../pages/database.ts";
 import { emptyDatabasePage, presentAsView } from "../../pages/database_header.ts";
 import { type FileShape, fileShapeOf } from "../../pages/file_shape.ts";
 
+/** A multiple of every page size. */
 const BACKUP_CHUNK_BYTES = 512 * 1024;
 
 /** Presents an open view as the pages of a plain `.db` file. A database that was never written has one page. */
@@ -44,6 +45,11 @@ export class FileView implements PageView {
     return pages;
   }
 
+  /** See `View.beforeExpiry`. */
+  beforeExpiry(listener: () => boolean): void {
+    this.#view.beforeExpiry = listener;
+  }
+
   close(): void {
     this.#view.close();
   }
@@ -55,11 +61,18 @@ export function fileChunks(view: PageView): AsyncIterableIterator<Uint8Array> {
 }
 
 async function* chunksOf(view: PageView): AsyncGenerator<Uint8Array> {
-  const { pageSize, pageCount } = view;
-  const pagesPerChunk = Math.max(1, Math.floor(BACKUP_CHUNK_BYTES / pageSize));
-  for (let first = 1; first <= pageCount; first += pagesPerChunk) {
-    yield await view.read(first, Math.min(pagesPerChunk, pageCount - first + 1));
-  }
+  for (let number = 0; number < chunkCountOf(view); number++) yield await readChunk(view, number);
+}
+
+export function chunkCountOf({ pageSize, pageCount }: PageView): number {
+  return Math.ceil(pageSize * pageCount / BACKUP_CHUNK_BYTES);
+}
+
+/** @param number counted from 0 */
+export function readChunk(view: PageView, number: number): Promise<Uint8Array> {
+  const pagesPerChunk = BACKUP_CHUNK_BYTES / view.pageSize;
+  const skipped = number * pagesPerChunk;
+  return view.read(skipped + 1, Math.min(pagesPerChunk, view.pageCount - skipped));
 }
 
 /**

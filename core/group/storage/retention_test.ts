@@ -1,6 +1,7 @@
 import { deepStrictEqual, ok, rejects, throws } from "node:assert/strict";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { NodeError } from "../../base/errors.ts";
+import { fileChunks } from "../reads/file_view.ts";
 
 const MIB = 1024 * 1024;
 
@@ -187,7 +188,7 @@ Deno.test("an old view expires when the log reaches its limit and stays readable
     const cluster = await NodeCluster.start(1, { logBytesMax, checkpointBytes: MIB / 8 });
     await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
     await fill(cluster, 60);
-    const { chunks } = await cluster.finish(cluster.node(1).backup("main", 10_000));
+    const chunks = fileChunks(await cluster.finish(cluster.node(1).openPages("main", undefined, 10_000)));
     await chunks.next();
     await fill(cluster, rows);
     const rest = async (): Promise<void> => {

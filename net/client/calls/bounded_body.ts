@@ -39,6 +39,8 @@ export interface DownloadOptions {
   /** The maximum wait between two chunks. */
   readonly idleMs: number;
   readonly startTimer: (ms: number, callback: () => void) => () => void;
+  /** Returns the reason why the node cut off the response, if it knows one. Never rejects. */
+  readonly explain?: (response: Response, signal: AbortSignal) => Promise<WalraftError | undefined>;
 }
 
 /**
@@ -52,6 +54,7 @@ export function downloadStream(
 ): ReadableStream<Uint8Array> {
   const opening = new AbortController();
   let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  let response: Response | undefined;
   let ended = false;
   const end = (reason?: unknown): void => {
     if (ended) return;
@@ -74,7 +77,8 @@ export function downloadStream(
     },
     async pull(controller) {
       try {
-        reader ??= (await open(opening.signal)).body?.getReader() as typeof reader;
+        response ??= await open(opening.signal);
+        reader ??= response.body?.getReader() as typeof reader;
         if (ended) return void reader?.cancel().catch(() => {});
         const stop = options.startTimer(
           options.idleMs,
@@ -86,9 +90,9 @@ export function downloadStream(
         controller.close();
         end();
       } catch (error) {
-        fail(
-          isWalraftError(error) ? error : downloadError("network_error", "the connection was lost", error),
-        );
+        if (ended || isWalraftError(error)) return fail(error);
+        const known = response && await options.explain?.(response, opening.signal);
+        fail(known ?? downloadError("network_error", "the connection was lost", error));
       }
     },
     cancel: end,

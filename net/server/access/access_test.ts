@@ -260,6 +260,7 @@ const CALLS: {
   describeDatabase: ["monitor", (node) => node.describeDatabase("shop")],
   createDatabase: ["schema", (node) => node.createDatabase("shop", false, 1_000)],
   dropDatabase: ["schema", (node) => node.dropDatabase("shop", 1_000)],
+  backupFailure: ["read", (node) => node.backupFailure("shop", "1-1")],
   backup: ["read", async (node) => await (await node.backup("shop", 1_000)).chunks.return?.()],
   openPages: ["read", async (node) => (await node.openPages("shop", undefined, 1_000)).close()],
   openPageWriter: ["schema", async (node) => (await node.openPageWriter("shop", MOUNT)).close()],

@@ -107,7 +107,7 @@ Deno.test("end users", async (t) => {
     }
     const allowed = ["root", "live", "ready", "openapi", "me", "outcome", "open_link", "fleet", "locate"];
     for (const { id, path } of ROUTES.filter(({ id, method }) => method === "GET" && !allowed.includes(id))) {
-      const query = id.startsWith("diff") ? "?from_as_of=1" : "";
+      const query = id.startsWith("diff") ? "?from_as_of=1" : id === "backup_failure" ? "?id=1-1" : "";
       const { error } = await send(ann, `GET ${path.replace(/\{\w+\}/g, "main")}${query}`);
       assert.equal(error.code, "forbidden", `${id}: ${error.message}`);
     }

@@ -90,6 +90,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   write: "statement",
   beginTransaction: "statement",
   backup: "read",
+  backupFailure: "read",
   changes: "read",
   readChanges: "read",
   branch: "read",
@@ -221,7 +222,7 @@ const OVERRIDES: {
     );
   },
   backup: (client, name, timeoutMs, level, asOf) =>
-    client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf)),
+    client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf), client.principal.id),
   changes: (client, name, untilMs) => client.node.changes(name, untilMs, client.tokenCreatedMs),
   readChanges({ node, principal }, request) {
     if (request.consumer !== undefined) requirePermission(principal, "write", request.database);

@@ -131,6 +131,10 @@ export const DropDatabaseAnswer = z.strictObject({
   ),
 });
 /** A download link that needs no token and works on any node until `expires` (ISO 8601). */
+export const BackupFailure = z.strictObject({
+  /** Null if no failure is known, for example because the network caused it. */
+  failure: z.strictObject({ code: z.string(), message: z.string() }).nullable(),
+});
 export const Link = z.strictObject({ path: z.string(), expires: z.string() });
 export const CheckpointAnswer = z.strictObject({
   /** The responding node's `.db` file contains all changes up to this index. */
@@ -590,6 +594,7 @@ export const RESPONSE_SCHEMAS = {
   CreateDatabaseAnswer,
   ReadyJobsAnswer,
   DropDatabaseAnswer,
+  BackupFailure,
   Link,
   CheckpointAnswer,
   Activity,

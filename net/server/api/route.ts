@@ -22,6 +22,7 @@ export type RouteId =
   | "diff"
   | "diff_all"
   | "backup"
+  | "backup_failure"
   | "link_backup"
   | "open_link"
   | "checkpoint"

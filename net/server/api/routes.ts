@@ -267,6 +267,18 @@ export const ROUTES: readonly Route[] = [
     errors: [...LEADER, ...PAST],
   },
   {
+    id: "backup_failure",
+    method: "GET",
+    path: `${DATABASE}/backup-failure`,
+    needs: "read",
+    summary:
+      "Get the reason why a node cut off a recent download. `id` is the download's `walraft-backup` header",
+    query: "BackupFailureQuery",
+    status: 200,
+    response: "BackupFailure",
+    errors: [],
+  },
+  {
     id: "link_backup",
     method: "POST",
     path: `${DATABASE}/backup`,

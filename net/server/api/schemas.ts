@@ -391,6 +391,7 @@ export const FleetQuery = LevelQuery.extend({});
 export const MovedQuery = ListQuery.omit({ level: true });
 /** The query parameters that stay strings even if they consist only of digits. */
 export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after", "consumer"]);
+export const BackupFailureQuery = z.strictObject({ id: z.string().regex(/^[1-9]\d{0,15}-\d{1,16}$/) });
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
 
 /** A call's options go in the query string, because the whole body is the procedure's input. */
@@ -472,6 +473,7 @@ export const QUERY_SCHEMAS = {
   FleetQuery,
   MovedQuery,
   BackupQuery,
+  BackupFailureQuery,
   CallQuery,
   HistoryQuery,
   AcknowledgeQuery,

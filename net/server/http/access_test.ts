@@ -52,7 +52,8 @@ Deno.test("every route admits exactly the tokens that have the required access",
     for (const { id, method, path, takes, needs } of ROUTES) {
       const target = path.replace("{database}", "shop").replace("{member}", "9")
         .replace("{token}", "0".repeat(12)).replace("{id}", "1-1").replace("{consumer}", "search")
-        .replace("{module}", "orders").replace("{procedure}", "buy");
+        .replace("{module}", "orders").replace("{procedure}", "buy") +
+        (id === "backup_failure" ? "?id=1-1" : "");
       const body = takes === "body" ? JSON.stringify(BODIES[id] ?? {}) : undefined;
       const headers = { authorization: `Bearer ${token}` };
       const parts = { method, target, headers, ...(body === undefined ? {} : { body }) };

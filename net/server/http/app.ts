@@ -32,6 +32,7 @@ import {
 } from "./handlers/cluster.ts";
 import {
   backup,
+  backupFailure,
   checkpoint,
   createDatabase,
   describeDatabase,
@@ -130,6 +131,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   diff,
   diff_all: diffAll,
   backup,
+  backup_failure: backupFailure,
   link_backup: linkBackup,
   open_link: openLink,
   checkpoint,

@@ -110,7 +110,7 @@ export class CrossOrigin {
     return [
       `access-control-allow-origin: ${origin}`,
       "vary: origin",
-      "access-control-expose-headers: walraft-index, walraft-cluster, retry-after, content-disposition",
+      "access-control-expose-headers: walraft-index, walraft-cluster, retry-after, content-disposition, walraft-backup",
     ];
   }
 }

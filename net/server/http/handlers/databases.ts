@@ -3,6 +3,7 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { DatabaseDescription, Databases, Replacing } from "../../../../core/service/databases.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
+  BackupFailureQuery,
   BackupQuery,
   CheckpointQuery,
   CreateDatabaseRequestBody,
@@ -76,16 +77,24 @@ async function sendBackup(
   { level, as_of: pointInTime, timeout_ms: timeoutMs }: Output<typeof BackupQuery>,
 ): Promise<HttpResponse> {
   const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
-  const { index, bytes, chunks } = await node.backup(name, timeoutMs, level, asOf);
+  const { id, index, bytes, chunks } = await node.backup(name, timeoutMs, level, asOf);
   return {
     status: 200,
     headers: [
       `content-type: ${FILE_TYPE}`,
       `content-disposition: attachment; filename="${name}.db"`,
       indexHeader(index),
+      `walraft-backup: ${id}`,
     ],
     body: { length: bytes, chunks },
   };
+}
+
+/** `GET /v1/databases/{database}/backup/failure` */
+export async function backupFailure(exchange: Exchange): Promise<HttpResponse> {
+  const { id } = exchange.query(BackupFailureQuery);
+  const failure = await exchange.node.backupFailure(exchange.database, id);
+  return exchange.respond(200, { failure } satisfies ResponseBody<"BackupFailure">);
 }
 
 /**

@@ -597,6 +597,8 @@ export class Database {
       isWrite: true,
       // A retry after an unknown outcome could overwrite a write made in the meantime.
       repeat: source instanceof ReadableStream ? "never" : "if_refused",
+      // Never abandon the node. After a pause, it finishes the upload even if it is no longer the leader.
+      patienceMs: timeoutMs,
       purpose: "leader",
       timeoutMs,
       signal: options.signal,

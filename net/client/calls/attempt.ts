@@ -101,6 +101,9 @@ export interface Attempt {
   readonly isReplaced: ProbeOptions["isReplaced"];
 }
 
+/** A longer timeout than this is no default for statements, so the caller prefers waiting to a quick failure. */
+const LONG_CALL_MS = 60_000;
+
 class AttemptEnded extends Error {
   readonly code: "timeout" | "network_error";
 
@@ -131,7 +134,13 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   });
   const onDead = (): void =>
     end(new AttemptEnded("network_error", `${url} stopped responding${connectionLimitHint(runtime)}`));
-  const stopProbe = probes.watch({ url, isReplaced, onDead, patienceMs: attempt.call.patienceMs });
+  const stopProbe = probes.watch({
+    url,
+    isReplaced,
+    onDead,
+    patienceMs: call.patienceMs,
+    outlastsPauses: outlastsPauses(call),
+  });
   const chunks: Uint8Array[] = [];
   let response: ResponseHead;
   let request: NodeRequest | undefined;
@@ -181,6 +190,11 @@ function sinkFor(attempt: Attempt, head: ResponseHead, chunks: Uint8Array[]): Ch
   if (head.ok && attempt.wantsStream) return undefined;
   const own = head.ok ? call.openSink?.() : undefined;
   return boundedSink(own ?? ((chunk) => void chunks.push(chunk)), attempt.answerBytesMax, head.status);
+}
+
+/** Abandoning a long call that cannot be retried would lose its work, although the network may only have paused. */
+function outlastsPauses({ repeat, timeoutMs }: Call): boolean {
+  return repeat !== "always" && timeoutMs > LONG_CALL_MS;
 }
 
 /** A browser queues requests beyond its connection limit, which looks like an unresponsive node. */

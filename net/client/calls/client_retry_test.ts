@@ -472,3 +472,24 @@ Deno.test("queryInto rejects with the error of its sink, and does not retry", as
     assert.equal(node.seen(QUERY).length + other.seen(QUERY).length, 1);
   }
 });
+
+Deno.test("uploads and long writes without a key wait for a node that pauses", async () => {
+  await using s = scene();
+  const [a] = s.nodes;
+  const db = s.client({ discover: false, idempotencyKeys: false }).database("main");
+  for (
+    const [path, send] of [
+      ["/v1/databases/main", () => db.restore(new Uint8Array(512), { timeoutMs: 20_000 })],
+      [EXECUTE, () => db.execute("DELETE FROM t", [], { timeoutMs: 600_000 })],
+    ] as const
+  ) {
+    const resumed = Promise.withResolvers<void>();
+    a.script = () => resumed.promise.then(() => answer({ ...WRITTEN, pages: 1 }));
+    const arrived = a.next(path);
+    const call = send();
+    await arrived;
+    for (let second = 0; second < 15; second++) s.runtime.advance(1_000);
+    resumed.resolve();
+    assert.deepEqual([(await call).index, a.seen(path).length], [3, 1]);
+  }
+});

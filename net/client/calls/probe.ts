@@ -21,12 +21,16 @@ export interface ProbeOptions {
   readonly onDead: () => void;
   /** The delay before the first probe and between probes. Long polls use a longer delay than other requests. */
   readonly patienceMs?: number | undefined;
+  /** Whether to keep waiting for an unresponsive node until another node reports a different leader. */
+  readonly outlastsPauses?: boolean;
 }
+
+type Verdict = "alive" | "unresponsive" | "replaced";
 
 /** One liveness check, shared by all requests that are waiting for the node. */
 interface Probe {
   readonly end: AbortController;
-  readonly listeners: Set<(isAlive: boolean) => void>;
+  readonly listeners: Set<(verdict: Verdict) => void>;
 }
 
 /**
@@ -48,14 +52,15 @@ export class Probes {
   /** Records that the node responded to a request. */
   onResponse(url: string): void {
     this.#respondedMs.set(url, this.#runtime.nowMs());
-    this.#end(url, true);
+    this.#end(url, "alive");
   }
 
   /** Watches the node that a request was sent to. Returns a function that stops watching. */
-  watch({ url, isReplaced, onDead, patienceMs = PROBE_AFTER_MS }: ProbeOptions): () => void {
+  watch({ url, isReplaced, onDead, outlastsPauses, patienceMs = PROBE_AFTER_MS }: ProbeOptions): () => void {
     const runtime = this.#runtime;
-    const listener = (isAlive: boolean): void => {
-      if (isAlive) stopTimer = runtime.startTimer(patienceMs, look);
+    const listener = (verdict: Verdict): void => {
+      const keepsWaiting = verdict === "alive" || (verdict === "unresponsive" && outlastsPauses);
+      if (keepsWaiting) stopTimer = runtime.startTimer(patienceMs, look);
       else onDead();
     };
     const look = (): void => {
@@ -68,7 +73,7 @@ export class Probes {
     return () => {
       stopTimer();
       const listeners = this.#running.get(url)?.listeners;
-      if (listeners?.delete(listener) && listeners.size === 0) this.#end(url, true);
+      if (listeners?.delete(listener) && listeners.size === 0) this.#end(url, "alive");
     };
   }
 
@@ -76,18 +81,18 @@ export class Probes {
     const runtime = this.#runtime;
     const probe: Probe = { end: new AbortController(), listeners: new Set() };
     const { signal } = probe.end;
-    const end = (isAlive: boolean): void => void (signal.aborted || this.#end(url, isAlive));
+    const end = (verdict: Verdict): void => void (signal.aborted || this.#end(url, verdict));
     const after = (ms: number, callback: () => void): void => {
       if (!signal.aborted) signal.addEventListener("abort", runtime.startTimer(ms, callback));
     };
     const askOthers = async (): Promise<void> => {
-      if (await isReplaced?.(signal)) end(false);
+      if (await isReplaced?.(signal)) end("replaced");
       else after(ASK_OTHERS_MS, askOthers);
     };
     this.#running.set(url, probe);
-    after(PROBE_MS_MAX, () => end(false));
+    after(PROBE_MS_MAX, () => end("unresponsive"));
     if (isReplaced !== undefined) after(ASK_OTHERS_MS, askOthers);
-    void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onResponse(url) : end(false));
+    void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onResponse(url) : end("unresponsive"));
     return probe;
   }
 
@@ -101,11 +106,11 @@ export class Probes {
     }
   }
 
-  #end(url: string, isAlive: boolean): void {
+  #end(url: string, verdict: Verdict): void {
     const probe = this.#running.get(url);
     this.#running.delete(url);
     probe?.end.abort();
-    for (const listener of probe?.listeners ?? []) listener(isAlive);
+    for (const listener of probe?.listeners ?? []) listener(verdict);
   }
 }
 

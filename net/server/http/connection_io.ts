@@ -116,11 +116,12 @@ export class ConnectionIo {
   /**
    * Writes all bytes. Each partial write must finish within the write timeout. Rejects if the client
    * disconnects.
+   * @param pauseMsMax extends the write timeout
    */
-  async write(bytes: Uint8Array): Promise<void> {
+  async write(bytes: Uint8Array, pauseMsMax: Milliseconds = 0): Promise<void> {
     let offset = 0;
     while (offset < bytes.length) {
-      this.enter("writing", this.#writeMsMax);
+      this.enter("writing", Math.max(this.#writeMsMax, pauseMsMax));
       offset += await this.#stream.write(offset === 0 ? bytes : bytes.subarray(offset));
     }
   }

@@ -14,8 +14,9 @@ export interface BodyReader {
    * Returns the next chunk, which the caller then owns, or null at the end. Rejects with a NodeError:
    * `request_timeout` if the client stops sending, `bad_request` for invalid framing, or `cancelled` if the
    * connection is lost.
+   * @param pauseMsMax extends the server's limit on a pause in the body
    */
-  read(): Promise<Uint8Array | null>;
+  read(pauseMsMax?: Milliseconds): Promise<Uint8Array | null>;
 }
 
 /** The connection on which a request arrived. All requests of a connection share this object. */
@@ -60,6 +61,8 @@ export interface StreamBody {
   readonly length: number | undefined;
   /** The body's data. The iterator's `return` is called if the client disconnects early. */
   readonly chunks: AsyncIterator<Uint8Array>;
+  /** Extends the server's limit on how long the client may read nothing. Requires a `length`. */
+  readonly pauseMsMax?: Milliseconds | undefined;
 }
 
 /** The parts are sent in order. Strings must be ASCII. */

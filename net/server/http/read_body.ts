@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { createGunzip } from "node:zlib";
+import type { Milliseconds } from "../../../core/base/ids.ts";
 import { type ByteBudget, requestRejection } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { decodeJsonBody } from "../api/json_body.ts";
@@ -195,6 +196,7 @@ export async function readAll<T>(
 export async function* readChunks(
   body: Uint8Array | BodyReader,
   bytesMax: number,
+  pauseMsMax?: Milliseconds,
 ): AsyncGenerator<Uint8Array> {
   if (body instanceof Uint8Array) {
     // Copy the bytes out of the connection's buffer, because the node may pass them to an executor.
@@ -204,7 +206,7 @@ export async function* readChunks(
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
   let length = 0;
   for (;;) {
-    const chunk = await body.read();
+    const chunk = await body.read(pauseMsMax);
     if (chunk === null) return;
     length += chunk.length;
     if (length > bytesMax) throw tooLarge(bytesMax);

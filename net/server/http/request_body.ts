@@ -11,7 +11,7 @@ const CONTINUE = new TextEncoder().encode("HTTP/1.1 100 Continue\r\n\r\n");
 /** The logic that both body framings share: timeouts, `100 Continue` and completion. */
 abstract class ConnectionBody implements BodyReader {
   protected readonly io: ConnectionIo;
-  readonly #bodyMsMax: Milliseconds;
+  #bodyMsMax: Milliseconds;
   readonly #onComplete: () => void;
   #expectsContinue: boolean;
   #isComplete = false;
@@ -32,8 +32,9 @@ abstract class ConnectionBody implements BodyReader {
     return this.#isComplete;
   }
 
-  async read(): Promise<Uint8Array | null> {
+  async read(pauseMsMax: Milliseconds = 0): Promise<Uint8Array | null> {
     if (this.#isComplete) return null;
+    this.#bodyMsMax = Math.max(this.#bodyMsMax, pauseMsMax);
     try {
       if (this.#expectsContinue && this.io.start === this.io.end) await this.io.write(CONTINUE);
       this.#expectsContinue = false;

@@ -156,7 +156,7 @@ async function writeExactly(io: ConnectionIo, body: StreamBody, length: number):
     if (chunk === undefined) break;
     remaining -= chunk.length;
     if (remaining < 0) throw new StreamFailed(`The stream is longer than its declared ${length} bytes`);
-    await io.write(chunk);
+    await io.write(chunk, body.pauseMsMax);
   }
   if (remaining > 0) {
     throw new StreamFailed(`The stream ended ${remaining} bytes before its declared length`);

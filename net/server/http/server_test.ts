@@ -627,3 +627,27 @@ Deno.test("clients that keep their connections do not lock out others", () =>
     undefined,
     { connectionCountMax: 12, spareCount: 4 },
   ));
+
+Deno.test("an upload may pause for its whole timeout", () =>
+  withServer(async ({ connect, clock }) => {
+    const client = await connect();
+    await client.send(
+      "PUT /v1/databases/main?timeout_ms=200000 HTTP/1.1\r\nhost: localhost\r\ncontent-length: 512\r\n" +
+        "content-type: application/vnd.sqlite3\r\n\r\nSQLite",
+    );
+    let response: RawResponse | undefined;
+    const responded = client.response().then((each) => response = each);
+    await until(() => response !== undefined, "the rejection", () => clock.advance(5_000));
+    assert.deepEqual(errorOf(await responded).limit, { name: "request_body_ms", value: 200_000 });
+  }));
+
+Deno.test("a download may pause for the longest request timeout", () =>
+  withServer(async ({ connect, clock, metrics, node }) => {
+    node.backupChunks = [LARGE];
+    const client = await connect();
+    await client.send("GET /v1/databases/main/backup HTTP/1.1\r\nhost: localhost\r\n\r\n");
+    await until(() => node.calls.some((call) => call.startsWith("backup")), "the response to start");
+    const startMs = clock.nowMs();
+    await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(30_000));
+    assert.ok(clock.nowMs() - startMs >= LIMITS.requestMsMax);
+  }));

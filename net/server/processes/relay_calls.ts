@@ -1,5 +1,5 @@
 /** The calls that carry a whole HTTP request from a serving process to the main process. Each names the request by an ID. */
-import type { HttpRequest, HttpResponse } from "../http/http_message.ts";
+import type { HttpRequest, HttpResponse, StreamBody } from "../http/http_message.ts";
 import type { Aged } from "./calls.ts";
 
 export interface RelayedRequest extends Pick<HttpRequest, "version" | "method" | "path" | "query"> {
@@ -13,7 +13,7 @@ export interface RelayedRequest extends Pick<HttpRequest, "version" | "method" |
 
 export interface RelayedResponse extends Aged<Pick<HttpResponse, "status" | "headers" | "committedMs">> {
   /** A stream is read with `readResponse`, and must be ended with `endResponse`. */
-  readonly body: readonly (Uint8Array | string)[] | { readonly length: number | undefined };
+  readonly body: readonly (Uint8Array | string)[] | Omit<StreamBody, "chunks">;
   /** If set, `upgrade` must be called. */
   readonly isUpgrade: boolean;
 }
@@ -35,7 +35,9 @@ export interface RelayServer {
 export interface RelayClient {
   /** See `HttpRequest.admit`. */
   admitted(id: number): void;
-  readBody(id: number): Promise<Uint8Array | null>;
+  readBody(
+    given: { readonly id: number; readonly pauseMsMax: number | undefined },
+  ): Promise<Uint8Array | null>;
   read(id: number): Promise<Uint8Array | null>;
   write(given: { readonly id: number; readonly bytes: Uint8Array }): Promise<void>;
   linger(id: number): Promise<void>;

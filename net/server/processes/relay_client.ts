@@ -48,7 +48,7 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
     }
     open.delete(id);
     if (Array.isArray(relayed.body)) return { ...head, body: relayed.body };
-    return { ...head, body: { length: relayed.body.length, chunks: chunksOf(id) } };
+    return { ...head, body: { ...relayed.body, chunks: chunksOf(id) } };
   }
 
   function chunksOf(id: number): AsyncIterator<Uint8Array> {
@@ -68,11 +68,11 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
 
   const methods: RelayClient = {
     admitted: (id) => open.get(id)?.request.admit?.(),
-    readBody(id) {
+    readBody({ id, pauseMsMax }) {
       const body = open.get(id)?.request.body;
       return body === undefined || body instanceof Uint8Array
         ? disconnected()
-        : body.read().catch(disconnected);
+        : body.read(pauseMsMax).catch(disconnected);
     },
     read: (id) => open.get(id)?.connection?.read().catch(disconnected) ?? disconnected(),
     write: ({ id, bytes }) => open.get(id)?.connection?.write(bytes).catch(disconnected) ?? disconnected(),

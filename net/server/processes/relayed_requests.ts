@@ -66,7 +66,8 @@ export class RelayedRequests {
     const child = this.#child();
     const signal = new Abort();
     this.#open.set(id, { signal });
-    const read = async (): Promise<Uint8Array | null> => await child.call("readBody", id) ?? null;
+    const read = async (pauseMsMax?: number): Promise<Uint8Array | null> =>
+      await child.call("readBody", { id, pauseMsMax }) ?? null;
     const response = await this.#app({
       ...head,
       connection: connectionId === undefined ? undefined : this.#connectionOf(connectionId),
@@ -81,7 +82,7 @@ export class RelayedRequests {
     const aged = withCommitAge(rest, this.#deps.clock.nowMs());
     return {
       ...aged,
-      body: isStream(sent) ? { length: sent.length } : sent,
+      body: isStream(sent) ? { length: sent.length, pauseMsMax: sent.pauseMsMax } : sent,
       isUpgrade: upgrade !== undefined,
     };
   }

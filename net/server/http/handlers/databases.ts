@@ -86,11 +86,12 @@ async function sendBackup(
       indexHeader(index),
       `walraft-backup: ${id}`,
     ],
-    body: { length: bytes, chunks },
+    // A slow reader looks paused until much of the socket's buffer has drained, and it holds only one chunk.
+    body: { length: bytes, chunks, pauseMsMax: LIMITS.requestMsMax },
   };
 }
 
-/** `GET /v1/databases/{database}/backup/failure` */
+/** `GET /v1/databases/{database}/backup-failure` */
 export async function backupFailure(exchange: Exchange): Promise<HttpResponse> {
   const { id } = exchange.query(BackupFailureQuery);
   const failure = await exchange.node.backupFailure(exchange.database, id);
@@ -152,7 +153,7 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
       `Cannot restore from ${type}: send content-type: ${FILE_TYPE}`,
     );
   }
-  const parts = readChunks(exchange.request.body, exchange.deps.uploadBytesMax);
+  const parts = readChunks(exchange.request.body, exchange.deps.uploadBytesMax, query.timeout_ms);
   const { index, pages, pageSize } = await node.restore(
     name,
     parts,

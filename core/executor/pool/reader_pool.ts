@@ -296,7 +296,7 @@ export class ReaderPool {
     if (this.#deps.isolation?.isUncontended ?? true) this.#dispatchShort(nowMs);
     else this.#dispatch("short", () => this.#slots.forShort(), nowMs);
     this.#dispatch("unknown", () => this.#slots.forAny(), nowMs);
-    this.#dispatch("long", () => this.#slots.forLong(), nowMs);
+    this.#dispatch("long", () => this.#slots.forLong("query"), nowMs);
     if (this.#waiting.length > 0) this.#slots.startAnother();
   }
 
@@ -423,7 +423,7 @@ export class ReaderPool {
     const isColdRun = ({ job, expectedMs }: QueryJob): boolean =>
       expectedMs !== undefined && !slot.isWarmFor(cacheKeyOf(job));
     if (lane === "long" && jobs.some((job) => this.#costs.isSlow(cacheKeyOf(job)))) {
-      this.#slots.lowerPriority(slot);
+      this.#slots.demote(slot);
     } else slot.isCold = reads.some(isColdRun);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }

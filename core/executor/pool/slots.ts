@@ -92,8 +92,9 @@ export class ExecutorSlot {
   isLost = false;
   /** The work that the executor was running when it was lost. Set only if the executor had no other work. */
   lostWork: Work | undefined;
-  /** Whether the executor runs at low priority and is reserved for slow statements. */
+  /** Whether the executor is reserved for slow statements. */
   isSlow = false;
+  hasLowPriority = false;
   /** Whether the executor has run a slow statement, and so may be holding a lot of memory. */
   mayBeLarge = false;
   /** Whether the executor exceeds its memory budget. It only finishes its jobs and transactions, and then exits. */
@@ -297,10 +298,14 @@ export class ExecutorSlot {
     this.checkCount = 0;
   }
 
-  /** Marks the executor as slow and lowers its priority. */
-  lowerPriority(): void {
+  /** Marks the executor as slow and lowers its priority, unless it holds a write lock that others may wait for. */
+  demote(): void {
     this.isSlow = true;
     if (!this.isPacking) this.mayBeLarge = true;
+    if (this.hasLowPriority || this.isInTransaction || this.jobs.some(({ kind }) => kind === "writer")) {
+      return;
+    }
+    this.hasLowPriority = true;
     this.executor.lowerPriority();
   }
 
@@ -517,14 +522,22 @@ export class ExecutorSlots {
     return normal.length > 0 || this.isAnotherComing() ? free : this.idle;
   }
 
-  /** Returns idle executors for work that is known to be slow, listing low-priority executors first. */
-  forLong(): ExecutorSlot[] {
+  /**
+   * Returns idle executors for work that is known to be slow, listing demoted executors first. A write gets one with a
+   * low priority only if no other is available or can be demoted.
+   */
+  forLong(work: "query" | "write"): ExecutorSlot[] {
     const isFree = (slot: ExecutorSlot): boolean =>
       slot.isSlow && !slot.isInTransaction && this.#isIdle(slot);
     // If no further executor can start, the last one for short statements must stay available for them.
     const slow = this.#slots.filter((slot) => (slot.isSlow && slot.isBusy) || isFree(slot));
     const isLast = slow.length + 1 >= this.countMax;
-    return [...this.#slots.filter(isFree), ...(isLast ? [] : this.forAny())];
+    const free = this.#slots.filter(isFree);
+    const low = free.filter((slot) => slot.hasLowPriority);
+    const normal = [...free.filter((slot) => !slot.hasLowPriority), ...(isLast ? [] : this.forAny())];
+    if (work === "query") return [...low, ...normal];
+    const isExhausted = isLast || slow.length >= EXTRA_MAX || this.isStartPaused;
+    return normal.length === 0 && isExhausted ? low : normal;
   }
 
   /**
@@ -559,15 +572,15 @@ export class ExecutorSlots {
   }
 
   /**
-   * Increments the check count of each busy executor, and lowers the priority of any that has been busy too
+   * Increments the check count of each busy executor, and demotes any that has been busy too
    * long.
    */
   look(): void {
     for (const slot of this.#slots) {
-      if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
+      if (slot.lane === undefined || slot.hasLowPriority || !slot.isReady) continue;
       // Do not lower the priority while a module is loading. Lowering it would move the sessions to another
       // executor, where they would load the module again. Every call would then repeat this cycle.
-      if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.lowerPriority(slot);
+      if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.demote(slot);
     }
   }
 
@@ -581,13 +594,13 @@ export class ExecutorSlots {
     slot.hasUsedCpu = true;
     const isLenient = slot.lane === "short" || slot.isNew;
     const slowMs = isLenient ? SLOW_CPU_MS_LENIENT : slot.isCold ? SLOW_CPU_MS_COLD : SLOW_CPU_MS;
-    if (slot.isBusy && cpuMs >= slowMs) this.lowerPriority(slot);
+    if (slot.isBusy && cpuMs >= slowMs) this.demote(slot);
   }
 
-  /** Lowers an executor's priority, unless too many executors already run at low priority. */
-  lowerPriority(slot: ExecutorSlot): void {
+  /** Demotes an executor, unless too many others are reserved for slow statements. */
+  demote(slot: ExecutorSlot): void {
     const slowMax = Math.min(EXTRA_MAX, this.countMax - 1);
-    if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < slowMax) slot.lowerPriority();
+    if (slot.isSlow || this.#slots.filter(({ isSlow }) => isSlow).length < slowMax) slot.demote();
   }
 
   /** @returns the replacement, which has not been started */

@@ -266,7 +266,7 @@ export class WriterPool {
 
   #freeFor(claim: Claim): readonly ExecutorSlot[] {
     const { lane } = claim;
-    const free = lane === "long" ? this.#slots.forLong() : this.#slots.forWrite(lane);
+    const free = lane === "long" ? this.#slots.forLong("write") : this.#slots.forWrite(lane);
     // Moving a session away from open transactions would cost more than a short write does.
     if (lane === "short" && !claim.beginsTransaction) return free;
     const chosen = this.#deps.isolation?.choose(claim, free) ?? free;

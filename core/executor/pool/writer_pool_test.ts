@@ -44,7 +44,6 @@ Deno.test("SqlPool moves a writer session when its executor is busy with another
   bench.clock.advance(900);
   executor!.answer({ kind: "cpu_used", cpuMs: 900 });
   executor!.finishWrite();
-  strictEqual(executor!.isEvictable, false);
   bench.clock.advance(200);
   bench.write(12);
   executor!.finishWrite();
@@ -53,8 +52,8 @@ Deno.test("SqlPool moves a writer session when its executor is busy with another
   bench.clock.advance(90);
   deepStrictEqual([bench.executors.length, executor!.isEvictable], [1, false]);
   executor!.answer({ kind: "cpu_used", cpuMs: 100 });
-  // The executor's priority is lowered, and another executor takes its place.
-  deepStrictEqual([bench.executors.length, executor!.isEvictable], [2, true]);
+  // The executor is demoted but keeps its priority, and another executor takes its place.
+  deepStrictEqual([bench.executors.length, executor!.isEvictable], [2, false]);
   bench.reader(1).answer({ kind: "ready" });
   deepStrictEqual(bench.opened, [11, 12, 12]);
   strictEqual(bench.writerOf(12), bench.reader(1));
@@ -159,13 +158,13 @@ Deno.test("SqlPool no longer reports the loss of a session that was unpinned", a
   strictEqual(lostCount, 0);
 });
 
-Deno.test("SqlPool keeps long queries off a low-priority executor with an open transaction", async () => {
+Deno.test("SqlPool keeps long queries off a demoted executor with an open transaction", async () => {
   const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
-  // The step is slow, so the executor's priority is lowered.
+  // The step is slow, so the executor is demoted. It keeps its priority.
   kept.answer({ kind: "cpu_used", cpuMs: 2_000 });
-  strictEqual(kept.isEvictable, true);
+  strictEqual(kept.isEvictable, false);
   kept.finishStep();
   const first = bench.read("long");
   bench.executorOf("read").finish();
@@ -360,7 +359,9 @@ Deno.test("SqlPool keeps a session in place during a slow module load, and gives
   call();
   deepStrictEqual([executor.isEvictable, executor.writes.length], [false, 2]);
   executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
-  strictEqual(executor.isEvictable, true, "the call's own CPU time still counts");
+  executor.finishWrite();
+  call();
+  strictEqual(executor.writes.length, 2, "the call's own CPU time still demotes the executor");
 });
 
 /** Returns a pool whose first executor has received the writes of databases 11, 12 and 13 as one group. */

@@ -46,7 +46,10 @@ export function* dumpDatabase(
   yield* dumpSequences(db, tables, patterns.length === 0);
   for (const { type, sql } of entries) if (type !== "table") yield terminated(sql);
   if (hasVirtual) yield "PRAGMA writable_schema=OFF;\n";
-  if (patterns.length === 0) yield* dumpHeaderFields(db);
+  if (patterns.length === 0) {
+    yield* dumpStatistics(db, tables);
+    yield* dumpHeaderFields(db);
+  }
   yield "COMMIT;\n";
 }
 
@@ -55,6 +58,16 @@ function terminated(sql: string): string {
   const scanner = new StatementScanner(`${sql};`);
   if (scanner.next(true) !== undefined) return `${sql};\n`;
   return `${sql}${scanner.open === "comment" ? "*/" : "\n"};\n`;
+}
+
+/** Dumps the query planner's statistics. `sqlite_stat4` is omitted, because most SQLite builds cannot create it. */
+function* dumpStatistics(db: CopiedDatabase, tables: readonly SchemaEntry[]): Generator<string> {
+  if (db.all("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'").length === 0) return;
+  const names = new Set(tables.map(({ name }) => name));
+  const rows = db.all("SELECT tbl, idx, stat FROM sqlite_stat1").filter(([name]) => names.has(String(name)));
+  // This creates the table without analyzing anything.
+  if (rows.length > 0) yield "ANALYZE sqlite_schema;\n";
+  for (const row of rows) yield `INSERT INTO sqlite_stat1 VALUES(${row.map(sqlLiteral).join(",")});\n`;
 }
 
 /** Dumps the header fields that sqlite3 omits. Applications keep their schema version there. */

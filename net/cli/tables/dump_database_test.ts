@@ -212,3 +212,17 @@ Deno.test("sqlLiteral() gives the same text in every encoding", () => {
     }
   }
 });
+
+Deno.test("the dump of a whole database keeps the query planner's statistics", () => {
+  const path = Deno.makeTempFileSync();
+  using source = new DatabaseSync(path);
+  source.exec(`CREATE TABLE "it's" (a, b UNIQUE); CREATE INDEX by_a ON "it's" (a); CREATE TABLE u AS SELECT 1;
+    INSERT INTO "it's" VALUES (1, 1), (1, 2); ANALYZE; DELETE FROM u`);
+  using db = new CopiedDatabase(path);
+  using target = new DatabaseSync(":memory:");
+  target.exec([...dumpDatabase(db)].join(""));
+  const statistics = "SELECT * FROM sqlite_stat1 ORDER BY 1, 2";
+  deepEqual(target.prepare(statistics).all(), source.prepare(statistics).all());
+  ok(![...dumpDatabase(db, ["u"])].join("").includes("sqlite_stat1"));
+  Deno.removeSync(path);
+});

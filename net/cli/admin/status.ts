@@ -1,13 +1,6 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { timeText } from "../../../core/base/text/time_text.ts";
-import type {
-  ArchiveInfo,
-  Client,
-  ClientOptions,
-  ClusterInfo,
-  DatabaseInfo,
-  Traffic,
-} from "../../client/mod.ts";
+import type { ArchiveInfo, Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
 import { diskWarnings } from "../../client/cluster/disk_report.ts";
 import {
   ASK_MS_MAX,
@@ -22,7 +15,7 @@ import { clientCommand, type ConnectionOptions, openClient } from "../connection
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
-import { formatDisks } from "./disk_status.ts";
+import { type DiskStatus, formatDisks, readDisks } from "./disk_status.ts";
 
 /** The maximum number of databases listed. More would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
@@ -124,7 +117,7 @@ function statusJson(
   cluster: ClusterInfo,
   databases: readonly DatabaseInfo[] | string,
   trouble: readonly string[],
-  traffic: Traffic | undefined,
+  traffic: DiskStatus | undefined,
 ): string {
   const isListed = typeof databases !== "string";
   return formatJson({
@@ -133,7 +126,11 @@ function statusJson(
     databases: isListed ? databases.slice(0, SHOWN_MAX) : null,
     databasesError: isListed ? null : databases,
     truncated: isListed && databases.length > SHOWN_MAX,
-    ...traffic && { disks: traffic.members.map(({ id, freeBytes, disk }) => ({ id, freeBytes, ...disk })) },
+    ...traffic &&
+      {
+        disks: traffic.members.map(({ id, freeBytes, disk }) => ({ id, freeBytes, ...disk })),
+        largestDatabases: traffic.largest,
+      },
   });
 }
 
@@ -263,7 +260,7 @@ export async function runStatus(
   // leader.
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
-  const traffic = options.disk ? await client.traffic({ signal }) : undefined;
+  const traffic = options.disk ? await readDisks(client, signal) : undefined;
   for (const warning of diskWarnings(traffic?.members ?? [])) trouble.push(warning);
   output.stdout(
     options.json

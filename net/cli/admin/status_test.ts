@@ -129,12 +129,21 @@ Deno.test("status shows node names in the summary, the problems and the table", 
 Deno.test("status --disk shows what uses each disk, and reports a nearly full one", async () => {
   const series = { rates: [], median_ms: [], p99_ms: [] };
   const parts = { file_bytes: 100, log_bytes: 200, temporary_bytes: 30, other_bytes: 4 };
-  const disk = { ...parts, total_bytes: 1_000, database_bytes: 250, largest: [{ name: "shop", bytes: 250 }] };
+  const disk = {
+    ...parts,
+    total_bytes: 1_000,
+    database_bytes: 250,
+    largest: [{ name: "shop", bytes: 250 }, { name: "secret", bytes: 9 }],
+  };
   let members = [{ id: 1, free_bytes: 99, disk }, { id: 2, free_bytes: 100, disk }, { id: 3, free_bytes: 5 }]
     .map((member) => ({ ...member, reads: series, writes: series }));
   await using node = new ScriptedNode(({ path }, self) =>
     path === "/v1/cluster"
       ? clusterResponse([self], self)
+      : path.endsWith("/shop/query")
+      ? answer({ columns: ["bytes"], types: [null], rows: [[120]], index: 1, time_ms: 1 })
+      : path.endsWith("/query")
+      ? new Response("", { status: 403 })
       : answer({ databases: [], members, silent_members: [4] })
   );
   const status = async (flags: object, code: number): Promise<string> => {
@@ -144,8 +153,14 @@ Deno.test("status --disk shows what uses each disk, and reports a nearly full on
   };
   const text = await status({ disk: true }, 1);
   assert.match(text, /1 100 B 200 B 30 B 4 B 334 B 99 B 1000 B\n/);
-  assert.match(text, /3 - - - - - 5 B -\n 4( -){7}\n.*older release[^]*shop 250 B/);
-  const { trouble, disks } = JSON.parse(await status({ disk: true, json: true }, 1));
+  assert.match(
+    text,
+    /3 - - - - - 5 B -\n 4( -){7}\n.*older release[^]*shop 250 B 120 B\nsecret 9 B -\n[^]*VACUUM/,
+  );
+  const { trouble, disks, largest_databases: largest } = JSON.parse(
+    await status({ disk: true, json: true }, 1),
+  );
+  assert.deepEqual(largest[0], { name: "shop", bytes: 250, free_page_bytes: 120 });
   assert.deepEqual([trouble.length, disks.length], [1, 3]);
   assert.match(trouble[0], /node 1 is nearly full \(99 B of 1000 B free; the node uses 334 B\)/);
   assert.match(await status({}, 0), /\nwarning: the disk on node 1 is nearly full.*\n$/);

@@ -60,7 +60,9 @@ export class KeyCache {
    */
   async replace(rejected: AwsKeys): Promise<boolean> {
     const isCurrent = () =>
-      this.#keys?.accessKeyId === rejected.accessKeyId && this.#keys.sessionToken === rejected.sessionToken;
+      this.#keys?.accessKeyId === rejected.accessKeyId &&
+      this.#keys.secretAccessKey === rejected.secretAccessKey &&
+      this.#keys.sessionToken === rejected.sessionToken;
     const nowMs = this.#deps.clock.nowMs();
     if (isCurrent() && (!this.#hasProvider || nowMs - this.#forcedMs >= REFRESH_INTERVAL_MS_MIN)) {
       this.#forcedMs = nowMs;

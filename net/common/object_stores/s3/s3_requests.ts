@@ -56,12 +56,14 @@ const ABSENT_CODES: ReadonlySet<string> = new Set(["NoSuchKey", "NoSuchUpload"])
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** S3 sends `RequestTimeout` with status 400 when the request body arrived too slowly. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
-/** After these error codes, the credentials are refreshed, because their source may now have new keys. */
+/** After these statuses or error codes, the credentials are refreshed, because their source may now have new keys. */
+const OLD_KEYS_STATUSES: ReadonlySet<number> = new Set([401, 403]);
 const OLD_KEYS_CODES: ReadonlySet<string> = new Set([
   "ExpiredToken",
   "InvalidToken",
   "InvalidTokenId",
   "InvalidAccessKeyId",
+  "TokenRefreshRequired",
 ]);
 const REGION_DEFAULT = "us-east-1";
 /** Only this much of a response body is searched for an error. */
@@ -139,7 +141,7 @@ export class S3Requests {
     }
     const reason = `the store returned ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
     const isTransient = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
-      OLD_KEYS_CODES.has(code) && await this.#keys.replace(keys);
+      (OLD_KEYS_STATUSES.has(status) || OLD_KEYS_CODES.has(code)) && await this.#keys.replace(keys);
     const advice = storeAdvice(request, status, error) ?? adviceFor(code);
     return { reason: reason + advice, isTransient, cause: new Rejection(status, reason) };
   }

@@ -330,3 +330,30 @@ Deno.test("S3Store takes a 404 for a missing object only if the store says so", 
   assert.equal(await fixture.store.get("missing"), undefined);
   await assert.rejects(fixture.store.get("proxied"), { code: "archive_failed", message: /returned 404/ });
 });
+
+Deno.test("S3Store retries any rejected request once if its key ID or secret has changed", async () => {
+  const rejections = [[401, "Unauthorized"], [403, "SignatureDoesNotMatch"], [403, "AccessDenied"], [
+    400,
+    "ExpiredToken",
+  ]] as const;
+  for (const [status, code] of rejections) {
+    let keys = KEYS;
+    let count = 0;
+    await using fixture = scripted(() => {
+      count++;
+      return rejection(status, code);
+    });
+    const store = new S3Store("bucket", "a", () => ({ ...fixture.settings, ...keys }), fixture.deps);
+    for (
+      const [change, expected] of [[{}, 1], [{ accessKeyId: "new" }, 2], [
+        { secretAccessKey: "new" },
+        2,
+      ]] as const
+    ) {
+      keys = { ...keys, ...change };
+      count = 0;
+      await assert.rejects(store.get("x"), { code: "archive_failed" });
+      assert.equal(count, expected, code);
+    }
+  }
+});

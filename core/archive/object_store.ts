@@ -16,7 +16,7 @@ export interface ObjectStore {
    * @param timeMs the timestamp of the database state in the object, recorded for stock Litestream
    * @returns false if the name already existed, regardless of who wrote it
    */
-  put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean>;
+  put(name: string, chunks: ObjectChunks, timeMs: Milliseconds, options?: PutOptions): Promise<boolean>;
   /**
    * Returns undefined if the object does not exist. A range past the end returns the available bytes. The caller
    * owns the result's whole buffer.
@@ -34,6 +34,14 @@ export interface ObjectStore {
   listDirectories(prefix: string): AsyncIterable<string>;
   /** Deletes objects. Missing objects are ignored. */
   remove(names: readonly string[]): Promise<void>;
+}
+
+export interface PutOptions {
+  /**
+   * Set for a small write that deliberately competes with others. If the store throttles it, it returns false
+   * instead of being retried, so the name may still be unused.
+   */
+  readonly isRace?: boolean;
 }
 
 export type ObjectChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;

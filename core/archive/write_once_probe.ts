@@ -15,17 +15,23 @@ export async function isWriteOnce(
   timeMs: Milliseconds,
 ): Promise<boolean> {
   const holds = async (name: string): Promise<boolean> => {
-    const write = (writer: number): Promise<boolean> => store.put(name, [Uint8Array.of(writer)], timeMs);
-    const wins = await Promise.all(Array.from({ length: WRITER_COUNT }, (_, writer) => write(writer)));
+    const write = (writer: number, isRace = false): Promise<boolean> =>
+      store.put(name, [Uint8Array.of(writer)], timeMs, { isRace });
+    const writeAll = (isRace: boolean): Promise<boolean[]> =>
+      Promise.all(Array.from({ length: WRITER_COUNT }, (_, writer) => write(writer, isRace)));
+    let wins = await writeAll(true);
+    // If the store throttled every writer, let them retry.
+    if (!wins.includes(true) && await store.get(name) === undefined) wins = await writeAll(false);
     // There may be no winner, because the retry after a lost response finds its own object.
     if (wins.filter(Boolean).length > 1 || await write(WRITER_COUNT)) return false;
     const stored = (await store.get(name))?.[0] ?? WRITER_COUNT;
     return wins.includes(true) ? wins[stored] === true : stored < WRITER_COUNT;
   };
+  const probes = names.map(holds);
   try {
-    for (const name of names) if (!await holds(name)) return false;
-    return true;
+    return (await Promise.all(probes)).every(Boolean);
   } finally {
+    await Promise.allSettled(probes);
     await store.remove(names).catch(() => {});
   }
 }

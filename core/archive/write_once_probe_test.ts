@@ -1,6 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { MemoryObjectStore, RacingStore } from "../../tests/support/memory_object_store.ts";
 import { CLUSTER_ID } from "../../tests/support/scripted_archive.ts";
+import type { PutOptions } from "./object_store.ts";
 import { acquireArchive } from "./owners.ts";
 import { isWriteOnce } from "./write_once_probe.ts";
 
@@ -35,4 +36,18 @@ Deno.test("acquireArchive() writes nothing to a store that races", async () => {
   const store = new RacingStore();
   await rejects(acquireArchive(store, undefined, CLUSTER_ID, 5), { message: /atomic conditional writes/ });
   strictEqual(store.objects.size, 0);
+});
+
+Deno.test("isWriteOnce() probes all names concurrently, and repeats a race that was throttled entirely", async () => {
+  for (const [store, expected] of [[new MemoryObjectStore(), true], [new RacingStore(), false]] as const) {
+    const put = store.put.bind(store);
+    const raced = new Set<string>();
+    store.put = (name, chunks, timeMs, options?: PutOptions) => {
+      if (!options?.isRace) return put(name, chunks, timeMs);
+      raced.add(name);
+      return Promise.resolve(false);
+    };
+    const result = isWriteOnce(store, ["one", "two"], 0);
+    deepStrictEqual([raced.size, await result], [2, expected]);
+  }
 });

@@ -47,7 +47,7 @@ export class ScriptedStore extends MemoryObjectStore {
     super();
   }
 
-  override async put(...given: Parameters<ObjectStore["put"]>) {
+  override async put(...given: Parameters<MemoryObjectStore["put"]>) {
     await this.script.call(`put ${given[0]}`);
     return await super.put(...given);
   }

@@ -14,7 +14,7 @@ import { type Member, metric, newShell, NodeCluster, type NodeTuning } from "./n
 export class SwitchedStore extends MemoryObjectStore {
   isDown = false;
 
-  override put(...given: Parameters<ObjectStore["put"]>) {
+  override put(...given: Parameters<MemoryObjectStore["put"]>) {
     return this.isDown ? Promise.reject(down()) : super.put(...given);
   }
 

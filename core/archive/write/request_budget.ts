@@ -2,7 +2,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { sleep } from "../../base/async/sleep.ts";
-import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../object_store.ts";
+import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore, PutOptions } from "../object_store.ts";
 
 /** The number of objects that S3 lists or deletes per request. */
 const OBJECTS_PER_REQUEST = 1_000;
@@ -72,9 +72,14 @@ export class RequestBudget implements ObjectStore {
     this.#left -= count;
   }
 
-  async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+  async put(
+    name: string,
+    chunks: ObjectChunks,
+    timeMs: Milliseconds,
+    options?: PutOptions,
+  ): Promise<boolean> {
     this.#spend();
-    return await this.#store.put(name, this.#counted(chunks), timeMs);
+    return await this.#store.put(name, this.#counted(chunks), timeMs, options);
   }
 
   async *#counted(chunks: ObjectChunks): AsyncGenerator<Uint8Array> {

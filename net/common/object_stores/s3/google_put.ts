@@ -18,18 +18,25 @@ interface GoogleWrite {
   readonly parts: AsyncIterator<Uint8Array<ArrayBuffer>, undefined>;
   /** The time of the database state, in ISO format. */
   readonly timestamp: string;
+  /** The statuses with which the write of a small object returns false. */
+  readonly lost: readonly number[];
   readonly clock: Clock;
   readonly send: (request: Omit<S3Request, "key">) => Promise<S3Response>;
 }
 
 /** Returns false if the object already exists. */
-export async function putToGoogle({ what, parts, timestamp, clock, send }: GoogleWrite): Promise<boolean> {
+export async function putToGoogle(
+  { what, parts, timestamp, lost, clock, send }: GoogleWrite,
+): Promise<boolean> {
   let signedMs = clock.wallMs();
   const common = { signature: "google", accepts: [412] } as const;
   const headers = { "x-goog-if-generation-match": "0", "x-goog-meta-litestream-timestamp": timestamp };
   let { value: body = new Uint8Array() } = await parts.next();
   let next = await parts.next();
-  if (next.done) return (await send({ ...common, method: "PUT", headers, body, signedMs })).status !== 412;
+  if (next.done) {
+    const { status } = await send({ ...common, method: "PUT", headers, body, signedMs, accepts: lost });
+    return !lost.includes(status);
+  }
   // In a resumable upload, Content-MD5 would describe the whole object, not the request's body.
   const resumable = { ...common, omitsMd5: true };
   const start = { ...headers, "x-goog-resumable": "start" };

@@ -6,6 +6,7 @@ import type {
   ObjectInfo,
   ObjectRange,
   ObjectStore,
+  PutOptions,
 } from "../../../../core/archive/object_store.ts";
 import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
@@ -51,9 +52,14 @@ export class S3Store implements ObjectStore {
     this.#isGoogle = settings.isGoogle === true;
   }
 
-  async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+  async put(
+    name: string,
+    chunks: ObjectChunks,
+    timeMs: Milliseconds,
+    options?: PutOptions,
+  ): Promise<boolean> {
     try {
-      return await this.#put(name, chunks, timeMs);
+      return await this.#put(name, chunks, timeMs, options);
     } catch (error) {
       // If the object exists but was not written with the current key, MinIO reports the key, not the conflict.
       const mayExist = this.#encryption.reads.length > 1 && mayBeWrongKey(error);
@@ -62,12 +68,18 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async #put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+  async #put(
+    name: string,
+    chunks: ObjectChunks,
+    timeMs: Milliseconds,
+    options?: PutOptions,
+  ): Promise<boolean> {
     const [parts, timestamp] = [partsOf(chunks), new Date(timeMs).toISOString()];
+    const lost = options?.isRace ? [412, 429] : [412];
     if (this.#isGoogle) {
       const send = (request: Omit<S3Request, "key">) => this.#send("write", name, request);
       const what = `write ${name} to ${this.name}`;
-      return await putToGoogle({ what, parts, timestamp, clock: this.#deps.clock, send })
+      return await putToGoogle({ what, parts, timestamp, lost, clock: this.#deps.clock, send })
         .finally(() => parts.return(undefined));
     }
     // Sign every attempt with the start time of the write. After a long suspension, this process has a stale
@@ -77,8 +89,8 @@ export class S3Store implements ObjectStore {
     const { value: first = new Uint8Array() } = await parts.next();
     const second = await parts.next();
     if (!second.done) return await this.#upload(name, [first, second.value], parts, { headers, signedMs });
-    const request = { headers: { ...NEW_ONLY, ...headers }, body: first, signedMs, accepts: [412] };
-    return (await this.#send("write", name, { method: "PUT", ...request })).status !== 412;
+    const request = { headers: { ...NEW_ONLY, ...headers }, body: first, signedMs, accepts: lost };
+    return !lost.includes((await this.#send("write", name, { method: "PUT", ...request })).status);
   }
 
   async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {

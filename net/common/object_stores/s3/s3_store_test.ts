@@ -357,3 +357,17 @@ Deno.test("S3Store retries any rejected request once if its key ID or secret has
     }
   }
 });
+
+Deno.test("S3Store counts a throttled write as lost only in a race", async () => {
+  await using fixture = scripted(() => rejection(429, "TooManyRequests"));
+  for (const isGoogle of [false, true]) {
+    const store = new S3Store(
+      "bucket",
+      "a",
+      () => ({ ...fixture.settings, ...isGoogle && { isGoogle } }),
+      fixture.deps,
+    );
+    assert.equal(await store.put("x", [bytes("x")], 0, { isRace: true }), false);
+    await assert.rejects(store.put("x", [bytes("x")], 0), { code: "archive_failed" });
+  }
+});

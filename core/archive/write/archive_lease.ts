@@ -260,7 +260,10 @@ export class ArchiveLease {
       ...isReleased && { isReleased },
     };
     const name = progressName(this.#number + 1);
-    if (!await store.put(name, [encodeProgress(progress)], clock.wallMs())) return this.end();
+    const bytes = encodeProgress(progress);
+    const isNew = await store.put(name, [bytes], clock.wallMs());
+    // After a slow or lost response, the retry conflicts with this node's own note.
+    if (!isNew && (await store.get(name))?.toHex() !== bytes.toHex()) return this.end();
     this.#number++;
     this.progress = progress;
     memory.notedIndex = index;

@@ -202,3 +202,13 @@ Deno.test("ArchiveLease waits for every request, and for its cluster before it j
     await lease.release(WORK);
   }, /^remove _walraft\/probes/);
 });
+
+Deno.test("ArchiveLease continues if the retry of a write finds its own note", async () => {
+  const { objects, take } = start();
+  const lease = await take();
+  const put = objects.put.bind(objects);
+  objects.put = (...given) => put(...given).then(() => put(...given));
+  await lease.renew(WORK);
+  await lease.renew();
+  deepStrictEqual([lease.isFresh, lease.progress.index], [true, WORK.index]);
+});

@@ -22,6 +22,11 @@ interface Pointer extends Pick<Ownership, "cluster" | "epoch"> {
 export class Locator {
   readonly #deps: FleetDeps;
   readonly #pointers = new RecentMap<string, Pointer>(POINTERS_MAX);
+  /** The names without a database, with their last epoch and the time at which the store was found complete. */
+  readonly #misses = new RecentMap<
+    string,
+    { readonly epoch: number | undefined; readonly checkedMs: Milliseconds }
+  >(POINTERS_MAX);
   #lookupCount = 0;
 
   constructor(deps: FleetDeps) {
@@ -30,7 +35,7 @@ export class Locator {
 
   /** Returns undefined if the store names this cluster in an epoch that it lacks. The leader must then reconcile. */
   async locate(name: string, deadlineMs: Milliseconds): Promise<Location | undefined> {
-    const { completeness, store } = this.#deps;
+    const { store } = this.#deps;
     requireValidName(name);
     if (name === SETTINGS_DATABASE) return { state: "here" };
     await this.#decided(name, deadlineMs);
@@ -45,7 +50,7 @@ export class Locator {
       await this.#lookUp(name, placement, deadlineMs);
     if (owner?.cluster === membership.cluster && ownEntry(membership).state !== "left") {
       if (owner.epoch > 0) return undefined;
-      await this.#askStore(name, deadlineMs, () => completeness.require());
+      await this.#confirmMiss(name, owner, deadlineMs);
       return { state: "here" };
     }
     const cluster = owner && clusterNamed(membership, owner.cluster);
@@ -55,8 +60,22 @@ export class Locator {
     const member = membership.roster.clusters.find(({ state }) => state === "member");
     const hasLeft = ownEntry(membership).state === "left";
     if (hasLeft && member !== undefined) return { state: "away", cluster: member };
-    await this.#askStore(name, deadlineMs, () => completeness.require());
+    await this.#confirmMiss(name, owner, deadlineMs);
     return { state: "unowned" };
+  }
+
+  /**
+   * Checks that the store is complete, unless a recent check confirmed the same result. The check needs a listing,
+   * which is too expensive for a client that polls a missing name.
+   */
+  async #confirmMiss(name: string, owner: Pointer | undefined, deadlineMs: Milliseconds): Promise<void> {
+    const { clock, completeness } = this.#deps;
+    const nowMs = clock.nowMs();
+    const last = this.#misses.get(name);
+    const isRecent = last !== undefined && nowMs - last.checkedMs < LIMITS.fleetAuditMs;
+    if (isRecent && last.epoch === owner?.epoch && !completeness.isInDoubt) return;
+    await this.#askStore(name, deadlineMs, () => completeness.require());
+    this.#misses.set(name, { epoch: owner?.epoch, checkedMs: nowMs });
   }
 
   /** Catches up, and waits until the node has passed its check and no move of the name is pending. */

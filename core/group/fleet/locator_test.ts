@@ -154,3 +154,19 @@ Deno.test("Locator still redirects with an incomplete store, but reports no name
   for (const name of ["free", "own"]) await rejects(locate(name), { code: "fleet_unavailable" });
   deepStrictEqual(await locate("other"), awayIn("b"));
 });
+
+Deno.test("Locator checks the store only periodically for a name that stays missing", async () => {
+  const { node, locate } = await start();
+  let count = 0;
+  node.completeness.require = () => Promise.resolve(void count++);
+  const checks = (name?: string): Promise<number> => locate(name).then(() => count);
+  deepStrictEqual([await checks(), await checks(), await checks("other")], [1, 1, 2]);
+  node.clock.advance(LIMITS.fleetAuditMs);
+  deepStrictEqual([await checks(), await checks()], [3, 3]);
+  await node.addOwners(["a"]);
+  deepStrictEqual([await checks(), await checks()], [4, 4]);
+  Object.assign(node.completeness, { isInDoubt: true });
+  strictEqual(await checks(), 5);
+  await node.addOwners(["b"], "other");
+  deepStrictEqual(await locate("other"), awayIn("b"));
+});

@@ -27,7 +27,7 @@ export const PROTOCOL_LIMITS = {
    */
   lineBytesMax: 1 * MIB,
 
-  /** Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Idle ones that their baton can revive make room for new ones. Each uses a few KiB. */
+  /** Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Idle ones that their baton can revive make room for new ones. After those, a token's oldest `v3/cursor` transaction that has not written is rolled back. Each uses a few KiB. */
   hranaStreamsMax: 4_096,
   /** Idle time after which a libSQL (Hrana) stream over HTTP is considered abandoned and closed. */
   hranaStreamIdleMsMax: 60_000,

@@ -371,6 +371,7 @@ export class HranaService {
           sequence,
           owner,
           revives ? stream.save(changeIndex, mayMove) : undefined,
+          message.kind === "cursor",
         );
         const { committedIndex } = stream;
         // walraft's client uses this log index to get read-your-writes consistency on any node.

@@ -10,7 +10,7 @@ import { validate } from "../../server/api/validate.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { readBaton } from "./baton.ts";
 import { HranaHttp } from "./http.ts";
-import { PipelineRequest, StatementsRequest } from "./messages.ts";
+import { CursorRequest, PipelineRequest, StatementsRequest } from "./messages.ts";
 import { HranaService } from "./service.ts";
 import { joinJson } from "./stream.ts";
 
@@ -550,5 +550,31 @@ Deno.test("HranaService describes transaction control itself if an older leader 
   match(await client.ask([execute("COMMIT")]), /"type":"ok"/);
   await cluster.finish(cluster.write(1, "INSERT INTO uncommitted VALUES (1)"));
   for (const service of services) await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("cursors that were left in a transaction make room for new streams, unless they have written", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
+  const node = cluster.node(1);
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const ask = async (baton: string | null, ...texts: string[]) => {
+    const request = CursorRequest.parse({ baton, batch: { steps: texts.map((sql) => ({ stmt: { sql } })) } });
+    const result = service.handle(
+      { database: "main", kind: "cursor", request },
+      new AbortController().signal,
+    );
+    const lines = new TextDecoder().decode(joinJson(await cluster.finish(result))).trim().split("\n");
+    return { baton: JSON.parse(lines[0]!).baton, last: lines.at(-1)! };
+  };
+  const writer = await ask(null, "BEGIN", "INSERT INTO t VALUES (1)");
+  const reader = await ask(null, "BEGIN", "SELECT * FROM t");
+  for (let i = 0; i < LIMITS.hranaStreamsMax / 2; i++) await ask(null, "BEGIN");
+  match((await ask(writer.baton, "COMMIT")).last, /step_end/);
+  await rejects(ask(reader.baton, "INSERT INTO t VALUES (2)"), /rolled back; begin again/);
+  match((await ask(reader.baton, "BEGIN")).last, /step_end/);
+  deepStrictEqual(await cluster.rows(1, "SELECT a FROM t"), [[1]]);
+  await cluster.finish(service.close());
   await cluster.close();
 });

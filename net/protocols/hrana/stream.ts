@@ -108,7 +108,10 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  get transaction(): Pick<Session["transaction"], "useKey" | "commitKind" | "isBegun"> {
+  get transaction(): Pick<
+    Session["transaction"],
+    "useKey" | "commitKind" | "isBegun" | "holdsLock" | "isConcurrent"
+  > {
     return this.#session.transaction;
   }
 

@@ -17,6 +17,11 @@ interface Waiting {
   readonly expiresMs: Milliseconds;
   /** Whether the stream has no transaction, and its baton can revive it. */
   readonly isDisposable: boolean;
+  /**
+   * Whether a cursor left the stream in a transaction that has not written. A cursor request cannot close its stream,
+   * so such a transaction is often abandoned. Its baton would report the rollback.
+   */
+  readonly isReadingCursor?: boolean;
 }
 
 /**
@@ -46,7 +51,7 @@ export class StreamTable {
    * Checks that `owner` may open another stream. Call this before the new stream runs any statement. A client
    * may open a stream only while the free slots outnumber the client's own streams. One client can therefore
    * occupy at most half of the slots. To make room, this method closes the oldest disposable stream, preferably the
-   * client's own.
+   * client's own, or else the client's oldest reading cursor.
    * @throws NodeError if too many streams are open
    */
   requireFreeSpace(owner: string): void {
@@ -56,7 +61,8 @@ export class StreamTable {
     if (free > own) return;
     const find = (isOwn: boolean) =>
       this.#waiting.entries().find(([, each]) => each.isDisposable && (each.owner === owner) === isOwn);
-    const [id] = find(true) ?? find(false) ?? [];
+    const [id] = find(true) ?? find(false) ??
+      this.#waiting.entries().find(([, each]) => each.isReadingCursor && each.owner === owner) ?? [];
     if (id !== undefined) {
       this.#release(id).catch(() => {});
       return this.requireFreeSpace(owner);
@@ -86,14 +92,16 @@ export class StreamTable {
    * stream may already have committed writes.
    * @param state see `Baton.state`
    */
-  keep(stream: Stream, sequence: number, owner: string, state: string | undefined): string {
+  keep(stream: Stream, sequence: number, owner: string, state: string | undefined, isCursor = false): string {
+    const { isBegun, holdsLock, isConcurrent } = stream.transaction;
     const id = ++this.#lastId;
     this.#waiting.set(id, {
       stream,
       sequence,
       owner,
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
-      isDisposable: state !== undefined && !stream.transaction.isBegun,
+      isDisposable: state !== undefined && !isBegun,
+      isReadingCursor: isCursor && state !== undefined && !holdsLock && !isConcurrent,
     });
     this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
     const { isInTransaction, isReplaceable, hasOwnTimeout } = stream;

@@ -13,3 +13,12 @@ Deno.test("each part restarts the time limit, until the result is too large or t
   deepEqual(deadlines(200, 1_000), [30, 40, 50, 50]);
   deepEqual(deadlines(300, 45), [30, 40, 45, 45]);
 });
+
+Deno.test("parts are numbered from 0", () => {
+  const posted: unknown[] = [];
+  const deps = { clock: { nowMs: () => 0 }, post: (message: unknown) => posted.push(message) };
+  const { onPart } = sendingParts(7, { stallMs: 1, renewingBytes: 0 }, 1, deps);
+  const all = [Uint8Array.of(1), Uint8Array.of(2)];
+  for (const bytes of all) onPart!(bytes);
+  deepEqual(posted, all.map((bytes, part) => ({ kind: "result_part", jobId: 7, part, bytes })));
+});

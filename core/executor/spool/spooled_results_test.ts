@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { NodeError } from "../../base/errors.ts";
@@ -6,6 +6,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { Database } from "../../pages/database.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { PartReceiver, PoolQuery } from "../pool/job.ts";
+import { spillQuotaError } from "../scheduling/spilled_bytes.ts";
 import { SpooledResults } from "./spooled_results.ts";
 
 const QUERY = { sql: "SELECT 1", parameters: [], format: "mysql", rowShape: "arrays" } as const;
@@ -17,22 +18,32 @@ type Produce = (onPart: PartReceiver, query: PoolQuery) => unknown;
 class Fixture {
   readonly disk = new SimDisk({ seed: 1 });
   nowMs = 0;
+  sizeQuota: number | undefined;
+  progressCount = 0;
+  database = new Database(0, "", 4_096, true);
+  readonly cancel = new AbortController();
   #produce: Produce = () => {};
   readonly spools = new SpooledResults({
     disk: this.disk,
     nodeId: 1,
     firstId: 0,
     clock: { nowMs: () => this.nowMs },
-    sizeQuota: undefined,
+    sizeQuota: () => this.sizeQuota,
     read: async (_view, query) => (await this.#produce(query.onPart!, query), COLUMNS),
   });
 
-  /** Returns the result's id. */
+  /** Returns the result's id, or 0 if it has no parts. */
   async run(produce: Produce, tokenId?: string): Promise<number> {
     this.#produce = produce;
-    const view = new Database(0, "", 4_096, true).openView();
-    const { spooled } = await this.spools.run(view, { ...QUERY, tokenId }, { stallMs: 1, totalMs: 1 });
-    return spooled!.id;
+    const view = this.database.openView();
+    const query = { ...QUERY, tokenId, signal: this.cancel.signal };
+    const { spooled } = await this.spools.run(
+      view,
+      query,
+      { stallMs: 1, totalMs: 5 },
+      () => this.progressCount++,
+    );
+    return spooled?.id ?? 0;
   }
 
   async files(): Promise<string[]> {
@@ -104,4 +115,86 @@ Deno.test("spooled results are limited per node and token, and expire unless the
   equal((await fixture.files()).length, 1);
   await rejects(fixture.spools.read(id - 1, 0), { code: "timeout", message: /run the query again/ });
   await run("greedy");
+});
+
+Deno.test("lent files share the limits of results until they are closed", async () => {
+  const fixture = new Fixture();
+  const { spools } = fixture;
+  const files = Array.from({ length: LIMITS.spooledResultsMax / 2 }, () => spools.openFile("greedy"));
+  throws(() => spools.openFile("greedy"), { code: "queue_full" });
+  await rejects(fixture.run(parts([1]), "greedy"), { code: "queue_full" });
+  spools.close(await fixture.run(parts([1]), "modest"));
+  files[0]!.close();
+  await fixture.run(parts([1]), "greedy");
+  throws(() => spools.openFile("greedy"), { code: "queue_full" });
+});
+
+Deno.test("queries that fail or have no parts leave their capacity free", async () => {
+  const fixture = new Fixture();
+  for (let count = 0; count <= LIMITS.spooledResultsMax; count++) {
+    equal(await fixture.run(parts()), 0);
+    await rejects(fixture.run(() => Promise.reject(new Error("crashed"))), /crashed/);
+  }
+});
+
+Deno.test("the quota covers all results of one database, and its error replaces the cancellation", async () => {
+  const fixture = new Fixture();
+  fixture.sizeQuota = 1;
+  const limit = spillQuotaError(fixture.database, Infinity, () => 1)!;
+  // The file counts the whole length, but stores nothing.
+  const openFile = fixture.disk.openFile.bind(fixture.disk);
+  fixture.disk.openFile = (...given) => Object.assign(openFile(...given), { writeAt() {} });
+  const half: Produce = (onPart, { signal }) => {
+    onPart(0, { length: limit.details.limit!.value / 2 } as Uint8Array);
+    if (signal!.aborted) throw new NodeError("cancelled", "The query was canceled");
+  };
+  await fixture.run(half);
+  await rejects(fixture.run(half), { code: limit.code });
+  fixture.database = new Database(1, "other", 4_096, true);
+  await fixture.run(half);
+});
+
+Deno.test("a spooled query gets its caller's time limits and cancellation", async () => {
+  const fixture = new Fixture();
+  fixture.nowMs = 100;
+  await fixture.run((_, { signal, deadlineMs, timeoutMs }) => {
+    deepEqual([signal!.aborted, deadlineMs, timeoutMs], [false, 105, 1]);
+    fixture.cancel.abort();
+    ok(signal!.aborted);
+  });
+  await fixture.run((_, { signal }) => ok(signal!.aborted));
+});
+
+Deno.test("a result that is being written or read neither expires nor permits another read", async () => {
+  const fixture = new Fixture();
+  const { spools } = fixture;
+  const disturb = (): Promise<void> => {
+    fixture.nowMs += LIMITS.spoolIdleMsMax + 1;
+    spools.tick();
+    return rejects(spools.read(1, 0), { code: "timeout" });
+  };
+  const id = await fixture.run((...given) => {
+    parts([1], [2])(...given);
+    return disturb();
+  });
+  const [first] = await Promise.all([spools.read(id, 0), disturb()]);
+  fixture.nowMs += LIMITS.spoolIdleMsMax;
+  spools.tick();
+  deepEqual([...first, ...await spools.read(id, 1)], [1, 2]);
+  equal(fixture.progressCount, 4);
+});
+
+Deno.test("a result is discarded if a part is missing, a read fails or the node stops", async () => {
+  const fixture = new Fixture();
+  const { disk, spools } = fixture;
+  await rejects(
+    fixture.run((onPart) => [0, 2].map((part) => onPart(part, Uint8Array.of(1)))),
+    /out of order/,
+  );
+  const read = spools.read(await fixture.run(parts([1], [2])), 0);
+  spools.stop();
+  await rejects(read, { code: "timeout" });
+  disk.prefetch = () => Promise.reject(new Error("I/O error"));
+  await rejects(spools.read(await fixture.run(parts([1], [2])), 0), /I\/O error/);
+  deepEqual(await fixture.files(), []);
 });

@@ -389,3 +389,16 @@ Deno.test("GroupFleet rebuilds a lost arrival, so that old disks do not take the
   await old.fleet.owners.catchUp("shop", Infinity);
   strictEqual(old.node.shop?.state, "lost");
 });
+
+Deno.test("GroupFleet forgets its attempts and claims with the leadership, so only an arrival accepts a ping", async () => {
+  const { node, fleet, step } = await start();
+  const ping = () => step("ping", { move: "m", name: "blog" });
+  await step("stage", STAGE);
+  await fleet.owners.claim("shop", Infinity);
+  await ping();
+  fleet.onLeadershipLost();
+  strictEqual(fleet.owners.needsClaim("shop"), true);
+  await rejects(ping(), { code: "transaction_conflict" });
+  node.place(shop("arriving", 1, "b", { name: "blog" }));
+  await ping();
+});

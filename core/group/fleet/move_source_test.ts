@@ -218,3 +218,9 @@ Deno.test("MoveSource has no chunk after a round that fills its last one", async
   strictEqual((await round(1)).chunks, 1);
   await rejects(source.read({ move, round: 1, chunk: 1 }), CONFLICT);
 });
+
+Deno.test("MoveSource.open() rejects a cluster that is being restored", async () => {
+  const { node, open } = await start();
+  node.log({ membership: { ...node.placements.membership()!, isRestoring: true } });
+  await rejects(open("again"), { code: "fleet_refused" });
+});

@@ -184,3 +184,48 @@ Deno.test("MoveTarget.store() accepts a chunk of exactly 1 MiB", async () => {
   );
   strictEqual(node.store.staged()[0]?.pageCount, 16);
 });
+
+Deno.test("MoveTarget.stage() rejects a cluster that is being restored or cannot archive", async () => {
+  const { node, stage } = await start();
+  node.archive.status = { problem: "denied" };
+  await rejects(stage(), { code: "archive_failed" });
+  node.log({ membership: { ...node.placements.membership()!, isRestoring: true } });
+  await rejects(stage(), { code: "fleet_refused" });
+});
+
+Deno.test("MoveTarget.settings() writes each change once and in order, only during its attempt", async () => {
+  const { node, script, target, stage, store, arrive } = await start();
+  let receipt = await stage();
+  const change = (sequence: number) =>
+    target.settings(
+      { move: "m", receipt, sequence, statements: [{ sql: `${sequence}`, parameters: [] }] },
+      Infinity,
+    );
+  await rejects(change(1), CONFLICT);
+  script.fail("changeSettings", "commit_unknown");
+  await rejects(change(0), { code: "commit_unknown" });
+  for (const sequence of [0, 1, 0, 1]) await change(sequence);
+  script.before("changeSettings", () => target.sessions.end("m"));
+  await Promise.all([change(2), rejects(change(3), CONFLICT)]);
+  const next = await stage();
+  await rejects(change(0), CONFLICT);
+  await store(0, [1, 2], 2);
+  await rejects(arrive({ receipt }), CONFLICT);
+  receipt = next;
+  node.create("shop");
+  await rejects(change(0), CONFLICT);
+  deepStrictEqual(script.take(/changeSettings/).map((call) => call.at(-1)), ["0", "0", "1", "2"]);
+});
+
+Deno.test("MoveTarget keeps the copy if the outcome of its arrival is unknown", async () => {
+  const { node, script, target, arrive } = await withCopy();
+  script.fail("place", "commit_unknown");
+  await rejects(arrive(), { code: "commit_unknown" });
+  target.sessions.endAll();
+  await idle();
+  deepStrictEqual([node.store.staged().length, (await arrive()).state], [1, "here"]);
+  await rejects(
+    target.archive({ name: "shop", archived: true }, Infinity),
+    /restart that node with --archive/,
+  );
+});

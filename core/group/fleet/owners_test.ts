@@ -257,3 +257,33 @@ Deno.test("Owners.reconcile() does not count a recorded drop as a loss", async (
   await replacement.owners.reconcile("shop", false, Infinity);
   deepStrictEqual(replacement.node.shop, node.shop);
 });
+
+Deno.test("Owners forgets a claim after a drop, an election or a doubt about the store", async () => {
+  const { node, script, owners } = await start();
+  script.before("put", () => node.driver.term++);
+  await rejects(owners.claim("shop", Infinity), { code: "not_leader" });
+  strictEqual(owners.needsClaim("shop"), true);
+  const doubt = () => Object.assign(node.completeness, { isInDoubt: true });
+  for (const forget of [() => owners.onDropped("shop"), () => owners.onLeadershipLost(), doubt]) {
+    await owners.claim("shop", Infinity);
+    forget();
+    strictEqual(owners.needsClaim("shop"), true);
+  }
+});
+
+Deno.test("Owners relies on no record that it read from an incomplete store", async () => {
+  const { node, script, owners } = await start(["b", "a"]);
+  script.before("get moves", () => node.completeness.loss = "it is old");
+  await rejects(owners.claim("shop", Infinity), { code: "fleet_unavailable" });
+  await rejects(owners.catchUp("shop", Infinity), { code: "fleet_unavailable" });
+  strictEqual(node.shop, undefined);
+});
+
+Deno.test("Owners.reconcile() leaves a forgotten seal open only if the store is incomplete", async () => {
+  const { node, script, owners } = await start(["a"]);
+  script.fail("put");
+  await rejects(owners.reconcile("shop", true, Infinity), { code: "fleet_unavailable" });
+  node.completeness.loss = "it is old";
+  await owners.reconcile("shop", true, Infinity);
+  deepStrictEqual(await node.owners(), ["a"]);
+});

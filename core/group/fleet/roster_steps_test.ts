@@ -284,3 +284,28 @@ Deno.test("RosterChanges waits for every request and every entry", async () => {
     ] as [typeof joining, (changes: RosterChanges) => Promise<unknown>][]
   ) await assertNeedsEveryCall(start, ({ changes }) => work(changes), /^remove probes/);
 });
+
+Deno.test("RosterChanges neither joins nor leaves with an incomplete store, and joins with no member's archive", async () => {
+  const joining = await outside({ b: "member", c: "left" });
+  const leaving = await inside();
+  for (const { node } of [joining, leaving]) node.completeness.loss = "it is old";
+  await rejects(leaving.changes.leave("a", Infinity), { code: "fleet_unavailable" });
+  const { node, changes, entry } = joining;
+  await rejects(changes.join(A, Infinity), { code: "fleet_unavailable" });
+  delete node.completeness.loss;
+  node.archive.otherOwner = () => Promise.resolve(clusterOf("b").clusterId);
+  await rejects(changes.join(A, Infinity), rejected(/archive of cluster b/));
+  node.archive.otherOwner = () => Promise.resolve(clusterOf("c").clusterId);
+  await changes.join(A, Infinity);
+  strictEqual(entry()?.state, "joining");
+});
+
+Deno.test("RosterChanges.setRestoring() needs a quorum even if nothing changes", async () => {
+  const { script, changes, logged } = await inside();
+  for (const isRestoring of [true, false]) {
+    await changes.setRestoring(isRestoring, Infinity);
+    strictEqual(logged()?.isRestoring ?? false, isRestoring);
+    script.fail("confirmTip", "not_leader");
+    await rejects(changes.setRestoring(isRestoring, Infinity), { code: "not_leader" });
+  }
+});

@@ -106,3 +106,46 @@ Deno.test("StoreAudit remembers a loss for which it cannot raise an alarm", asyn
   await rejects(audit.require(), INCOMPLETE);
   deepStrictEqual(await node.shared.openAlarms(), []);
 });
+
+Deno.test("StoreAudit checks for alarms after it writes a record, and raises none without a quorum", async () => {
+  const { node, audit } = await start();
+  node.script.fail("confirmTip", "not_leader");
+  audit.report("it lost something");
+  await idle();
+  deepStrictEqual([audit.isInDoubt, await node.shared.openAlarms()], [true, []]);
+  node.script.before("put claims", () => node.shared.addAlarm("x", { cluster: "b", reason: "it is old" }));
+  await rejects(audit.decide("shop", 0, { cluster: "a" }), /cluster b reports that it is old/);
+  strictEqual(audit.isInDoubt, true);
+});
+
+Deno.test("StoreAudit removes no mark unless the next is committed, and adds none on a full disk", async () => {
+  const { node, run, marks } = await start();
+  await run();
+  await run();
+  node.script.fail("place", "commit_unknown");
+  await run();
+  Object.assign(node.deps.reserve, { isFull: true });
+  await run();
+  deepStrictEqual(await marks(), [1, 2, 3]);
+});
+
+Deno.test("StoreAudit runs one audit at a time, and repeats a scan that failed", async () => {
+  const { node: { script, clock }, audit, run } = await start();
+  const release = script.hold("list alarms");
+  await run();
+  await run();
+  strictEqual(script.take(/list alarms/).length, 1);
+  script.fail("list claims");
+  release();
+  for (
+    const [ms, calls] of [[0, ["list alarms/", "list claims/"]], [AUDIT_MS - 1, []], [1, [
+      "list alarms/",
+    ]]] as const
+  ) {
+    await pass(clock, ms);
+    script.take();
+    audit.tick();
+    await idle();
+    deepStrictEqual(script.take(/list (alarms|claims)|put/), calls);
+  }
+});

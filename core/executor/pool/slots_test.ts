@@ -45,6 +45,9 @@ Deno.test("slow queries prefer low-priority executors, and slow writes use them 
   runSlow(slots, slots.all[1]!, "query");
   deepStrictEqual(namesOf(slots.forLong("query")), ["executor-2", "executor-1", "executor-3"]);
   deepStrictEqual(namesOf(slots.forLong("write")), ["executor-1", "executor-3"]);
+  for (const at of [0, 2]) runSlow(slots, slots.all[at]!, "query");
+  slots.isStartPaused = true;
+  deepStrictEqual(namesOf(slots.forLong("write")), namesOf(slots.all));
   const { slots: few } = start(2);
   runSlow(few, few.all[0]!, "query");
   deepStrictEqual(namesOf(few.forLong("write")), ["executor-1"]);

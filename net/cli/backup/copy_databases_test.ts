@@ -5,6 +5,7 @@ import { failing, returning, stubContext } from "../../../tests/support/stub_cli
 import { savedOrigin, saveOrigin } from "./backup_origin.ts";
 import { runRestore } from "./copy_databases.ts";
 import { saveOtherSettings } from "./fleet_backup.ts";
+import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 
 const FILE = emptyDatabasePage(512);
 
@@ -128,4 +129,19 @@ Deno.test("an origin file in an unknown format counts as missing", async () => {
     Deno.writeTextFileSync(`${scene.directory}/_walraft.origin`, text);
     strictEqual(await savedOrigin(scene.directory), undefined);
   }
+});
+
+Deno.test("a backup notes the settings that it omits, and does not fail if it cannot read them", async () => {
+  const note = (quotas: unknown, name = "shop") =>
+    omittedWith(name, stubContext({ quotas, fleet: returning(undefined) }, failing("forbidden")));
+  for (const database of ["shop", "*"]) match((await note(returning([{ database }])))!, /omits its quota/);
+  strictEqual(await note(returning([{ database: "*" }]), "_walraft"), undefined);
+  strictEqual(await note(failing("no_leader")), undefined);
+  for (const me of [returning({ role: "admin" }), failing("not_found")]) {
+    strictEqual(await omittedWithAll(stubContext({ me })), undefined);
+  }
+  match(
+    (await omittedWithAll(stubContext({ me: returning({ role: "client" }) })))!,
+    /requires an admin token/,
+  );
 });

@@ -1,5 +1,6 @@
 /** Restores an in-memory archive into another cluster. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { readOwner } from "../../../../core/archive/owners.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { ArchivingCluster } from "../../../../tests/support/archiving_cluster.ts";
 import { CallScript } from "../../../../tests/support/call_script.ts";
@@ -197,4 +198,53 @@ scene("starts over for another archive or point in time", async ({ context }) =>
   await beginRestore("b", "noon", context);
   strictEqual(await isUnfinished("a", context), false);
   await rejects(isUnfinished("a", stubContext({}, failing("no_leader"))), { code: "no_leader" });
+});
+
+scene(
+  "keeps the history of a database that it leaves out, and starts over once it may discard it",
+  async (scene) => {
+    const { client } = scene;
+    const hasNewRange = async (): Promise<boolean> => (await client.cluster()).commitIndex > 2 ** 40;
+    const recover = scene.beforeUpload(() => Promise.reject(new NodeError("database_full", "Too large")));
+    for (const [name, skip] of [["shop", ["shop"]], ["gone", []]] as const) {
+      await client.database(name).execute("CREATE TABLE t (a)");
+      await client.database(name).consumers.create("search");
+      const restore = scene.restoreAll({ replace: true, skip });
+      await (name === "shop" ? restore : rejects(restore, /Not restored: shop/));
+      strictEqual(await hasNewRange(), false);
+    }
+    recover();
+    await client.database("gone").consumers.delete("search");
+    await scene.restoreAll({ replace: true });
+    ok((await client.describeDatabase("blog")).index > 2 ** 40);
+  },
+);
+
+scene(
+  "into its own cluster keeps the settings, and the databases unless it must replace them",
+  async (scene) => {
+    const { client, store } = scene;
+    const { clusterId } = (await readOwner(store))!;
+    client.cluster = returning({ ...await client.cluster(), clusterId });
+    await client.database("shop").execute("CREATE TABLE t AS SELECT 'own' AS a");
+    await scene.restoreAll();
+    await rejects(
+      scene.restoreAll({ asOf: { wallMs: scene.cluster.network.clock.wallMs() + 60_000 } }),
+      /Not restored/,
+    );
+    strictEqual(await scene.valueIn("shop"), "own");
+    await scene.restoreAll({ replace: true });
+    deepStrictEqual([await scene.valueIn("shop"), await client.quotas()], ["second", []]);
+  },
+);
+
+scene("reports directories that it cannot restore, and stops after 20 failures in a row", async (scene) => {
+  const { objects } = scene.store;
+  const [name, object] = [...objects].find(([name]) => name.startsWith("blog/"))!;
+  for (const key of ["a/generations/x/y", `aa/${name}`]) objects.set(key, object);
+  for (let count = 0; count < 18; count++) objects.set(`ab ${count}${name}`, object);
+  await rejects(scene.restoreAll(), /3 were not tried/);
+  for (const reason of [/Litestream 0.3/, /in subdirectories/, /not a valid database name/]) {
+    match(scene.context.output.err, reason);
+  }
 });

@@ -48,6 +48,8 @@ export interface Call {
    * - `never`: the body can be sent only once.
    */
   readonly repeat: "always" | "if_refused" | "if_unsent" | "never";
+  /** Whether the call belongs to work that can start over on another node, such as a transaction. */
+  readonly isRestartable?: boolean;
   /** `leader` tries the leader first. `any` spreads calls over all nodes. */
   readonly purpose: "leader" | "any";
   /** The node to try first, regardless of `purpose`. */
@@ -101,7 +103,7 @@ export interface Attempt {
   readonly isReplaced: ProbeOptions["isReplaced"];
 }
 
-/** A longer timeout than this is no default for statements, so the caller prefers waiting to a quick failure. */
+/** This exceeds the default timeout, so a caller that sets a longer one prefers waiting to a quick failure. */
 const LONG_CALL_MS = 60_000;
 
 class AttemptEnded extends Error {
@@ -193,8 +195,8 @@ function sinkFor(attempt: Attempt, head: ResponseHead, chunks: Uint8Array[]): Ch
 }
 
 /** Abandoning a long call that cannot be retried would lose its work, although the network may only have paused. */
-function outlastsPauses({ repeat, timeoutMs }: Call): boolean {
-  return repeat !== "always" && timeoutMs > LONG_CALL_MS;
+function outlastsPauses({ repeat, isRestartable, timeoutMs }: Call): boolean {
+  return repeat !== "always" && !isRestartable && timeoutMs > LONG_CALL_MS;
 }
 
 /** A browser queues requests beyond its connection limit, which looks like an unresponsive node. */

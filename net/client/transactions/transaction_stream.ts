@@ -269,6 +269,7 @@ export class TransactionStream {
       // A baton is valid for only one request, so a request that carries one cannot be retried. The first
       // request has no baton and commits nothing, so it is safe to retry.
       repeat: baton === undefined ? "always" : "if_unsent",
+      isRestartable: true,
       purpose: "leader",
       preferred,
       cluster: this.#cluster,

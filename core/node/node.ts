@@ -63,6 +63,7 @@ import type {
   Replacing,
   RestoreAsOfOptions,
   RestoreAsOfResponse,
+  RestoredFile,
   RollbackOptions,
   RollbackResponse,
   WatchedDatabases,
@@ -578,7 +579,7 @@ export class Node implements NodeService {
     replacing?: Replacing,
     idempotencyKey?: string,
     isUndone = false,
-  ): Promise<{ index: LogIndex; pages: number; pageSize: number }> {
+  ): Promise<RestoredFile> {
     requireValidName(name);
     const file = { bytes: 0, checksum: 0 };
     const parts = idempotencyKey === undefined ? chunks : checksummed(chunks, file);

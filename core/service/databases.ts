@@ -92,7 +92,7 @@ export interface Databases {
     replacing?: Replacing,
     idempotencyKey?: string,
     isUndone?: boolean,
-  ): Promise<{ index: LogIndex; pages: number; pageSize: number }>;
+  ): Promise<RestoredFile>;
   /**
    * Restores a database to a point in time. It is equivalent to `backup` followed by `restore`, but the data
    * does not pass through the client.
@@ -193,10 +193,15 @@ export interface RollbackResponse {
   readonly keptAs?: string | undefined;
 }
 
-export interface RestoreAsOfResponse {
+export interface RestoredFile {
   readonly index: LogIndex;
   readonly pages: number;
   readonly pageSize: number;
+  /** Names the tables and indexes that could not be checked completely, if there are any. */
+  readonly warnings?: readonly string[];
+}
+
+export interface RestoreAsOfResponse extends RestoredFile {
   /** The point in time that was restored, which is the last change before the requested time. */
   readonly shows: PointInTimeInfo;
 }

@@ -3,26 +3,30 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random } from "../base/ports.ts";
 import { messageOf } from "../base/thrown.ts";
 import { HEADER_BYTES, isUtf16, pageSizeOf } from "../pages/database_header.ts";
-import type { EngineFor, EngineName } from "./engine.ts";
+import type { EngineFor } from "./engine.ts";
 import { fileSource } from "./page_source.ts";
 import { INVALID_SYSTEM_TABLES } from "./procedures/system_table_changes.ts";
 import { INVALID_KEY_TABLES } from "./writer/key_table.ts";
 import { ReaderSession } from "./reader_session.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "./session_limits.ts";
-import type { SqlParameters } from "./values.ts";
+import type { SqlSession } from "./sql_session.ts";
+import { IntegrityCheck } from "./integrity_check.ts";
 
 export interface CheckedFile {
   readonly pageSize: number;
   readonly pageCount: number;
   /** See `storedKeyPages`. */
   readonly keyPages: number;
+  /** Names the tables and indexes that could not be checked completely. */
+  readonly warnings: readonly string[];
 }
 
-const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
+/** A file can have any number of indexes, but a response and a log event must stay small. */
+const WARNINGS_MAX = 100;
 
 /**
  * Validates an uploaded file. Checks the header, page size and length, and runs `integrity_check`. The file
- * must not misuse reserved names, and this engine must support the file's virtual tables.
+ * must not misuse reserved names.
  * @throws NodeError database_file_invalid, with the reason
  */
 export async function checkDatabaseFile(
@@ -57,8 +61,8 @@ export async function checkDatabaseFile(
       cancel: { isCancelled: () => false },
     });
     try {
-      checkContent(new FileQueries(session, options.clock.nowMs() + options.runMsMax), module.name);
-      return { pageSize, pageCount, keyPages: session.keyPages(1) };
+      const warnings = checkContent(session, options.clock.nowMs() + options.runMsMax);
+      return { pageSize, pageCount, keyPages: session.keyPages(1), warnings };
     } finally {
       session.close();
     }
@@ -76,54 +80,36 @@ function withLargeCache(given: Partial<SessionLimits> | undefined): SessionLimit
   return { ...limits, cacheKib: Math.max(limits.cacheKib, Math.floor(limits.heapBytesMax / 4 / 1024)) };
 }
 
-/** Runs queries that return strings. All of them share one time limit. */
-class FileQueries {
-  readonly #session: ReaderSession;
-  readonly #deadlineMs: Milliseconds;
-
-  constructor(session: ReaderSession, deadlineMs: Milliseconds) {
-    this.#session = session;
-    this.#deadlineMs = deadlineMs;
-  }
-
-  /**
-   * Returns the first column of each row.
-   * @throws NodeError database_file_invalid
-   */
-  texts(what: string, sql: string, parameters: SqlParameters = []): string[] {
+/** @returns the warnings */
+function checkContent(reader: ReaderSession, deadlineMs: Milliseconds): readonly string[] {
+  const attempt = <T>(what: string, work: (session: SqlSession) => T): T => {
     try {
-      const { fields } = this.#session.query({
-        sql,
-        parameters,
-        viewIndex: 1,
-        deadlineMs: this.#deadlineMs,
-        format: "json",
-        rowShape: "arrays",
-      });
-      const { rows } = JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`) as { rows: string[][] };
-      return rows.map((row) => row[0]!);
+      const session = reader.inspect(1);
+      return session.guard(() => session.withDeadline(deadlineMs, () => work(session)));
     } catch (error) {
       const message = messageOf(error);
       // Replace the "Cannot …: " prefix with our own description.
       throw invalid(`${what}: ${message.slice(message.indexOf(": ") + 2)}`);
     }
-  }
-}
-
-function checkContent(file: FileQueries, engine: EngineName): void {
-  const problems = file.texts("integrity_check failed", "PRAGMA integrity_check(3)").join("; ");
-  if (problems !== "ok") throw invalid(`integrity_check reported: ${problems}`);
+  };
+  const { problems, warnings } = attempt(
+    "integrity_check failed",
+    (session) => new IntegrityCheck(session).run(),
+  );
+  if (problems.length > 0) throw invalid(`integrity_check reported: ${problems.join("; ")}`);
   for (const { sql, parameters } of [INVALID_KEY_TABLES, INVALID_SYSTEM_TABLES]) {
-    const [intruder] = file.texts("its schema cannot be read", sql, parameters);
+    const [intruder] = attempt(
+      "its schema cannot be read",
+      (session) => session.examine(sql, parameters, (row) => new TextDecoder().decode(row.columnText(0))),
+    );
     if (intruder === undefined) continue;
     throw invalid(
       `${intruder} or its table has a name that belongs to walraft, but a different definition; drop it from the file first`,
     );
   }
-  for (const table of file.texts("its schema cannot be read", VIRTUAL_TABLES)) {
-    const what = `${engine}, this node's engine, cannot use its table ${table}`;
-    file.texts(what, `SELECT 1 FROM "${table.replaceAll('"', '""')}" LIMIT 0`);
-  }
+  const omitted = warnings.length - WARNINGS_MAX;
+  if (omitted <= 0) return warnings;
+  return [...warnings.slice(0, WARNINGS_MAX), `${omitted} more tables and indexes were only partly checked`];
 }
 
 function invalid(reason: string): NodeError {

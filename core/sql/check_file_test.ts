@@ -1,4 +1,4 @@
-import { rejects } from "node:assert/strict";
+import { deepEqual, match, rejects } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
@@ -6,26 +6,30 @@ import { job, SqlDatabase } from "../../tests/support/sql_database.ts";
 import { withLaterTables } from "../../tests/support/later_tables.ts";
 import { utf16File } from "../../tests/support/utf16_file.ts";
 import { DenoDisk } from "../host/deno_disk.ts";
-import { checkDatabaseFile } from "./check_file.ts";
+import { checkDatabaseFile, type CheckedFile } from "./check_file.ts";
 import { ENGINE_NAMES, type EngineName } from "./engine.ts";
 import { enginesOf } from "./wasm/load_engine.ts";
 
 /** Creates a database with walraft, modifies the file with native SQLite, and validates it as an upload. */
-async function check(engine: EngineName, ...made: string[]): Promise<void> {
+async function check(engine: EngineName, ...made: string[]): Promise<CheckedFile> {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a)");
   database.run({ ...job("INSERT INTO t VALUES (1)"), idempotencyKey: "k", keyTable: "hidden" });
-  await checkFile(engine, database.pages.toFile(database.pages.tip), made);
+  return await checkFile(engine, database.pages.toFile(database.pages.tip), made);
 }
 
-async function checkFile(engine: EngineName, bytes: Uint8Array, made: readonly string[] = []): Promise<void> {
+async function checkFile(
+  engine: EngineName,
+  bytes: Uint8Array,
+  made: readonly string[] = [],
+): Promise<CheckedFile> {
   const directory = Deno.makeTempDirSync();
   try {
     Deno.writeFileSync(`${directory}/upload.db`, bytes);
     const elsewhere = new DatabaseSync(`${directory}/upload.db`);
     for (const sql of made) elsewhere.exec(sql);
     elsewhere.close();
-    await checkDatabaseFile("upload.db", {
+    return await checkDatabaseFile("upload.db", {
       engineFor: enginesOf(engine),
       disk: new DenoDisk(directory),
       clock: new ManualClock(),
@@ -60,13 +64,10 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("an upload with an unsupported virtual table is rejected, and the error names the table", async () => {
+Deno.test("an upload with an unsupported virtual table is accepted, and a warning names the table", async () => {
   const places = 'CREATE VIRTUAL TABLE "my ""places""" USING rtree(id, x0, x1)';
-  await check("sqlite-wasm", places);
-  await rejects(check("wa-sqlite", places), {
-    code: "database_file_invalid",
-    message: /wa-sqlite, .* cannot use its table my "places": no such module: rtree/,
-  });
+  deepEqual((await check("sqlite-wasm", places)).warnings, []);
+  match(String((await check("wa-sqlite", places)).warnings), /table my "places" .* no such module: rtree/);
   for (const engine of ENGINE_NAMES) {
     await check(engine, "CREATE VIRTUAL TABLE found USING fts5(a, content='t')");
   }

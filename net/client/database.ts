@@ -29,7 +29,7 @@ import type {
 } from "./values/inferred_types.ts";
 import { knownOptions } from "./values/option_checks.ts";
 import { checkOptions } from "./values/method_options.ts";
-import { type RowOptions, toNumber, toStatementResult } from "./values/results.ts";
+import { type RowOptions, toNumber, toStatementResult, toWarnings } from "./values/results.ts";
 import { isGeneratedWrite } from "./values/sql_tag.ts";
 import { Consumers } from "./consumers.ts";
 import { diff, diffAll } from "./diff_calls.ts";
@@ -571,7 +571,8 @@ export class Database {
    * `database_exists` if the database has changed since that index. A value of 0 means that the database must
    * not exist. Set `undone` to mark the database as a copy saved by a rollback. Such a copy has paused
    * timers, and wildcard patterns do not match it. `keepAs` keeps the existing database under an unused name, as
-   * `rollback` does. `dryRun` only checks that the file is valid and fits the quota.
+   * `rollback` does. `dryRun` only checks that the file is valid and fits the quota. The result's `warnings` name
+   * the tables and indexes that the node could check only partly.
    */
   async restore(
     source: RestoreSource,
@@ -581,7 +582,7 @@ export class Database {
       readonly keepAs?: string;
       readonly dryRun?: boolean;
     } = {},
-  ): Promise<{ index: number; pages: number }> {
+  ): Promise<{ index: number; pages: number; warnings?: readonly string[] }> {
     checkOptions("restore", options);
     const { timeoutMs = TRANSFER_MS_DEFAULT, ifUnchangedSince: since, keepAs } = options;
     const condition = since === undefined ? "" : `&if_unchanged_since=${since}`;
@@ -603,7 +604,7 @@ export class Database {
       timeoutMs,
       signal: options.signal,
     });
-    return { index: toNumber(response.index), pages: toNumber(response.pages) };
+    return { index: toNumber(response.index), pages: toNumber(response.pages), ...toWarnings(response) };
   }
 
   /**

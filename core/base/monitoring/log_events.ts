@@ -132,6 +132,10 @@ const DATABASES = {
   branch_copied: ["info", "A branch received its own copy of the data."],
   branch_not_copied: ["warn", "Copying a branch failed. The node retries."],
   rolled_back: ["info", "A database was rolled back to an earlier point in time."],
+  restore_partly_checked: [
+    "warn",
+    "A restored database needs an application's functions, collations or modules, so some tables or indexes were only partly checked.",
+  ],
   tokens_restored: ["warn", "A restore changed the cluster's tokens. Review them as the event advises."],
   quotas_unreadable: ["error", "The node could not read the quotas."],
   own_tables_unreadable: ["error", "The node could not read the list of databases that have system tables."],

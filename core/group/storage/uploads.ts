@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
-import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Clock, Disk, DiskFile } from "../../base/ports.ts";
+import type { Clock, Disk, DiskFile, EventSink } from "../../base/ports.ts";
 import { encodePages, type Frame } from "../../pages/entry_body.ts";
 import { presentAsWal, settlePageCount } from "../../pages/database_header.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
@@ -9,21 +9,16 @@ import type { Commit, FinalCall } from "../final_call.ts";
 import type { LeaderCalls } from "../group_calls.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Quotas } from "../quotas/quotas.ts";
-import type { Replacing } from "../../service/databases.ts";
+import type { Replacing, RestoredFile } from "../../service/databases.ts";
 
 interface UploadsDeps {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly events: EventSink;
   readonly pool: SqlPool;
   readonly calls: LeaderCalls;
   readonly store: Pick<PageStore, "groupId">;
   readonly quotas: Pick<Quotas, "requireWithinQuota" | "of">;
-}
-
-interface RestoredFile {
-  readonly index: LogIndex;
-  readonly pages: number;
-  readonly pageSize: number;
 }
 
 /**
@@ -93,14 +88,19 @@ export class Uploads {
     try {
       await make(path);
       return await storing(async (commit) => {
-        const { pageSize, pageCount, keyPages } = await pool.checkFile(
+        const { pageSize, pageCount, keyPages, warnings } = await pool.checkFile(
           store.groupId,
           path,
           this.#checkMsMax(path),
         );
         quotas.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
-        if (replacing === "dry_run") return { index: 0, pages: pageCount, pageSize };
-        return await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing, commit);
+        const facts = { pages: pageCount, pageSize, ...warnings.length > 0 && { warnings } };
+        if (replacing === "dry_run") return { index: 0, ...facts };
+        const restored = await this.#import(name, path, facts, timeoutMs, replacing, commit);
+        if (warnings.length > 0) {
+          this.#deps.events.event("restore_partly_checked", { database: name, warnings });
+        }
+        return restored;
       });
     } finally {
       this.#uploading.delete(name);
@@ -127,19 +127,19 @@ export class Uploads {
   async #import(
     name: string,
     path: string,
-    pageSize: number,
-    pageCount: number,
+    facts: Omit<RestoredFile, "index">,
     timeoutMs: Milliseconds,
     replacing: Exclude<Replacing, "dry_run"> | undefined,
     commit: Commit,
   ): Promise<RestoredFile> {
     const { disk, calls, clock } = this.#deps;
+    const { pages: pageCount, pageSize } = facts;
     const deadline = (): Milliseconds => clock.nowMs() + timeoutMs;
     const databaseId = await calls.atLeader("import_begin", { name, pageSize }, deadline());
     const file = disk.openFile(path, "read");
     try {
       await this.#sendPages(databaseId, file, pageSize, pageCount, deadline);
-      const finish = (call: FinalCall): Promise<RestoredFile> => commit(call, { pages: pageCount, pageSize });
+      const finish = (call: FinalCall): Promise<RestoredFile> => commit(call, facts);
       if (replacing === undefined) return await finish({ method: "import_finish", request: { databaseId } });
       if (typeof replacing === "object") {
         return await finish({ method: "rollback", request: { databaseId, name, ...replacing } });

@@ -120,3 +120,13 @@ Deno.test("version 1 of a backup's origin file stays readable", async () => {
     await Deno.remove(directory, { recursive: true });
   }
 });
+
+scene("accepts a database that needs an application's function, and names its index", 0, async (scene) => {
+  using file = new DatabaseSync(`${scene.directory}/main.db`);
+  file.function("own", { deterministic: true }, (value) => value);
+  file.exec("PRAGMA synchronous = OFF; CREATE TABLE t AS SELECT 1 AS a; CREATE INDEX i ON t (own(a))");
+  match(await scene.restore([], false), /^Warning: in main, the index i .* function own$/m);
+  const { rows, index } = await scene.db.query("SELECT a FROM t");
+  deepStrictEqual(rows, [{ a: 1 }]);
+  match(String((await scene.db.restoreAsOf(index, { replace: true })).warnings), /the index i/);
+});

@@ -6,6 +6,7 @@ import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import type { OptionReader } from "../../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
+import { printWarnings } from "./upload.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
 import { type Destination, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
@@ -75,7 +76,11 @@ export async function restorePast(
     await exists(database, context);
   const restore = (): Promise<RestoreAsOfResult> =>
     keepsCopy ? replaceKeepingCopy({ database, timeoutMs, send }, false, context) : send({ name: database });
-  const { index, pages, shows, damagedFiles, warning } = await withTokenWarning(database, context, restore)
+  const { index, pages, shows, damagedFiles, warning, warnings } = await withTokenWarning(
+    database,
+    context,
+    restore,
+  )
     .catch((error) => {
       if (replace || !isWalraftError(error, "database_exists")) throw explainUnknownOutcome(error, database);
       const other = `walraft restore ${database}-before --from ${from ?? database} --as-of …`;
@@ -88,6 +93,7 @@ export async function restorePast(
     `${database}: restored from the ${shows.source}, with its last change at ${pointInTime}; ${pages} pages, index ${index}\n`,
   );
   noteCorruptFiles(damagedFiles, output);
+  printWarnings(database, warnings, output);
   if (warning !== undefined) output.stderr(`Warning: ${warning}\n`);
   return EXIT.ok;
 }

@@ -3,7 +3,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
-import { formatBytes } from "../../common/table_format.ts";
+import { formatBytes, visible } from "../../common/table_format.ts";
 import { TRANSIENT_TABLES } from "../../common/transient_tables.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import { checkForkLog, forkModeOf } from "./fork_logs.ts";
@@ -165,12 +165,22 @@ export async function upload(
         source.path === undefined ? open() : open,
         { ...options, signal, ...(ifUnchangedSince === undefined ? {} : { ifUnchangedSince }) },
       );
-    const { pages, index } = await withTokenWarning(database, { client, output, signal }, restore);
+    const { pages, index, warnings } = await withTokenWarning(database, { client, output, signal }, restore);
+    printWarnings(database, warnings, output);
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {
     const isSent = source.bytes === undefined || sent >= source.bytes;
     throw problem ?? explainUnknownOutcome(explainOlderNode(error), database, isSent);
   }
+}
+
+/** Names the tables and indexes that the node could check only partly. */
+export function printWarnings(
+  database: string,
+  warnings: readonly string[] | undefined,
+  output: CommandContext["output"],
+): void {
+  for (const warning of warnings ?? []) output.stderr(`Warning: in ${database}, ${visible(warning)}\n`);
 }
 
 /** Explains the error from a node older than version 0.2, which does not support `if_unchanged_since`. */

@@ -1,5 +1,6 @@
 /** Types for history, point-in-time recovery, branches and rollbacks. */
 import type { AsOf, CallOptions } from "./row_types.ts";
+import { toWarnings } from "./results.ts";
 
 /** Whether a historical state comes from the Raft log or the archive. */
 export type PastSource = "log" | "archive";
@@ -43,6 +44,8 @@ export interface RestoreAsOfResult {
   readonly damagedFiles: readonly string[];
   /** Present if the new copy's name matches a grant for end users. */
   readonly warning?: string;
+  /** Names the tables and indexes that the node could check only partly, if there are any. */
+  readonly warnings?: readonly string[];
 }
 
 /**
@@ -107,6 +110,7 @@ export function toPastPointInTime({ time, index, source }: PointInTimeResponse):
 
 export function toRestoreAsOfResult(response: Response): RestoreAsOfResult {
   return {
+    ...toWarnings(response),
     index: response.index as number,
     pages: response.pages as number,
     shows: toPastPointInTime(response.shows as PointInTimeResponse),

@@ -28,9 +28,13 @@ export function toStatementResult<Row extends object>(
   };
 }
 
+export function toWarnings({ warnings }: Json): { warnings?: readonly string[] } {
+  return warnings === undefined ? {} : { warnings: warnings as string[] };
+}
+
 export function toWriteFacts({ would_change: wouldChange, warnings }: Json): WriteFacts {
   return {
     ...(wouldChange !== undefined && { wouldChange: wouldChange as TableChanges[] }),
-    ...(warnings !== undefined && { warnings: warnings as string[] }),
+    ...toWarnings({ warnings }),
   };
 }

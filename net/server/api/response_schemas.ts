@@ -71,7 +71,7 @@ const WRITE_FACTS = {
    * keys. Omitted if the engine cannot count them.
    */
   would_change: z.array(TableChanges).optional(),
-  /** Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys. */
+  /** Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys, or may have kept them unexpectedly. */
   warnings: z.array(z.string()).optional(),
 };
 
@@ -186,7 +186,13 @@ export const CancelAnswer = z.strictObject({
    */
   outcome: z.enum(["cancelled", "stopping", "logged"]),
 });
-export const RestoreAnswer = z.strictObject({ index: Index, pages: Count, page_size: Count });
+export const RestoreAnswer = z.strictObject({
+  index: Index,
+  pages: Count,
+  page_size: Count,
+  /** Present if tables or indexes were only partly checked, because they need an application's own code. */
+  warnings: z.array(z.string()).optional(),
+});
 export const History = z.strictObject({
   /**
    * The changes, oldest first. Each item describes one change and summarizes the period that led up to that

@@ -13,6 +13,7 @@ import { type Destination, replaceDatabase } from "../kept_copy.ts";
 import { openSource } from "../source.ts";
 import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
+import { printWarnings } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { archivedReleases } from "./archived_release.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
@@ -101,7 +102,7 @@ export async function restoreOne(
       throw explainUnknownOutcome(error, to);
     });
   const fetched = await openSource(file.path, context);
-  await replaceDatabase(
+  const { warnings } = await replaceDatabase(
     {
       database: name,
       hasTables: old !== undefined,
@@ -113,6 +114,7 @@ export async function restoreOne(
     },
     context,
   );
+  printWarnings(name, warnings, context.output);
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;
   const size = formatBytes(file.pageCount * file.pageSize);
   return { summary: `restored as of ${timeText(file.timeMs)}, ${size}${replaced}`, loss: describeLoss(file) };

@@ -154,7 +154,7 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
     );
   }
   const parts = readChunks(exchange.request.body, exchange.deps.uploadBytesMax, query.timeout_ms);
-  const { index, pages, pageSize } = await node.restore(
+  const { index, pages, pageSize, warnings } = await node.restore(
     name,
     parts,
     query.timeout_ms,
@@ -164,7 +164,9 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
   );
   return exchange.respond(
     200,
-    { index, pages, page_size: pageSize } satisfies ResponseBody<"RestoreAnswer">,
+    { index, pages, page_size: pageSize, ...warnings && { warnings: [...warnings] } } satisfies ResponseBody<
+      "RestoreAnswer"
+    >,
     index,
   );
 }

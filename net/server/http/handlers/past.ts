@@ -50,13 +50,14 @@ function restoredResponse(
   made: RestoreAsOfResponse,
   warning: string | undefined,
 ): HttpResponse {
-  const { index, pages, pageSize, shows } = made;
+  const { index, pages, pageSize, shows, warnings } = made;
   const response: ResponseBody<"RestoreAsOfAnswer"> = {
     index,
     pages,
     page_size: pageSize,
     shows: describePointInTime(shows),
     damaged_files: [...shows.damaged],
+    ...warnings && { warnings: [...warnings] },
     ...warning && { warning },
   };
   return exchange.respond(status, response, index);

@@ -1,15 +1,20 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
-import type { Random } from "../../core/base/ports.ts";
+import type { Random, TemporaryDisk } from "../../core/base/ports.ts";
 import { type AddedFunctions, DEFAULT_ENGINE, type EngineName } from "../../core/sql/engine.ts";
 import type { InstancePool } from "../../core/sql/instance_pool.ts";
 import type { ParsedSchemas } from "../../core/sql/parsed_schemas.ts";
 import { scriptsOf } from "../../core/sql/procedures/script_file.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
 import type { SessionLimits } from "../../core/sql/session_limits.ts";
-import type { RowShape, SqlParameters } from "../../core/sql/values.ts";
+import type { RowShape, SqlParameters, Statement } from "../../core/sql/values.ts";
 import { loadEngineModule } from "../../core/sql/wasm/load_engine.ts";
-import { type WriteBatch, type WriteJob, WriterSession } from "../../core/sql/writer/writer_session.ts";
+import {
+  type CommitJob,
+  type WriteBatch,
+  type WriteJob,
+  WriterSession,
+} from "../../core/sql/writer/writer_session.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { MemoryPages } from "./memory_pages.ts";
 import { SeededRandom } from "./seeded_random.ts";
@@ -44,6 +49,8 @@ export class SqlDatabase {
   readonly #schemas: ParsedSchemas | undefined;
   readonly #functions: AddedFunctions | undefined;
   isCancelled = false;
+  /** Applies to sessions that are opened afterward. */
+  temporaryDisk: TemporaryDisk | undefined;
   onLoading: (isLoading: boolean) => void = () => {};
   /** Whether the writer is notified as soon as a batch's pages are stored. If false, the test calls `located`. */
   locatesAtOnce = true;
@@ -114,6 +121,7 @@ export class SqlDatabase {
       pool: this.#pool,
       schemas: this.#schemas,
       functions: this.#functions,
+      temporaryDisk: this.temporaryDisk,
       onLoading: this.onLoading,
       cancel: { isCancelled: () => this.isCancelled },
     };
@@ -125,10 +133,19 @@ export class SqlDatabase {
     return this.#append(this.writer.runBatch(jobs, this.#batchNumber));
   }
 
+  /** Runs statements in the writer's interactive transaction, which it begins if necessary. Returns the last result. */
+  inside(...statements: readonly (string | Statement)[]): Fields {
+    if (!this.writer.hasTransaction) this.writer.beginTransaction();
+    return statements.map((each) => {
+      const statement = typeof each === "string" ? { sql: each, parameters: [] } : each;
+      return decodeJson(this.writer.runInTransaction({ ...job(""), statement }).bytes);
+    }).at(-1) ?? {};
+  }
+
   /** Commits the writer's interactive transaction and appends its pages. */
-  commitTransaction(): void {
+  commitTransaction(commit?: CommitJob): void {
     this.#batchNumber += 1;
-    this.#append(this.writer.commitTransaction(this.#batchNumber));
+    this.#append(this.writer.commitTransaction(this.#batchNumber, commit));
   }
 
   #append<T extends Pick<WriteBatch, "pages" | "pageCount">>(batch: T): T {

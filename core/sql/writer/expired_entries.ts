@@ -45,7 +45,8 @@ export class ExpiredEntries {
   removeInTransaction(): boolean {
     const { connection } = this.#session;
     return this.#attempt(() => {
-      const changes = connection.changes();
+      // Unlike the connection's own count, the SQL function has the client's value.
+      const changes = this.#session.internal("SELECT changes()", [], (row) => row.columnInteger(0))!;
       const { pageCount, pageCountMax } = this.#wal;
       this.#pauseEndMs = removeExpired(this.#tables, pageCount > NEARLY_FULL * pageCountMax);
       connection.setChanges(changes);

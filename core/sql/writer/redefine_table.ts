@@ -8,6 +8,7 @@
  */
 import { NodeError } from "../../base/errors.ts";
 import type { ColumnSource } from "../../sql_text/schema_statements.ts";
+import { tokensOf } from "../../sql_text/sql_tokens.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
@@ -59,6 +60,9 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
   const isIntact = hasIntactSchema(session, old);
   const draft = makeDraft(session, old.name, change.definition);
   change.checkDraft?.(draft);
+  if (keepsValues(old, change.sources) && differsOnlyInNames(old, draft)) {
+    return replaceText(session, old, draft);
+  }
   const keepsRows = isStoredAlike(old, draft, change.sources);
   const check = isChecked && (!keepsRows || old.references !== draft.references)
     ? new ForeignKeyCheck(session)
@@ -126,6 +130,35 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
     draft.columns.every(isAlike);
 }
 
+function keepsValues({ columns }: StoredTable, sources: readonly ColumnSource[]): boolean {
+  return columns.every(({ name, isGenerated }) =>
+    isGenerated || sources.some(([to, from]) => isSame(to, name) && isSame(from ?? "", name))
+  );
+}
+
+/** Whether only the names of constraints change, which needs neither a copy nor a scan. */
+function differsOnlyInNames(old: StoredTable, draft: StoredTable): boolean {
+  const withoutNames = ({ sql }: StoredTable): string => {
+    const texts = [...tokensOf(sql)].map(({ text }) => text);
+    const kept = texts.filter((_, at) => texts[at - 1]?.toUpperCase() !== "CONSTRAINT");
+    return JSON.stringify(kept.slice(kept.indexOf("(")));
+  };
+  return withoutNames(old) === withoutNames(draft);
+}
+
+function bodyOf(draft: StoredTable): string {
+  return draft.sql.slice(`CREATE TABLE ${quoted(draft.name)}`.length);
+}
+
+function replaceText(session: SqlSession, old: StoredTable, draft: StoredTable): void {
+  session.examine(`DROP TABLE ${quoted(draft.name)}`, [], () => undefined);
+  changeSchemaText(
+    session,
+    "UPDATE sqlite_schema SET sql = ?1 WHERE type = 'table' AND name = ?2",
+    [`CREATE TABLE ${quoted(old.name)}${bodyOf(draft)}`, old.name],
+  );
+}
+
 /**
  * Changes only the table's SQL in `sqlite_schema`. Even this can change existing values. If a row was written
  * before a column was added, the row stores no value for that column, and SQLite returns the column's current
@@ -138,14 +171,9 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
   );
   const counts = (): string => changed.map((column) => countDefaults(session, old.name, column)).join();
   const before = counts();
-  session.examine(`DROP TABLE ${quoted(draft.name)}`, [], () => undefined);
-  const body = draft.sql.slice(`CREATE TABLE ${quoted(draft.name)}`.length);
-  changeSchemaText(
-    session,
-    "UPDATE sqlite_schema SET sql = ?1 WHERE type = 'table' AND name = ?2",
-    [`CREATE TABLE ${quoted(old.name)}${body}`, old.name],
-  );
+  replaceText(session, old, draft);
   if (counts() !== before) return false;
+  const body = bodyOf(draft);
   if (!COUNTS.test(body) && lastSequence(session, old.name) !== undefined) setLastSequence(session, old.name);
   const fills = draft.columns.some(({ isFilled }, index) =>
     isFilled && old.columns[index]?.isFilled !== true

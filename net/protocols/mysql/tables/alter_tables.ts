@@ -9,6 +9,7 @@ import { failureOf } from "../failure_codes.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import {
   columnNameOf,
+  constraintRenames,
   type PlannedStatement,
   planOf,
   type TableState,
@@ -73,6 +74,8 @@ export async function alterTables(
       if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
       if (former !== undefined) await retranslation.ofExpressions(name, former, columns, converts);
       const isNew = alteration.changes.some(({ kind }) => kind === "rename table");
+      const renames = isNew ? constraintRenames(await stateOf(run, name, database), alteration.table!) : [];
+      for (const statement of renames) await runPlanned(run, statement, name);
       changed.push({ name, isNew, newColumns: alteration.changes.flatMap(newColumnOf) });
     }
     await retranslation.ofDependents(changed);

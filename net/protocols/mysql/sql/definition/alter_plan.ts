@@ -1,8 +1,9 @@
 /** Plans the SQLite statements that carry out an ALTER TABLE. */
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/sql_text/schema_statements.ts";
+import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { MysqlFailure } from "../../failure.ts";
-import { quoted, quotedName } from "../literals.ts";
-import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
+import { inBackticks, quoted, quotedName } from "../literals.ts";
+import { definitionTokens, isSame, partsOf, textOf, withoutTable } from "./definition_tokens.ts";
 import { finds, freeName, keyNameOf, nowFor, ownName, timestampTrigger } from "./names.ts";
 import { hasMarker } from "./marker.ts";
 import { PREFIX_SUFFIX, prefixesOf, prefixIndex } from "./prefix_keys.ts";
@@ -52,6 +53,31 @@ export function planOf(state: TableState, changes: readonly TableChange[]): read
     for (const change of changes) if (kinds.includes(change.kind)) plan.apply(change);
   }
   return plan.finish();
+}
+
+/**
+ * Gives generated constraint names, such as `t_chk_1`, the table's new name. The rest of the stored text is kept, so
+ * that the writer sees no reason to read the rows.
+ */
+export function constraintRenames({ name, sql }: TableState, former: string): readonly PlannedStatement[] {
+  const body = definitionTokens(sql).find(({ inner }) => inner !== undefined);
+  const names = body?.inner?.filter((_, at, all) => all[at - 1]?.word === "CONSTRAINT") ?? [];
+  let renamed = sql;
+  for (const { text, start, end } of names.toReversed()) {
+    const [, table, suffix] = /^(.*)(_(?:chk|ibfk)_\d+)$/s.exec(unquote(text)) ?? [];
+    if (table === undefined || !isSame(table, former)) continue;
+    if (names.some((other) => isSame(unquote(other.text), name + suffix))) continue;
+    renamed = renamed.slice(0, start) + inBackticks(name + suffix) + renamed.slice(end);
+  }
+  if (renamed === sql) return [];
+  const stored = tableText(sql).columns.filter(({ parts }) =>
+    !parts.some(({ kind }) => kind === "GENERATED")
+  );
+  const sources = JSON.stringify(stored.map((column) => [column.name, column.name]));
+  return [{
+    sql: REDEFINE_TABLE,
+    parameters: [name, withoutTable(renamed.slice(body!.start), name), sources],
+  }];
 }
 
 class Plan {
